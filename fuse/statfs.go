@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"math"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -10,20 +11,24 @@ import (
 	"eggsfs/eggs"
 )
 
-// narrow has df(1) show a quota instead of the cluster, or of another quota, if it leaves less free space.
-func narrow(out *gofuse.StatfsOut, q client.Quota) {
-	free := uint64(max(q.MaxBytes-q.Used.Bytes, 0)) / uint64(out.Bsize)
-	if q.MaxBytes > 0 && free <= out.Bavail {
-		out.Blocks = max(uint64(q.MaxBytes)/uint64(out.Bsize), 1)
-		out.Bfree, out.Bavail = free, free
-	}
-	files := uint64(max(q.MaxFiles-q.Used.Files-q.Used.Directories, 0))
-	if q.MaxFiles > 0 && (out.Files == 0 || files <= out.Ffree) {
-		out.Files, out.Ffree = uint64(q.MaxFiles), files
+// showQuotas has df(1) show the size and usage of the quota that leaves the least, instead of those of the cluster. The
+// available space is also limited by the cluster's.
+func showQuotas(out *gofuse.StatfsOut, quotas []client.Quota) {
+	least := uint64(math.MaxUint64)
+	for _, q := range quotas {
+		free := uint64(max(q.MaxBytes-q.Used.Bytes, 0)) / uint64(out.Bsize)
+		if q.MaxBytes > 0 && free <= least {
+			out.Blocks = max(uint64(q.MaxBytes)/uint64(out.Bsize), 1)
+			least, out.Bfree, out.Bavail = free, free, min(free, out.Bavail)
+		}
+		files := uint64(max(q.MaxFiles-q.Used.Files-q.Used.Directories, 0))
+		if q.MaxFiles > 0 && (out.Files == 0 || files <= out.Ffree) {
+			out.Files, out.Ffree = uint64(q.MaxFiles), files
+		}
 	}
 }
 
-// StatFs reports the space for content: of the whole cluster, or of a quota that leaves less.
+// StatFs reports the space for content: of the whole cluster, or of a quota.
 func (f *fileSystem) StatFs(cancel <-chan struct{}, in *gofuse.InHeader, out *gofuse.StatfsOut) gofuse.Status {
 	defer f.observe(opStatFS, time.Now())
 	ctx, done := f.interruptible(cancel, in.Pid)
@@ -47,8 +52,6 @@ func (f *fileSystem) StatFs(cancel <-chan struct{}, in *gofuse.InHeader, out *go
 		return gofuse.OK
 	}
 	quotas, err := f.vfs.Quotas(ctx, f.inode(in.NodeId))
-	for _, q := range quotas {
-		narrow(out, q)
-	}
+	showQuotas(out, quotas)
 	return statusOf(err)
 }
