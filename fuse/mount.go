@@ -77,6 +77,7 @@ func Mount(c Config) (*Mounted, error) {
 		f.procs.Close()
 		return nil, &eggs.Error{Op: "fuse.Mount", Name: path, Kind: eggs.IO, Err: err}
 	}
+	warnOfRequestTimeout(c.Logger, sysctlDir)
 	f.server = server
 	m := &Mounted{fs: f, server: server, path: path, served: make(chan struct{})}
 	m.endServing = sync.OnceFunc(func() { close(m.served) })
