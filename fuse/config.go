@@ -53,7 +53,7 @@ type Config struct {
 	// if it cannot. The default is 4 MiB where that can be set, and the kernel's own elsewhere.
 	ReadAhead int
 
-	MaxBackground int // requests of the kernel's read-ahead and write-back in flight; default 128
+	MaxBackground int // the kernel's read-ahead, writeback and RELEASE requests in flight; default 128
 
 	FileMemory  int64  // bytes of one file under construction kept in memory; default 4 MiB
 	TotalMemory int64  // the same for all files; beyond, each keeps 64 KiB; default 96 MiB

@@ -9,7 +9,11 @@
 //
 // A request waits for the cluster as long as the client does, which may be without limit. Only mounting and statfs(2)
 // always have one. When the process of a waiting request is dying, a request that changes nothing is canceled
-// (interrupt.go). Any other is answered with EINTR and goes on in the background (requests.go, killable.go).
+// (interrupt.go). Any other is answered with EINTR and goes on in the background (requests.go, killable.go). A kernel
+// that limits the age of requests aborts the connection instead, of which Mount warns (request_timeout.go).
+//
+// The kernel has a limited number of slots for read-ahead, writeback and RELEASE. So none of these handlers may wait for
+// the kernel to read or write pages. RELEASE is answered before its work begins (release.go).
 //
 // # Shutdown
 //
@@ -17,7 +21,7 @@
 // detaches the mount and closes a gate (gate.go) that refuses reads and changes with ENOTCONN. That includes FLUSH, so
 // that a file which lacks a refused write is not published as complete. Then vfs saves the open files, and Unmount
 // aborts the connection (connection.go). When umount(8) ends the connection, the open files are saved, too, but dirty
-// pages of mappings can no longer be written back.
+// pages of mappings can no longer be written back, which the shutdown reports as a loss.
 //
 // # Snapshots
 //

@@ -150,17 +150,6 @@ func (f *fileSystem) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status 
 	})
 }
 
-// Release is the end of an open file description. The shutdown drops it for the same reason, and ends the file itself.
-func (f *fileSystem) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
-	f.gated(unmeasured, func() gofuse.Status {
-		if h := f.handles.remove(in.Fh).file; h != nil {
-			f.passthrough.end(in.NodeId)
-			h.Release()
-		}
-		return gofuse.OK
-	})
-}
-
 // Fsync makes what was written durable.
 func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
 	return f.gated(opFsync, func() gofuse.Status {

@@ -38,6 +38,8 @@ type fileSystem struct {
 	passthrough    passthrough
 	measures       measures
 
+	releases chan struct{} // has an element for each handle that is being released
+
 	gate     gate
 	shutdown func() error // vfs.Shutdown, run once
 }
@@ -108,6 +110,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 		},
 	}
 	f.requests.active, f.requests.procs = map[*request]struct{}{}, f.procs
+	f.releases = make(chan struct{}, maxReleases)
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
 		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,
@@ -166,6 +169,11 @@ func (f *fileSystem) InvalidatePages(id eggs.InodeID) {
 		}
 	}
 }
+
+// Disconnected implements vfs.Connection.
+func (f *fileSystem) Disconnected() bool { return f.requests.disconnected() }
+
+var _ vfs.Connection = (*fileSystem)(nil)
 
 // InvalidateName implements vfs.Kernel.
 func (f *fileSystem) InvalidateName(dir eggs.InodeID, name string) {

@@ -21,16 +21,25 @@ type gate struct {
 	active sync.WaitGroup
 }
 
-// run handles a request, unless the gate is closed.
-func (g *gate) run(request func() gofuse.Status) gofuse.Status {
+// enter counts a request until leave is called. It reports false, and counts nothing, if the gate is closed.
+func (g *gate) enter() bool {
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	if g.closed.Load() {
-		g.mu.Unlock()
-		return refused
+		return false
 	}
 	g.active.Add(1)
-	g.mu.Unlock()
-	defer g.active.Done()
+	return true
+}
+
+func (g *gate) leave() { g.active.Done() }
+
+// run handles a request, unless the gate is closed.
+func (g *gate) run(request func() gofuse.Status) gofuse.Status {
+	if !g.enter() {
+		return refused
+	}
+	defer g.leave()
 	st := request()
 	if st == gofuse.EINTR && g.closed.Load() { // the shutdown has canceled it, and close(2) may not pass for done
 		return refused

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 )
 
 // killable wraps each handler that may wait, so that its request can be abandoned (requests.go).
@@ -33,6 +34,23 @@ func (k killable) trackEntry(in *gofuse.InHeader, o order, out *gofuse.EntryOut)
 	return func() { k.requests.end(r, func() { k.discardEntry(out) }) }
 }
 
+// trackContent is track for a request that changes the content of a node.
+func (k killable) trackContent(in *gofuse.InHeader, o order, node uint64) func() {
+	r := k.requests.begin(in, o)
+	return func() { k.requests.end(r, func() { k.discardPages(node) }) }
+}
+
+// discardPages drops the cached pages and size of a node, which the kernel updates only after a successful reply.
+func (k killable) discardPages(node uint64) { k.InvalidatePages(k.inode(node)) }
+
+// discardOpen follows an abandoned request that has opened a file with these flags, unless fh is 0.
+func (k killable) discardOpen(in gofuse.InHeader, node, fh uint64, flags uint32) {
+	if fh != 0 && flags&unix.O_TRUNC != 0 {
+		k.discardPages(node)
+	}
+	k.discardHandle(in, node, fh)
+}
+
 func (k killable) discardEntry(out *gofuse.EntryOut) {
 	if out.NodeId != 0 {
 		k.Forget(out.NodeId, 1)
@@ -41,9 +59,10 @@ func (k killable) discardEntry(out *gofuse.EntryOut) {
 
 // discardHandle closes a file as the kernel would have when its process exited.
 func (k killable) discardHandle(in gofuse.InHeader, node, fh uint64) {
-	if in.NodeId = node; fh != 0 {
+	if in.NodeId = node; fh != 0 && k.gate.enter() {
+		defer k.gate.leave()
 		k.fileSystem.Flush(nil, &gofuse.FlushIn{InHeader: in, Fh: fh})
-		k.fileSystem.Release(nil, &gofuse.ReleaseIn{InHeader: in, Fh: fh})
+		k.release(node, fh)
 	}
 }
 
@@ -51,7 +70,7 @@ func (k killable) Create(c <-chan struct{}, in *gofuse.CreateIn, name string, ou
 	o := changes(entriesOf, in.NodeId)
 	o.opens = true
 	defer k.requests.end(k.requests.begin(&in.InHeader, o), func() {
-		k.discardHandle(in.InHeader, out.NodeId, out.Fh)
+		k.discardOpen(in.InHeader, out.NodeId, out.Fh, in.Flags)
 		k.discardEntry(&out.EntryOut)
 	})
 	return k.fileSystem.Create(c, in, name, out)
@@ -59,7 +78,7 @@ func (k killable) Create(c <-chan struct{}, in *gofuse.CreateIn, name string, ou
 
 func (k killable) Open(c <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
 	r := k.requests.begin(&in.InHeader, order{opens: true})
-	defer k.requests.end(r, func() { k.discardHandle(in.InHeader, in.NodeId, out.Fh) })
+	defer k.requests.end(r, func() { k.discardOpen(in.InHeader, in.NodeId, out.Fh, in.Flags) })
 	return k.fileSystem.Open(c, in, out)
 }
 
@@ -75,14 +94,13 @@ func (k killable) SetAttr(c <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.A
 	if fh, ok := in.GetFh(); ok {
 		o.scopes[1] = scope{handleOf, fh}
 	}
-	o.waits = in.Valid&gofuse.FATTR_SIZE == 0 // the kernel holds back dirty pages during a truncate
-	defer k.track(&in.InHeader, o)()
+	if in.Valid&gofuse.FATTR_SIZE == 0 {
+		defer k.track(&in.InHeader, o)()
+	} else {
+		o.waits = false // the kernel holds back dirty pages during a truncate
+		defer k.trackContent(&in.InHeader, o, in.NodeId)()
+	}
 	return k.fileSystem.SetAttr(c, in, out)
-}
-
-func (k killable) Release(c <-chan struct{}, in *gofuse.ReleaseIn) {
-	defer k.track(&gofuse.InHeader{}, changes(handleOf, in.Fh))() // no process waits for it
-	k.fileSystem.Release(c, in)
 }
 
 func (k killable) ReadDirPlus(c <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
@@ -182,17 +200,17 @@ func (k killable) Read(c <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse
 }
 
 func (k killable) Write(c <-chan struct{}, in *gofuse.WriteIn, data []byte) (uint32, gofuse.Status) {
-	defer k.track(&in.InHeader, transfers(in.Fh))()
+	defer k.trackContent(&in.InHeader, transfers(in.Fh), in.NodeId)()
 	return k.fileSystem.Write(c, in, data)
 }
 
 func (k killable) Fallocate(c <-chan struct{}, in *gofuse.FallocateIn) gofuse.Status {
-	defer k.track(&in.InHeader, transfers(in.Fh))()
+	defer k.trackContent(&in.InHeader, transfers(in.Fh), in.NodeId)()
 	return k.fileSystem.Fallocate(c, in)
 }
 
 func (k killable) CopyFileRange(c <-chan struct{}, in *gofuse.CopyFileRangeIn) (uint32, gofuse.Status) {
-	defer k.track(&in.InHeader, transfers(in.FhOut))()
+	defer k.trackContent(&in.InHeader, transfers(in.FhOut), in.NodeIdOut)()
 	return k.fileSystem.CopyFileRange(c, in)
 }
 

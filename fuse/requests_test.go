@@ -170,3 +170,34 @@ func TestUmountWithAbandonedRequest(t *testing.T) {
 	r.eventually("the shutdown has begun", r.m.fs.gate.closed.Load)
 	r.resume()
 }
+
+// TestKilledDuringChangeOfContent: the kernel drops the pages that a call has changed only after a successful reply.
+// So the mount went on showing the old bytes of a change whose program was killed.
+func TestKilledDuringChangeOfContent(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ call, want string }{
+		"fallocate": {"import ctypes as c; c.CDLL(None).fallocate(f, 3, c.c_long(0), c.c_long(2))", "\x00\x00x"},
+		"ftruncate": {"os.ftruncate(f, 1)", "o\x00x"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newOutageMount(t)
+			r.allowChanges(true)
+			r.ok(r.succeed("f", "old"))
+			killed := r.start("f = os.open('f', os.O_RDWR); os.read(f, 3)\n" +
+				"signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1]); print(); signal.sigwait([signal.SIGUSR1])\n" +
+				c.call)
+			f := r.open("f", os.O_RDWR)
+			r.shows(f, "old")
+			r.stall("Stat")
+			r.ok(killed.Process.Signal(syscall.SIGUSR1))
+			r.eventually("the change waits", r.stalled.Load)
+			r.kill(killed, syscall.SIGKILL)
+			r.resume()
+			r.eventually("no request is left", func() bool { _, busy := r.m.fs.requests.olderThan(0); return !busy })
+			_, err := f.WriteAt([]byte("x"), 2) // so the size tells the kernel nothing
+			r.ok(err)
+			r.shows(f, c.want)
+		})
+	}
+}

@@ -269,3 +269,18 @@ func TestAbortFileSparesSuccessor(t *testing.T) {
 	r.write(abort, "1")
 	r.ok(os.WriteFile(r.path("f"), []byte("new"), 0o644))
 }
+
+// After umount -f the kernel cannot write back what was stored through a mapping. The shutdown reported no loss.
+func TestShutdownReportsMappingAfterDisconnect(t *testing.T) {
+	r := newChangeable(t)
+	r.failingMount(Config{Client: r.mem})
+	r.sh("printf old > f")
+	r.openWith("unmapped", os.O_RDWR, "saved")
+	r.storeByMapping()
+	r.ok(unix.Unmount(r.dir, unix.MNT_FORCE|unix.MNT_DETACH))
+	r.m.Wait()
+	if err := r.m.Unmount(); err == nil || !strings.Contains(err.Error(), "write back mapped pages of f: ") ||
+		strings.Contains(err.Error(), "unmapped") {
+		t.Errorf("Unmount: %v", err)
+	}
+}

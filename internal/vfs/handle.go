@@ -109,15 +109,15 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 		return ErrNotWritable
 	}
 	defer func() { f.mode().dropStalePages(false) }() // the kernel holds the last page until it has this answer
-	// The kernel has copied the bytes into its pages already. Some versions keep them there if the write fails.
-	if err := h.checkLocks(); err != nil {
-		f.inode.pages.stale.Store(true)
-		return err
+	err := h.checkLocks()
+	if err == nil {
+		err = f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback, writeback)
 	}
-	if err := f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback, writeback); err != nil {
+	if err != nil {
+		// The kernel has copied the bytes into its pages already. Some versions keep them there if the write fails.
 		f.inode.pages.stale.Store(true)
 		if writeback {
-			f.reportLoss("write back mapped pages of", err)
+			f.reportLoss(opWriteBack, err)
 		}
 		return err
 	}
@@ -200,9 +200,12 @@ func (h *Handle) dropStaleName() {
 	}
 }
 
-// Release ends the handle, after its last descriptor and mapping.
+// BeginRelease announces a Release, so that requests for the handle's locks wait for it. It does not block.
+func (h *Handle) BeginRelease() { h.closed.Store(releasing) }
+
+// Release ends the handle, after its last descriptor and mapping. It may wait for the kernel to read and write pages.
 func (h *Handle) Release() {
-	h.closed.Store(releasing)
+	h.BeginRelease()
 	h.fs.unsettled.settleFile(h.file)
 	if f := cmp.Or(h.file, h.joined.Load()); f != nil {
 		f.release(h)

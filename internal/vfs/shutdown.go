@@ -30,7 +30,18 @@ var (
 	errShutDown = eggs.E("fuse.shutdown", eggs.IO, "the mount has shut down")
 	// ErrTooLate is the cause of a step of the shutdown that was abandoned.
 	ErrTooLate = errors.New("not completed within the time limit")
+	// errDisconnected is the cause of a loss that cannot be verified: nothing tells whether a mapping had dirty pages.
+	errDisconnected = errors.New("the kernel's connection has ended: changes since the last msync(2) may be lost")
 )
+
+// opWriteBack is the operation of the shutdown that saves what programs have stored through mappings.
+const opWriteBack = "write back mapped pages of"
+
+// Connection is a Kernel whose connection to the mount can end before the shutdown.
+type Connection interface {
+	// Disconnected reports whether it has. The kernel then writes no more pages back.
+	Disconnected() bool
+}
 
 // outcome is the result of a shutdown. Files are saved concurrently, and some may never return.
 type outcome struct {
@@ -38,6 +49,7 @@ type outcome struct {
 	mu      sync.Mutex
 	unsaved map[*file]bool // files that the shutdown has not finished yet
 	saving  sync.Map       // *file: its content is on the way to an unfinished version
+	writing sync.Map       // *file: the kernel may still have dirty pages of it
 	losses  map[*file]error
 }
 
@@ -82,16 +94,25 @@ func (fs *FS) saveFiles(open map[*file]bool) {
 		fs.outcome.setUnsaved(f, true)
 		wg.Go(func() {
 			defer fs.outcome.setUnsaved(f, false)
-			// The kernel writes dirty pages back before it drops them. A later access is refused, and so raises
-			// SIGBUS.
 			if f.mappable.Load() {
-				fs.kernel.InvalidatePages(f.node)
+				f.writeBack()
 			}
 			fs.unsettled.settleFile(f)
 			f.save(wasOpen)
 		})
 	}
 	wg.Wait()
+}
+
+// writeBack has the kernel write back and drop the file's pages. A later access is refused, and so raises SIGBUS.
+func (f *file) writeBack() {
+	fs := f.fs
+	fs.outcome.writing.Store(f, nil)
+	defer fs.outcome.writing.Delete(f)
+	fs.kernel.InvalidatePages(f.node)
+	if c, ok := fs.kernel.(Connection); ok && c.Disconnected() && f.isMapped() {
+		f.reportLoss(opWriteBack, errDisconnected)
+	}
 }
 
 // save ends a file whose handles are still open. It publishes a changeable file, and content that close(2) has
@@ -188,6 +209,9 @@ func (o *outcome) errors() []error {
 		if stuck && f.info().unpublished {
 			f.reportLoss("save", ErrTooLate)
 		}
+	}
+	for f := range o.writing.Range { // only the kernel knows whether these have changed
+		f.(*file).reportLoss(opWriteBack, ErrTooLate)
 	}
 	for f := range o.saving.Range { // these have ended, and no longer count as unpublished
 		f.(*file).reportLoss("save", ErrTooLate)
