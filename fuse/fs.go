@@ -173,7 +173,10 @@ func (f *fileSystem) InvalidatePages(id eggs.InodeID) {
 // Disconnected implements vfs.Connection.
 func (f *fileSystem) Disconnected() bool { return f.requests.disconnected() }
 
-var _ vfs.Connection = (*fileSystem)(nil)
+var (
+	_ vfs.Connection    = (*fileSystem)(nil)
+	_ vfs.MappingLister = (*procfs.Inspector)(nil)
+)
 
 // InvalidateName implements vfs.Kernel.
 func (f *fileSystem) InvalidateName(dir eggs.InodeID, name string) {

@@ -29,6 +29,10 @@ func (t traced) done(op string, id eggs.InodeID, name string, start time.Time, e
 
 func (t traced) Flush(ctx context.Context) error { return vfs.Flush(ctx, t.Backend) }
 
+func (t traced) LeaseTenure(ctx context.Context, dir eggs.InodeID) uint64 {
+	return vfs.LeaseTenure(ctx, t.Backend, dir)
+}
+
 func (t traced) Lookup(ctx context.Context, dir eggs.InodeID, name string) (e client.Entry, err error) {
 	defer t.done("lookup", dir, name, time.Now(), &err)
 	return t.Backend.Lookup(ctx, dir, name)

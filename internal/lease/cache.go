@@ -76,6 +76,7 @@ type directory[A any] struct {
 	in               uint32 // its group
 	term, generation uint64 // of the lease
 	since            uint64 // the event at which it was cached
+	tenure           uint64 // see Cache.Tenure; 0: nobody has asked
 	attr             *A     // nil: unknown
 	exclusive        bool   // no other client sees a change before this one
 	writeBehind      bool   // changes may be applied locally

@@ -145,21 +145,24 @@ func descriptorAccess(pid uint32, name []byte, writes bool) Access {
 }
 
 // HasMapped reports whether a process has a shared, writable mapping of f. It can block; see Query.
-func HasMapped(pid uint32, f File) bool {
+func HasMapped(pid uint32, f File) bool { return mappedInodes(pid, f.Major, f.Minor)[f.Ino] }
+
+// mappedInodes returns the inodes of a device of which a process has a shared, writable mapping. It can block.
+func mappedInodes(pid, major, minor uint32) map[uint64]bool {
 	text, err := os.ReadFile(procPath(pid, "/maps"))
 	if err != nil {
-		return false
+		return nil
 	}
-	dev := hex2(f.Major) + ":" + hex2(f.Minor)
-	ino := strconv.FormatUint(f.Ino, 10)
+	dev, inodes := hex2(major)+":"+hex2(minor), map[uint64]bool{}
 	for line := range bytes.Lines(text) {
 		w := bytes.Fields(line) // range, permissions, offset, device, inode, path
-		if len(w) >= 5 && len(w[1]) == 4 && w[1][1] == 'w' && w[1][3] == 's' &&
-			string(w[3]) == dev && string(w[4]) == ino {
-			return true
+		if len(w) >= 5 && len(w[1]) == 4 && w[1][1] == 'w' && w[1][3] == 's' && string(w[3]) == dev {
+			if ino, err := strconv.ParseUint(string(w[4]), 10, 64); err == nil {
+				inodes[ino] = true
+			}
 		}
 	}
-	return false
+	return inodes
 }
 
 func hex2(n uint32) string {

@@ -36,6 +36,12 @@ func (in *Inspector) Mapped(pids []uint32, ino uint64) bool {
 	return mapped || !ok
 }
 
+// MappedInodes returns the inodes of the mount that a process has mapped for writing. It reports false if the process
+// cannot be inspected now.
+func (in *Inspector) MappedInodes(pid uint32) (inodes map[uint64]bool, ok bool) {
+	return Query(mapsTimeout, func() map[uint64]bool { return mappedInodes(pid, in.Major, in.Minor) })
+}
+
 // ProcessOf is the function of the same name, but also knows the threads of Remember.
 func (in *Inspector) ProcessOf(thread uint32) uint32 {
 	if d := in.departed.find(thread); d != nil {

@@ -2,18 +2,21 @@ package vfs
 
 import (
 	"context"
+	"sync/atomic"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
-// lockUse is how programs have relied on locks of a changeable file. file.io guards it.
+// lockUse is how programs have relied on locks of a changeable file. file.io guards the flags.
 type lockUse struct {
 	wasLocked    bool // since it was opened, so that its readers follow every version
 	lockedChange bool // it was locked while it had the present unpublished changes
 	// overtaken: while it was locked, it adopted a version that the lock should have excluded. What a program writes
 	// now may depend on what it read before.
 	overtaken bool
+
+	checkedIn atomic.Uint64 // the tenure of the lease in which a lock of another file has found it up to date
 }
 
 // catchUp moves a changeable file to the newest version after a lock was won, even if it is mapped or its readers would

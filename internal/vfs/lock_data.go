@@ -13,50 +13,16 @@ import (
 // one that is write-once, or belongs to another program. Each publish sends the whole file.
 const maxPublishedAtUnlock = 4 << 20
 
-// lockScope is what the locks of a file may protect: that file, and the other open files of its directory, unless
-// the locks are local. A counter lies beside its lock file, and SQLite's journal beside the database.
-type lockScope struct {
-	fs      *FS
-	locked  *openName
-	files   []*file
-	threads []uint32 // that use the lock: they opened the file, have held a lock, or are locking or unlocking it
-}
-
-// scopeOf returns the scope of a file's locks for a request of a process, which may be 0. The caller has the turn.
-func (t *locks) scopeOf(locked *openName, pid uint32) lockScope {
-	s := lockScope{fs: t.fs, locked: locked, threads: append(t.fs.inodes.openersOf(locked), locked.share.holders...)}
-	if pid != 0 {
-		s.threads = append(s.threads, pid)
-	}
-	for _, f := range t.fs.inodes.all() {
-		i := f.info()
-		beside := slices.ContainsFunc(locked.share.names, func(at dentry) bool { return at.dir == i.at.dir })
-		if !i.pending && (beside || s.isLocked(f)) {
-			s.files = append(s.files, f)
-		}
-	}
-	slices.SortFunc(s.files, func(a, b *file) int { return cmp.Compare(a.node, b.node) })
-	return s
-}
-
-func (s lockScope) isLocked(f *file) bool { return s.fs.inodes.openName(f.node) == s.locked }
-
-// usesLock reports whether one of the threads belongs to a process that uses the lock, to a descendant, or to an
-// ancestor: a shell has flock(1) lock a descriptor for it. Of another pid namespace that is assumed.
-func (s lockScope) usesLock(threads []uint32) bool {
-	related := func(a, b []uint32) bool {
-		return slices.ContainsFunc(a, func(pid uint32) bool { return pid == 0 || s.fs.procs.Related(pid, b) })
-	}
-	return len(threads) > 0 && (related(threads, s.threads) || related(s.threads, threads))
-}
-
 // catchUp makes the files in the scope of a lock that is won show what its last holder has published. A program that
 // only reads another file, and has nothing to do with the lock, keeps its version.
 func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
 	t.setWon(w.file, true)
 	s := t.scopeOf(w.file, w.PID)
-	for _, f := range s.files {
-		var err error
+	files, err := s.behind(ctx)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
 		switch name := t.fs.inodes.openName(f.node); {
 		case !f.isChangeable() && name == w.file:
 			err = writeOnce{f}.adoptNewest(ctx, name)
@@ -86,8 +52,8 @@ func (t *locks) reconcileNodes(ctx context.Context, w *lockWait) error {
 		return nil
 	}
 	s := t.scopeOf(w.file, w.PID)
-	files := slices.DeleteFunc(s.files, func(f *file) bool {
-		return !forked[f] || !s.isLocked(f) && !s.usesLock(t.fs.inodes.openersOf(t.fs.inodes.openName(f.node)))
+	files := slices.DeleteFunc(s.files(func(f *file) bool { return forked[f] }), func(f *file) bool {
+		return !s.isLocked(f) && !s.usesLock(t.fs.inodes.openersOf(t.fs.inodes.openName(f.node)))
 	})
 	for _, f := range files {
 		if f.isMapped() {
@@ -107,11 +73,13 @@ func (t *locks) reconcileNodes(ctx context.Context, w *lockWait) error {
 
 // changed returns the files with unpublished changes that the lock may protect.
 func (s lockScope) changed() (list []*file) {
-	for _, f := range s.files {
+	for _, f := range s.mapped() {
+		s.fs.kernel.InvalidatePages(f.node) // this writes them back
+	}
+	for _, f := range s.files(func(f *file) bool {
+		return f.state.unpublished() && (f.isChangeable() || f.inode.name == s.locked)
+	}) {
 		locked := s.isLocked(f)
-		if f.isChangeable() && f.isMapped() {
-			s.fs.kernel.InvalidatePages(f.node) // this writes them back
-		}
 		f.io.RLock()
 		c, size := f.changeable.Load(), f.body.Size()
 		due := f.err == nil && f.state.unpublished() && f.info().linked
@@ -218,13 +186,14 @@ func (f *file) failure() error {
 
 // isMapped reports whether a program has the file mapped for writing. io must not be held: it may be waiting for it.
 func (f *file) isMapped() bool {
-	if !f.mappable.Load() {
-		return false
-	}
+	return f.mappable.Load() && f.fs.procs.Mapped(f.possibleMappers(), sharingFile{f}.ino())
+}
+
+// possibleMappers returns the processes that may have mapped the file. io must not be held.
+func (f *file) possibleMappers() []uint32 {
 	f.io.RLock()
-	pids := slices.Concat(f.mappers, f.writersNow())
-	f.io.RUnlock()
-	return f.fs.procs.Mapped(pids, sharingFile{f}.ino())
+	defer f.io.RUnlock()
+	return slices.Concat(f.mappers, f.writersNow())
 }
 
 // adoptNewest makes a file that is open for writing, and has no changes, the one that has its name. Otherwise a program

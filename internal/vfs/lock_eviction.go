@@ -94,6 +94,7 @@ func (t *locks) settleEvicted(by *Handle, file *openName, pid uint32) {
 	for _, f := range slices.Concat(scope.changed(), scope.drafts()) {
 		f.abandonChanges(s.eviction)
 	}
+	scope.uncheck()
 	if _, err := t.sendWriteBehind(); err != nil { // it has to meet the fence
 		return
 	}
@@ -104,7 +105,7 @@ func (t *locks) settleEvicted(by *Handle, file *openName, pid uint32) {
 // drafts returns the unpublished write-once files of the programs that use the lock. An unlock leaves most of them to
 // their close, which after an eviction would replace what the next holder has published.
 func (s lockScope) drafts() (list []*file) {
-	for _, f := range s.files {
+	for _, f := range s.files(func(f *file) bool { return f.state.unpublished() }) {
 		f.io.RLock()
 		due := !f.isChangeable() && f.state.unpublished() && f.blank == notBlank && f.info().linked
 		f.io.RUnlock()

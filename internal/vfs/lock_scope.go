@@ -1,0 +1,191 @@
+package vfs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+const (
+	// maxLookups is how many files of a directory a lock looks up one by one. For more it lists the directory.
+	maxLookups = 8
+	// namesPerLookup is how many names of a listing take about as long as a request for one name.
+	namesPerLookup = 64
+	// maxMappingSearches is for how many files an unlock searches the mappings of their processes one by one.
+	maxMappingSearches = 4
+)
+
+// lockScope is what the locks of a file may protect: that file, and the other open files of its directory, unless
+// the locks are local. A counter lies beside its lock file, and SQLite's journal beside the database.
+//
+// A program may lock thousands of files in a directory. So the files that need work are selected in memory, and those
+// that need none cost neither a request nor a read of /proc.
+type lockScope struct {
+	fs      *FS
+	locked  *openName
+	threads []uint32        // that use the lock: they opened the file, have held a lock, or are locking or unlocking it
+	users   map[uint32]bool // the results of usesLock, by thread
+}
+
+// scopeOf returns the scope of a file's locks for a request of a process, which may be 0. The caller has the turn.
+func (t *locks) scopeOf(locked *openName, pid uint32) lockScope {
+	s := lockScope{fs: t.fs, locked: locked, users: map[uint32]bool{}}
+	s.threads = append(t.fs.inodes.openersOf(locked), locked.share.holders...)
+	if pid != 0 {
+		s.threads = append(s.threads, pid)
+	}
+	return s
+}
+
+// files returns some files of the scope, in the order of their nodes. which is called with inodeTable.mu held.
+func (s lockScope) files(which func(*file) bool) (list []*file) {
+	t := s.fs.inodes
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for f := range t.open {
+		if !f.pending && which(f) && (f.inode.name == s.locked ||
+			slices.ContainsFunc(s.locked.share.names, func(at dentry) bool { return at.dir == f.at.dir })) {
+			list = append(list, f)
+		}
+	}
+	slices.SortFunc(list, func(a, b *file) int { return cmp.Compare(a.node, b.node) })
+	return list
+}
+
+func (s lockScope) isLocked(f *file) bool { return s.fs.inodes.openName(f.node) == s.locked }
+
+// usesLock reports whether one of the threads belongs to a process that uses the lock, to a descendant, or to an
+// ancestor: a shell has flock(1) lock a descriptor for it. Of another pid namespace that is assumed.
+func (s lockScope) usesLock(threads []uint32) bool {
+	related := func(a, b []uint32) bool {
+		return slices.ContainsFunc(a, func(pid uint32) bool { return pid == 0 || s.fs.procs.Related(pid, b) })
+	}
+	return slices.ContainsFunc(threads, func(thread uint32) bool {
+		uses, known := s.users[thread]
+		if one := []uint32{thread}; !known {
+			uses = related(one, s.threads) || related(s.threads, one)
+			s.users[thread] = uses
+		}
+		return uses
+	})
+}
+
+// LeaseTenure calls client.Client.LeaseTenure, or returns 0 for a backend that lacks it and so has no leases.
+func LeaseTenure(ctx context.Context, b Backend, dir eggs.InodeID) uint64 {
+	if c, ok := b.(interface {
+		LeaseTenure(context.Context, eggs.InodeID) uint64
+	}); ok {
+		return c.LeaseTenure(ctx, dir)
+	}
+	return 0
+}
+
+// behind returns the locked file, and the other changeable files that have failed or may lack a newer version. A file
+// that is found up to date is not checked again while the mount keeps its lease on the directory.
+func (s lockScope) behind(ctx context.Context) ([]*file, error) {
+	list := s.files(func(f *file) bool { return f.inode.name == s.locked })
+	var dirs []eggs.InodeID
+	for _, at := range s.locked.share.names {
+		if slices.Contains(dirs, at.dir) {
+			continue
+		}
+		dirs = append(dirs, at.dir)
+		tenure := LeaseTenure(ctx, s.fs.client, at.dir) // before the names are read
+		unchecked := s.files(func(f *file) bool {
+			c := f.changeable.Load()
+			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure) && f.at.dir == at.dir &&
+				f.inode.name != s.locked
+		})
+		targetOf, err := s.fs.targetsIn(ctx, at.dir, len(unchecked))
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range unchecked {
+			i, c := f.info(), f.changeable.Load()
+			switch target, err := targetOf(i.at); {
+			case err != nil:
+				return nil, err
+			case i.linked && target != i.id || f.failure() != nil:
+				list = append(list, f)
+			case c != nil && i.linked:
+				c.checkedIn.Store(tenure)
+			}
+		}
+	}
+	return list, nil
+}
+
+// uncheck makes the next lock look at all files of the scope again, since some may have failed.
+func (s lockScope) uncheck() {
+	for _, c := range changeableOf(s.files((*file).isChangeable)) {
+		c.checkedIn.Store(0)
+	}
+}
+
+// targetsIn returns a function that finds what a name refers to, or 0. It is about to be asked for n names of dir.
+func (fs *FS) targetsIn(ctx context.Context, dir eggs.InodeID, n int) (func(dentry) (eggs.InodeID, error), error) {
+	listed, complete := map[string]eggs.InodeID{}, n > maxLookups
+	if complete {
+		for page, err := range client.EntryPages(ctx, fs.client, dir, min(n*namesPerLookup, nextPage), false) {
+			if err != nil && eggs.KindOf(err) != eggs.NotExist {
+				return nil, err
+			}
+			for _, e := range page {
+				listed[e.Name] = e.Target
+			}
+			if complete = len(listed) < n*namesPerLookup; !complete {
+				break
+			}
+		}
+	}
+	return func(at dentry) (eggs.InodeID, error) {
+		if target, ok := listed[at.name]; at.dir == dir && (ok || complete) {
+			return target, nil
+		}
+		e, err := fs.client.Lookup(ctx, at.dir, at.name)
+		if eggs.KindOf(err) == eggs.NotExist {
+			return 0, nil
+		}
+		return e.Target, err
+	}, nil
+}
+
+// MappingLister is Processes that can list all mappings of a process at once. procfs.Inspector documents the method.
+type MappingLister interface {
+	MappedInodes(pid uint32) (inodes map[uint64]bool, ok bool)
+}
+
+// mapped returns the changeable files that programs have mapped for writing. An empty file has no pages.
+func (s lockScope) mapped() []*file {
+	list := s.files(func(f *file) bool { return f.mappable.Load() && f.isChangeable() && !f.isEmpty() })
+	lister, ok := s.fs.procs.(MappingLister)
+	if !ok || len(list) <= maxMappingSearches {
+		return slices.DeleteFunc(list, func(f *file) bool { return !f.isMapped() })
+	}
+	type mappings struct {
+		inodes map[uint64]bool
+		known  bool
+	}
+	byProcess := map[uint32]*mappings{}
+	return slices.DeleteFunc(list, func(f *file) bool {
+		return !slices.ContainsFunc(f.possibleMappers(), func(pid uint32) bool {
+			m := byProcess[pid]
+			if m == nil {
+				m = &mappings{}
+				m.inodes, m.known = lister.MappedInodes(pid)
+				byProcess[pid] = m
+			}
+			return !m.known || m.inodes[sharingFile{f}.ino()]
+		})
+	})
+}
+
+// isEmpty reports whether the file has no content. It takes only meta.
+func (f *file) isEmpty() bool {
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	return f.attr.Size == 0
+}
