@@ -21,6 +21,8 @@ type (
 	LockRange = registration.LockRange
 	// LockConflict is the LockRange of another Client, which runs on Host.
 	LockConflict = registration.LockConflict
+	// FileLocks are locked Ranges, the Files that they are on, and whether they are Widened from locks for reading.
+	FileLocks = registration.FileLocks
 )
 
 // The kinds of locks: those of flock(2), and those of fcntl(2).
@@ -48,7 +50,19 @@ type Locker interface {
 	CheckLocks(ctx context.Context, dir eggs.InodeID) error
 }
 
-var _ Locker = (*Client)(nil)
+// FileLocker is a Locker whose locks survive a rename of their file within its directory, from protocol 13 on. *Client
+// implements it.
+type FileLocker interface {
+	// SetFileLocks is Locker.SetLocks, but locks on one of l.Files conflict under any name of the directory.
+	SetFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (*LockConflict, error)
+	// TestFileLocks returns the lock that SetFileLocks would, and sets nothing.
+	TestFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (*LockConflict, error)
+}
+
+var (
+	_ Locker     = (*Client)(nil)
+	_ FileLocker = (*Client)(nil)
+)
 
 var errLocalLocks = eggs.E("", eggs.Unsupported, "locks need a cluster of protocol 8, and a key that may write")
 
@@ -61,10 +75,17 @@ func (c *Client) SharesLocks() bool {
 func (c *Client) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, ranges []LockRange) (
 	*LockConflict, error,
 ) {
+	return c.SetFileLocks(ctx, dir, name, kind, FileLocks{Ranges: ranges})
+}
+
+// SetFileLocks implements FileLocker.
+func (c *Client) SetFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (
+	*LockConflict, error,
+) {
 	if !c.SharesLocks() {
 		return nil, fail("SetLocks", dir, name, errLocalLocks)
 	}
-	conflict, err := c.registrations.SetLocks(ctx, dir, name, kind, ranges)
+	conflict, err := c.registrations.SetLocks(ctx, dir, name, kind, l)
 	return conflict, failIn("SetLocks", dir, name, err)
 }
 
@@ -72,10 +93,17 @@ func (c *Client) SetLocks(ctx context.Context, dir eggs.InodeID, name string, ki
 func (c *Client) TestLock(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, r LockRange) (
 	*LockConflict, error,
 ) {
+	return c.TestFileLocks(ctx, dir, name, kind, FileLocks{Ranges: []LockRange{r}})
+}
+
+// TestFileLocks implements FileLocker.
+func (c *Client) TestFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (
+	*LockConflict, error,
+) {
 	if !c.SharesLocks() {
 		return nil, fail("TestLock", dir, name, errLocalLocks)
 	}
-	conflict, err := c.registrations.TestLock(ctx, dir, name, kind, r)
+	conflict, err := c.registrations.TestLock(ctx, dir, name, kind, l)
 	return conflict, failIn("TestLock", dir, name, err)
 }
 

@@ -57,7 +57,16 @@ func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (*vfs.Handl
 	}
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
-	return f.vfs.Open(ctx, callerOf(&in.InHeader, in.Mode&gofuse.OPEN_KILL_SUIDGID != 0), f.inode(in.NodeId), in.Flags)
+	c := callerOf(&in.InHeader, in.Mode&gofuse.OPEN_KILL_SUIDGID != 0)
+	h, err := f.vfs.Open(ctx, c, f.inode(in.NodeId), in.Flags)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.CheckMappable(); err != nil {
+		h.Release()
+		return nil, err
+	}
+	return h, nil
 }
 
 // replyOpen gives the kernel a handle, and tells it how to cache the file.

@@ -13,6 +13,7 @@ import (
 // traced logs every request to the cluster, for --debug. It does not log reads and writes of content, but publishes.
 type traced struct {
 	vfs.Backend
+	vfs.LockBackend
 	log *slog.Logger
 }
 
@@ -28,10 +29,6 @@ func (t traced) done(op string, id eggs.InodeID, name string, start time.Time, e
 }
 
 func (t traced) Flush(ctx context.Context) error { return vfs.Flush(ctx, t.Backend) }
-
-func (t traced) LeaseTenure(ctx context.Context, dir eggs.InodeID) uint64 {
-	return vfs.LeaseTenure(ctx, t.Backend, dir)
-}
 
 func (t traced) Lookup(ctx context.Context, dir eggs.InodeID, name string) (e client.Entry, err error) {
 	defer t.done("lookup", dir, name, time.Now(), &err)

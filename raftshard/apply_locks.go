@@ -2,6 +2,7 @@ package raftshard
 
 import (
 	"fmt"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
@@ -14,12 +15,16 @@ func (g registrar) setLocks(v *wire.SetLocks) (*wire.Result, error) {
 	if gone != nil {
 		return nil, gone
 	}
-	out, err := testLocks(g.a.tx, r.dir, r.client, v.Locks)
+	l, err := g.storable(r, v.Locks)
+	if err != nil {
+		return nil, err
+	}
+	out, err := testLocks(g.a.tx, r.dir, r.client, l)
 	if err != nil {
 		return nil, err
 	}
 	if out.Conflict == nil {
-		g.putLocks(r, v.Locks)
+		g.putLocks(r, l)
 		err = g.store(r)
 	}
 	return &wire.Result{Result: &wire.Result_LocksSet{LocksSet: out}}, err
@@ -28,7 +33,11 @@ func (g registrar) setLocks(v *wire.SetLocks) (*wire.Result, error) {
 // replaceLocks records the locks of a client that returns its delegation. They can conflict only if it has none.
 func (g registrar) replaceLocks(r *registration, all []*wire.NameLocks) error {
 	g.dropNames(r, classFlock, classPosix)
-	for _, l := range all {
+	for _, sent := range all {
+		l, err := g.storable(r, sent)
+		if err != nil {
+			return err
+		}
 		out, err := testLocks(g.a.tx, r.dir, r.client, l)
 		if err != nil {
 			return err
@@ -41,6 +50,24 @@ func (g registrar) replaceLocks(r *registration, all []*wire.NameLocks) error {
 	return nil
 }
 
+// storable returns locks without what the shard does not record of them. Locks that began without files get none: after
+// an upgrade, weakening them could otherwise meet a conflict.
+func (g registrar) storable(r *registration, sent *wire.NameLocks) (*wire.NameLocks, error) {
+	l := &wire.NameLocks{Name: sent.GetName(), Kind: sent.GetKind(), Ranges: sent.GetRanges()}
+	if g.a.version() < wire.LockFilesVersion {
+		return l, nil
+	}
+	if n := len(sent.GetFiles()); n > wire.MaxLockFiles {
+		return nil, fail(eggs.TooLarge, r.dir, l.Name, fmt.Sprintf(
+			"locks on %d files; the limit is %d", n, wire.MaxLockFiles))
+	}
+	old, held := load[wire.NameLocks](g.a.tx, lockKey(r.dir, lockClass(l.Kind), l.Name, r.client))
+	if l.Widened = sent.GetWidened(); !held || len(old.Files) > 0 {
+		l.Files = slices.Compact(slices.Sorted(slices.Values(sent.GetFiles())))
+	}
+	return l, nil
+}
+
 func (g registrar) putLocks(r *registration, l *wire.NameLocks) {
 	class := lockClass(l.Kind)
 	if len(l.Ranges) == 0 {
@@ -48,7 +75,21 @@ func (g registrar) putLocks(r *registration, l *wire.NameLocks) {
 		return
 	}
 	g.addName(r, class, l.Name)
-	g.a.tx.Set(lockKey(r.dir, class, l.Name, r.client), encode(&wire.NameLocks{Ranges: l.Ranges}))
+	g.unindexLocks(r, class, l.Name)
+	stored := &wire.NameLocks{Ranges: l.Ranges, Files: l.Files, Widened: l.Widened}
+	g.a.tx.Set(lockKey(r.dir, class, l.Name, r.client), encode(stored))
+	for _, file := range l.Files {
+		g.a.tx.Set(lockedFileKey(r.dir, class, file, r.client, l.Name), nil)
+	}
+}
+
+// unindexLocks removes a client's locks on a name from the index by file.
+func (g registrar) unindexLocks(r *registration, class byte, name string) {
+	if old, ok := load[wire.NameLocks](g.a.tx, lockKey(r.dir, class, name, r.client)); ok {
+		for _, file := range old.Files {
+			g.a.tx.Delete(lockedFileKey(r.dir, class, file, r.client, name))
+		}
+	}
 }
 
 // testLocks returns the first lock of another client that conflicts with l. It fails with Locked if only a delegate
@@ -64,8 +105,8 @@ func testLocks(r statestore.Reader, dir eggs.InodeID, client uint64, l *wire.Nam
 	if err := checkDelegation(r, dir, l.Name, client); err != nil {
 		return nil, err
 	}
-	scanConflicts(r, dir, client, l, func(other uint64, held *wire.LockRange) bool {
-		out.Conflict = &wire.LockConflict{Client: other, Range: held}
+	scanConflictingLocks(r, dir, client, l, func(c *wire.LockConflict) bool {
+		out.Conflict = c
 		return false
 	})
 	if c := out.Conflict; c != nil {
@@ -94,19 +135,45 @@ func checkLocks(dir eggs.InodeID, l *wire.NameLocks) error {
 	return nil
 }
 
-// scanConflicts calls f for each other client that has a range in conflict with l, until f returns false.
+// scanConflicts calls f for each range of another client that scanConflictingLocks finds, until f returns false.
 func scanConflicts(r statestore.Reader, dir eggs.InodeID, client uint64, l *wire.NameLocks,
 	f func(other uint64, held *wire.LockRange) bool,
 ) {
-	prefix := lockPrefix(dir, lockClass(l.GetKind()), l.GetName())
-	r.Scan(prefix, after(prefix), false, func(k, v []byte) bool {
-		other, held := u64(k[len(k)-8:]), &wire.NameLocks{}
-		if other == client || held.UnmarshalVT(v) != nil {
+	scanConflictingLocks(r, dir, client, l, func(c *wire.LockConflict) bool { return f(c.Client, c.Range) })
+}
+
+// scanConflictingLocks calls f for other clients' locks that conflict with l, until it returns false: those on its
+// name, and then those on one of its files under another name.
+func scanConflictingLocks(r statestore.Reader, dir eggs.InodeID, client uint64, l *wire.NameLocks,
+	f func(*wire.LockConflict) bool,
+) {
+	class, more := lockClass(l.GetKind()), true
+	check := func(other uint64, stored []byte) bool {
+		held := &wire.NameLocks{}
+		if other == client || held.UnmarshalVT(stored) != nil {
 			return true
 		}
-		x := firstConflict(held.Ranges, l.GetRanges())
-		return x == nil || f(other, x)
-	})
+		if x := firstConflict(held.Ranges, l.GetRanges()); x != nil {
+			more = f(&wire.LockConflict{Client: other, Range: x, Widened: held.Widened})
+		}
+		return more
+	}
+	prefix := lockPrefix(dir, class, l.GetName())
+	r.Scan(prefix, after(prefix), false, func(k, v []byte) bool { return check(u64(k[len(k)-8:]), v) })
+	for _, file := range l.GetFiles()[:min(len(l.GetFiles()), wire.MaxLockFiles)] {
+		if !more {
+			return
+		}
+		prefix := filePrefix(dir, class, file)
+		r.Scan(prefix, after(prefix), false, func(k, _ []byte) bool {
+			other, name := u64(k[len(prefix):]), string(k[len(prefix)+8:])
+			if name == l.Name {
+				return true
+			}
+			stored, _ := r.Get(lockKey(dir, class, name, other))
+			return check(other, stored)
+		})
+	}
 }
 
 // firstConflict returns the first range of held that overlaps one of wanted, where one of the two is a write lock.

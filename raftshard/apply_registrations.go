@@ -279,6 +279,7 @@ func (g registrar) dropName(r *registration, class byte, name string) {
 	case classReserved:
 		g.a.tx.Delete(exclusiveKey(r.dir, name))
 	case classFlock, classPosix:
+		g.unindexLocks(r, class, name)
 		g.a.tx.Delete(lockKey(r.dir, class, name, r.client))
 	}
 }

@@ -75,6 +75,13 @@ func (c *checker) registeredName(g *registration, class byte, name string, owned
 			return
 		}
 		owned[tableLocks]++
+		for _, file := range l.Files {
+			if _, ok := c.r.Get(lockedFileKey(g.dir, class, file, g.client, name)); ok {
+				owned[tableLocks]++
+			} else {
+				c.fault(51, "%v %q: the locks of client %016x are not in the index by file", g.dir, name, g.client)
+			}
+		}
 		if l.Name = name; class == classPosix {
 			l.Kind = wire.NameLocks_POSIX
 		}

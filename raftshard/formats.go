@@ -54,7 +54,8 @@ import (
 //	'N' dir class(1) client name  nothing: a name of the registration that is 'r' reserved, 'w' being written, or
 //	                            locked by 'f' flock or 'p' fcntl
 //	'E' dir name                the client that has reserved the name
-//	'K' dir class(1) name 0 client  wire.NameLocks, only the ranges
+//	'K' dir class(1) name 0 client  wire.NameLocks, without name and kind
+//	'K' dir 'i' class(1) file client name  nothing: those locks are on the file. Since version 13
 //
 // Both kinds of edge sort by (directory, hash, name), which is the order of a
 // listing's cursor. A name has no NUL, so that one name's snapshot edges are together even

@@ -84,6 +84,7 @@ func (g *registration) listed(r statestore.Reader) *wire.Registration {
 			if !ok {
 				continue
 			}
+			l.Files = nil
 			if size += l.SizeVT(); size > maxAnswer {
 				l.Ranges = l.Ranges[:min(1, len(l.Ranges))]
 			}

@@ -17,6 +17,9 @@ const (
 	classPosix    = 'p'
 )
 
+// classByFile marks the keys of tableLocks that are the index by file.
+const classByFile = 'i'
+
 var nameClasses = []byte{classReserved, classWriting, classFlock, classPosix}
 
 func lockClass(kind wire.NameLocks_Kind) byte {
@@ -37,6 +40,15 @@ func lockPrefix(dir eggs.InodeID, class byte, name string) []byte {
 
 func lockKey(dir eggs.InodeID, class byte, name string, client uint64) []byte {
 	return binary.BigEndian.AppendUint64(lockPrefix(dir, class, name), client)
+}
+
+// filePrefix is what the keys in the index of one class of locks on a file begin with.
+func filePrefix(dir eggs.InodeID, class byte, file uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(key1(tableLocks, dir), classByFile, class), file)
+}
+
+func lockedFileKey(dir eggs.InodeID, class byte, file, client uint64, name string) []byte {
+	return append(binary.BigEndian.AppendUint64(filePrefix(dir, class, file), client), name...)
 }
 
 // registration is a stored registration.

@@ -642,10 +642,15 @@ func (x *Delegate) GetProcess() *Process {
 
 // NameLocks are one client's locks of one kind on a name. Locks of different kinds never conflict.
 type NameLocks struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Kind          NameLocks_Kind         `protobuf:"varint,2,opt,name=kind,proto3,enum=eggs.wire.NameLocks_Kind" json:"kind,omitempty"`
-	Ranges        []*LockRange           `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"` // in increasing order, without overlap
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Kind   NameLocks_Kind         `protobuf:"varint,2,opt,name=kind,proto3,enum=eggs.wire.NameLocks_Kind" json:"kind,omitempty"`
+	Ranges []*LockRange           `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"` // in increasing order, without overlap
+	// The files that the locks are on. They also conflict with locks on one of these files under another name of the
+	// directory. Locks that began without files get none until they have ended. Since version 13.
+	Files []uint64 `protobuf:"fixed64,4,rep,packed,name=files,proto3" json:"files,omitempty"`
+	// A lock for reading is held as one for writing, because its holders share memory. Since version 13.
+	Widened       bool `protobuf:"varint,5,opt,name=widened,proto3" json:"widened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -699,6 +704,20 @@ func (x *NameLocks) GetRanges() []*LockRange {
 		return x.Ranges
 	}
 	return nil
+}
+
+func (x *NameLocks) GetFiles() []uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *NameLocks) GetWidened() bool {
+	if x != nil {
+		return x.Widened
+	}
+	return false
 }
 
 type LockRange struct {
@@ -872,6 +891,7 @@ type LockConflict struct {
 	Client        uint64                 `protobuf:"fixed64,1,opt,name=client,proto3" json:"client,omitempty"`
 	Process       *Process               `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"`
 	Range         *LockRange             `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
+	Widened       bool                   `protobuf:"varint,4,opt,name=widened,proto3" json:"widened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -925,6 +945,13 @@ func (x *LockConflict) GetRange() *LockRange {
 		return x.Range
 	}
 	return nil
+}
+
+func (x *LockConflict) GetWidened() bool {
+	if x != nil {
+		return x.Widened
+	}
+	return false
 }
 
 // TestLock returns what SetLocks would, and sets nothing. The client needs no registration.
@@ -1444,11 +1471,13 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\rregistrations\x18\x01 \x01(\rR\rregistrations\"P\n" +
 	"\bDelegate\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12,\n" +
-	"\aprocess\x18\x02 \x01(\v2\x12.eggs.wire.ProcessR\aprocess\"\x9a\x01\n" +
+	"\aprocess\x18\x02 \x01(\v2\x12.eggs.wire.ProcessR\aprocess\"\xca\x01\n" +
 	"\tNameLocks\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x19.eggs.wire.NameLocks.KindR\x04kind\x12,\n" +
-	"\x06ranges\x18\x03 \x03(\v2\x14.eggs.wire.LockRangeR\x06ranges\"\x1c\n" +
+	"\x06ranges\x18\x03 \x03(\v2\x14.eggs.wire.LockRangeR\x06ranges\x12\x14\n" +
+	"\x05files\x18\x04 \x03(\x06R\x05files\x12\x18\n" +
+	"\awidened\x18\x05 \x01(\bR\awidened\"\x1c\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05FLOCK\x10\x00\x12\t\n" +
 	"\x05POSIX\x10\x01\"[\n" +
@@ -1461,11 +1490,12 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\v2\x19.eggs.wire.RegistrationIdR\x02id\x12*\n" +
 	"\x05locks\x18\x02 \x01(\v2\x14.eggs.wire.NameLocksR\x05locks\"?\n" +
 	"\bLocksSet\x123\n" +
-	"\bconflict\x18\x01 \x01(\v2\x17.eggs.wire.LockConflictR\bconflict\"\x80\x01\n" +
+	"\bconflict\x18\x01 \x01(\v2\x17.eggs.wire.LockConflictR\bconflict\"\x9a\x01\n" +
 	"\fLockConflict\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\x06R\x06client\x12,\n" +
 	"\aprocess\x18\x02 \x01(\v2\x12.eggs.wire.ProcessR\aprocess\x12*\n" +
-	"\x05range\x18\x03 \x01(\v2\x14.eggs.wire.LockRangeR\x05range\"`\n" +
+	"\x05range\x18\x03 \x01(\v2\x14.eggs.wire.LockRangeR\x05range\x12\x18\n" +
+	"\awidened\x18\x04 \x01(\bR\awidened\"`\n" +
 	"\bTestLock\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\x06R\x06client\x12*\n" +

@@ -30,6 +30,44 @@ type LockConflict struct {
 	LockRange
 	Client ClientID
 	Host   string
+
+	Widened bool // as in FileLocks
+}
+
+// FileLocks are a client's locks of one kind on a name. Below protocol 13 shards record only the ranges.
+type FileLocks struct {
+	Ranges []LockRange // in order, and disjoint
+	// Files are what the locks are on. They conflict with locks on one of these under another name of the directory, and
+	// so survive a rename. Only wire.MaxLockFiles of them count, and a call that weakens locks adds none.
+	Files []eggs.InodeID
+	// Widened tells other clients that a lock for reading is held as one for writing, because its holders share memory.
+	Widened bool
+}
+
+// replacing returns a copy of l with the files that count when it replaces old, and whether it needs nothing more.
+func (l FileLocks) replacing(old FileLocks) (next FileLocks, weaker bool) {
+	if len(l.Ranges) == 0 {
+		return FileLocks{}, true
+	}
+	next = FileLocks{Ranges: slices.Clone(l.Ranges), Widened: l.Widened}
+	next.Files = slices.DeleteFunc(slices.Clone(old.Files), func(id eggs.InodeID) bool {
+		return !slices.Contains(l.Files, id)
+	})
+	weaker = covers(old.Ranges, l.Ranges)
+	if weaker && (len(next.Files) < len(old.Files) || !covers(l.Ranges, old.Ranges)) {
+		return next, true
+	}
+	for _, id := range l.Files {
+		if len(next.Files) < wire.MaxLockFiles && !slices.Contains(next.Files, id) {
+			next.Files, weaker = append(next.Files, id), false
+		}
+	}
+	return next, weaker
+}
+
+// Equal reports whether two values have the same content.
+func (l FileLocks) Equal(other FileLocks) bool {
+	return slices.Equal(l.Ranges, other.Ranges) && slices.Equal(l.Files, other.Files) && l.Widened == other.Widened
 }
 
 type lockKey struct {
@@ -40,7 +78,7 @@ type lockKey struct {
 // lockRequest asks the shard for more than the client has.
 type lockRequest struct {
 	lockKey
-	ranges []LockRange
+	locks FileLocks
 
 	done     bool // it is answered, or its caller has left
 	conflict *LockConflict
@@ -52,47 +90,47 @@ var errUnsupported = eggs.E("", eggs.Unsupported,
 
 // SetLocks replaces the client's locks of one kind on a name, unless another client's lock conflicts. Calls for one
 // name and kind must not overlap. After an error the old ranges stand, unless the new ones only weaken them.
-func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, ranges []LockRange) (
+func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (
 	*LockConflict, error,
 ) {
 	if !t.Supported() {
 		return nil, errUnsupported
 	}
-	if err := checkLocks(name, kind, ranges); err != nil {
+	if err := checkLocks(name, kind, l.Ranges); err != nil {
 		return nil, err
 	}
-	key, ranges := lockKey{name, kind}, slices.Clone(ranges)
+	key := lockKey{name, kind}
 	d := t.enter(dir)
 	defer t.leave(d)
-	weaker := covers(d.locks[key], ranges)
+	l, weaker := l.replacing(d.locks[key])
 	switch {
-	case slices.Equal(d.locks[key], ranges) && !d.unsent[key]:
-		if len(ranges) == 0 {
+	case l.Equal(d.locks[key]) && !d.unsent[key]:
+		if len(l.Ranges) == 0 {
 			return nil, nil
 		}
 		return nil, t.awaitTrust(ctx, d)
 	case d.evicted && !weaker:
 		return nil, errEvicted(dir)
 	case d.evicted:
-		d.setLocks(key, ranges)
+		d.setLocks(key, l)
 		return nil, nil
 	}
-	if g := t.deciding(d, len(ranges)); g != nil {
+	if g := t.deciding(d, len(l.Ranges)); g != nil {
 		g.decided = t.cfg.Clock()
-		if d.setLocks(key, ranges); d.ranges == 0 {
+		if d.setLocks(key, l); d.ranges == 0 {
 			t.flushAcknowledged(d)
 		}
 		return nil, nil
 	}
 	if weaker {
-		return nil, t.weakenLocks(ctx, d, key, ranges)
+		return nil, t.weakenLocks(ctx, d, key, l)
 	}
-	return t.acquireLocks(ctx, d, key, ranges)
+	return t.acquireLocks(ctx, d, key, l)
 }
 
 // weakenLocks has the shard weaken locks, after the changes that were acknowledged under them. mu is held.
-func (t *Table) weakenLocks(ctx context.Context, d *directory, key lockKey, ranges []LockRange) error {
-	d.setLocks(key, ranges)
+func (t *Table) weakenLocks(ctx context.Context, d *directory, key lockKey, l FileLocks) error {
+	d.setLocks(key, l)
 	d.unsent[key] = true
 	t.flushAcknowledged(d)
 	if err := t.await(ctx, d, func() bool { return d.flushes == 0 }); err != nil {
@@ -104,12 +142,12 @@ func (t *Table) weakenLocks(ctx context.Context, d *directory, key lockKey, rang
 
 // acquireLocks gets stronger locks from the shard. A grant counts only while its registration is trusted: a stalled
 // client may read it after its eviction. mu is held.
-func (t *Table) acquireLocks(ctx context.Context, d *directory, key lockKey, ranges []LockRange) (
+func (t *Table) acquireLocks(ctx context.Context, d *directory, key lockKey, l FileLocks) (
 	*LockConflict, error,
 ) {
 	for {
 		old := d.locks[key]
-		if conflict, err := t.requestLocks(ctx, d, key, ranges); conflict != nil || err != nil {
+		if conflict, err := t.requestLocks(ctx, d, key, l); conflict != nil || err != nil {
 			return conflict, err
 		}
 		err := t.awaitTrust(ctx, d)
@@ -127,10 +165,10 @@ func (t *Table) acquireLocks(ctx context.Context, d *directory, key lockKey, ran
 }
 
 // requestLocks asks the shard once. mu is held.
-func (t *Table) requestLocks(ctx context.Context, d *directory, key lockKey, ranges []LockRange) (
+func (t *Table) requestLocks(ctx context.Context, d *directory, key lockKey, l FileLocks) (
 	*LockConflict, error,
 ) {
-	q := &lockRequest{lockKey: key, ranges: ranges}
+	q := &lockRequest{lockKey: key, locks: l}
 	d.requests = append(d.requests, q)
 	if err := t.await(ctx, d, func() bool { return q.done }); err != nil {
 		d.answer(q, nil, err)
@@ -176,9 +214,9 @@ func covers(held, wanted []LockRange) bool {
 	return true
 }
 
-func (d *directory) setLocks(key lockKey, ranges []LockRange) {
-	d.ranges += len(ranges) - len(d.locks[key])
-	if d.locks[key] = ranges; len(ranges) == 0 {
+func (d *directory) setLocks(key lockKey, l FileLocks) {
+	d.ranges += len(l.Ranges) - len(d.locks[key].Ranges)
+	if d.locks[key] = l; len(l.Ranges) == 0 {
 		delete(d.locks, key)
 	}
 	d.evicted = d.evicted && d.ranges > 0
@@ -198,9 +236,12 @@ func (d *directory) failRequests(err error) {
 	}
 }
 
-func (k lockKey) wire(ranges []LockRange) *wire.NameLocks {
-	w := &wire.NameLocks{Name: k.name, Kind: wire.NameLocks_Kind(k.kind)}
-	for _, r := range ranges {
+func (k lockKey) wire(l FileLocks) *wire.NameLocks {
+	w := &wire.NameLocks{Name: k.name, Kind: wire.NameLocks_Kind(k.kind), Widened: l.Widened}
+	for _, id := range l.Files {
+		w.Files = append(w.Files, uint64(id))
+	}
+	for _, r := range l.Ranges {
 		w.Ranges = append(w.Ranges, &wire.LockRange{Start: r.Start, End: r.End, Write: r.Write, Pid: r.PID})
 	}
 	return w
@@ -214,11 +255,12 @@ func conflictOf(set *wire.LocksSet) *LockConflict {
 	r := c.Range
 	return &LockConflict{
 		LockRange{r.GetStart(), r.GetEnd(), r.GetWrite(), r.GetPid()}, ClientID(c.Client), c.Process.GetHost(),
+		c.Widened,
 	}
 }
 
-// TestLock returns a lock of another client that conflicts with r, or nil.
-func (t *Table) TestLock(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, r LockRange) (
+// TestLock returns a lock of another client that conflicts with l, or nil.
+func (t *Table) TestLock(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (
 	*LockConflict, error,
 ) {
 	if !t.Supported() {
@@ -234,7 +276,7 @@ func (t *Table) TestLock(ctx context.Context, dir eggs.InodeID, name string, kin
 	ans, err := t.query(ctx, &wire.ShardQuery{
 		Shard: uint32(dir.Shard()),
 		Query: &wire.ShardQuery_TestLock{TestLock: &wire.TestLock{
-			Dir: uint64(dir), Client: uint64(t.cfg.ID), Locks: lockKey{name, kind}.wire([]LockRange{r}),
+			Dir: uint64(dir), Client: uint64(t.cfg.ID), Locks: lockKey{name, kind}.wire(l),
 		}},
 	})
 	return conflictOf(ans.GetTestLock()), err

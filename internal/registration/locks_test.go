@@ -2,7 +2,11 @@ package registration
 
 import (
 	"math"
+	"slices"
 	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
 )
 
 // TestCovers: only a change that adds no byte and no write access weakens locks.
@@ -23,6 +27,34 @@ func TestCovers(t *testing.T) {
 	} {
 		if got := covers(held, c.wanted); got != c.want {
 			t.Errorf("%v is covered: %v, want %v", c.wanted, got, c.want)
+		}
+	}
+}
+
+// TestReplacing: a further file needs the shard's consent, so a call that weakens locks adds none.
+func TestReplacing(t *testing.T) {
+	write, read := []LockRange{{Write: true}}, []LockRange{{}}
+	ids := func(first, n int) (list []eggs.InodeID) {
+		for i := range n {
+			list = append(list, eggs.InodeID(first+i))
+		}
+		return list
+	}
+	for _, c := range []struct {
+		ranges      []LockRange
+		files, want []eggs.InodeID
+		weaker      bool
+	}{
+		{write, ids(1, 2), ids(1, 2), true},
+		{write, ids(1, 3), ids(1, 3), false},
+		{write, ids(1, wire.MaxLockFiles+1), ids(1, wire.MaxLockFiles), false},
+		{write, ids(2, 2), ids(2, 1), true},
+		{read, ids(1, 3), ids(1, 2), true},
+		{nil, ids(1, 2), nil, true},
+	} {
+		got, weaker := FileLocks{Ranges: c.ranges, Files: c.files}.replacing(FileLocks{Ranges: write, Files: ids(1, 2)})
+		if !slices.Equal(got.Files, c.want) || weaker != c.weaker {
+			t.Errorf("%v on %v: files %v, weaker: %v; want %v, %v", c.ranges, c.files, got.Files, weaker, c.want, c.weaker)
 		}
 	}
 }

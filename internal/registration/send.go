@@ -220,8 +220,8 @@ func (t *Table) sendReturn(d *directory) {
 			claims, v.Reserve = append(claims, c), append(v.Reserve, &wire.ReservedName{Name: c.Name})
 		}
 	}
-	for key, ranges := range d.locks {
-		v.Locks = append(v.Locks, key.wire(ranges))
+	for key, l := range d.locks {
+		v.Locks = append(v.Locks, key.wire(l))
 	}
 	t.record(d, v, claims, nil)
 	r.delegation = nil
@@ -309,7 +309,7 @@ func (t *Table) sendRequests(d *directory) {
 	requests := slices.Clone(d.requests[:min(len(d.requests), maxLockVerbs)])
 	locks := make([]*wire.NameLocks, len(requests))
 	for i, q := range requests {
-		locks[i] = q.wire(q.ranges)
+		locks[i] = q.wire(q.locks)
 	}
 	reply, err := t.register(d, v, claims, locks)
 	switch {
@@ -359,7 +359,7 @@ func (d *directory) locked(requests []*lockRequest, results []*wire.Result) {
 		case q.done:
 			d.unsent[q.lockKey] = true
 		default:
-			d.setLocks(q.lockKey, q.ranges)
+			d.setLocks(q.lockKey, q.locks)
 		}
 		d.answer(q, conflict, nil)
 	}

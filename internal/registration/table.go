@@ -87,7 +87,7 @@ type directory struct {
 	wanted map[*Claim]struct{} // to be reserved
 	stale  map[string]bool     // names that the shard has, and no claim needs
 
-	locks    map[lockKey][]LockRange
+	locks    map[lockKey]FileLocks
 	ranges   int              // in locks
 	unsent   map[lockKey]bool // the shard has stronger locks than these
 	requests []*lockRequest
@@ -166,7 +166,7 @@ func (t *Table) enter(id eggs.InodeID) *directory {
 	if d == nil {
 		d = &directory{
 			id: id, claims: map[*Claim]struct{}{}, names: map[string]*Claim{}, wanted: map[*Claim]struct{}{},
-			stale: map[string]bool{}, locks: map[lockKey][]LockRange{}, unsent: map[lockKey]bool{},
+			stale: map[string]bool{}, locks: map[lockKey]FileLocks{}, unsent: map[lockKey]bool{},
 		}
 		t.dirs[id] = d
 	}

@@ -24,7 +24,7 @@ func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
 	}
 	for _, f := range files {
 		switch name := t.fs.inodes.openName(f.node); {
-		case !f.isChangeable() && name == w.file:
+		case !f.isChangeable() && name == w.file && !w.isOtherFile(f):
 			err = writeOnce{f}.adoptNewest(ctx, name)
 		case !f.isChangeable():
 		case name == w.file && f.failure() != nil: // it cannot catch up until its writers have closed it

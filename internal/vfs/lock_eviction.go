@@ -98,7 +98,7 @@ func (t *locks) settleEvicted(by *Handle, file *openName, pid uint32) {
 	if _, err := t.sendWriteBehind(); err != nil { // it has to meet the fence
 		return
 	}
-	_ = t.shrink(file, s.names, nil, [2]lockUnion{}) // it fails only for too many ranges
+	_ = t.shrink(file, s.names, lockClaim{}) // it fails only for too many ranges
 	t.setShare(file, func(s *lockShare) { *s = lockShare{} })
 }
 

@@ -73,16 +73,6 @@ func (s lockScope) usesLock(threads []uint32) bool {
 	})
 }
 
-// LeaseTenure calls client.Client.LeaseTenure, or returns 0 for a backend that lacks it and so has no leases.
-func LeaseTenure(ctx context.Context, b Backend, dir eggs.InodeID) uint64 {
-	if c, ok := b.(interface {
-		LeaseTenure(context.Context, eggs.InodeID) uint64
-	}); ok {
-		return c.LeaseTenure(ctx, dir)
-	}
-	return 0
-}
-
 // behind returns the locked file, and the other changeable files that have failed or may lack a newer version. A file
 // that is found up to date is not checked again while the mount keeps its lease on the directory.
 func (s lockScope) behind(ctx context.Context) ([]*file, error) {
@@ -93,7 +83,7 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 			continue
 		}
 		dirs = append(dirs, at.dir)
-		tenure := LeaseTenure(ctx, s.fs.client, at.dir) // before the names are read
+		tenure := LockBackendOf(s.fs.client).LeaseTenure(ctx, at.dir) // before the names are read
 		unchecked := s.files(func(f *file) bool {
 			c := f.changeable.Load()
 			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure) && f.at.dir == at.dir &&

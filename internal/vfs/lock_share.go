@@ -15,15 +15,26 @@ import (
 // lockShare is what the cluster knows of the locks of one file. It covers them at all times: it grows before a request
 // gets its lock, and shrinks after what the lock protected is published. Its slices are replaced, never changed.
 type lockShare struct {
-	names  []dentry     // each has all of the ranges; a file keeps its old names until it has no locks
-	ranges [2]lockUnion // by kind
-	whole  [2]bool      // the locks of that kind count as one of the whole file, for writing, until the last one ends
+	lockClaim
+	whole [2]bool // the locks of that kind count as one of the whole file, for writing, until the last one ends
 
 	holders []uint32 // processes that had locks at an unlock since which it has not shrunk
 
 	overdue  bool      // it could not shrink
 	eviction error     // the cluster has ended it
 	evicted  []*Handle // those that had locks then, and are still open
+}
+
+// lockClaim is the part of a share that is sent to the cluster.
+type lockClaim struct {
+	names   []dentry       // each has all of the rest; a file keeps its old names until it has no locks
+	files   []eggs.InodeID // by which other mounts know it, also under a name that they have given it
+	ranges  [2]lockUnion   // by kind
+	widened [2]bool        // a lock for reading has made that kind whole
+}
+
+func (c lockClaim) part(kind int) client.FileLocks {
+	return client.FileLocks{Ranges: c.ranges[kind], Files: c.files, Widened: c.widened[kind]}
 }
 
 // setShare records a file's share. The caller has the turn.
@@ -79,13 +90,14 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 		if whole {
 			wanted = wholeFile
 		}
-		if len(names) == len(s.names) && s.ranges[w.kind].covers(wanted) && !stale {
-			t.setShare(file, func(s *lockShare) { s.whole[w.kind] = whole })
+		next := lockClaim{names, withIDs(s.files, w.by.fileIDs()), s.ranges, s.widened}
+		next.ranges[w.kind] = next.ranges[w.kind].plus(wanted)
+		next.widened[w.kind] = s.widened[w.kind] || whole && !s.whole[w.kind] && !w.Write
+		if len(names) == len(s.names) && len(next.files) == len(s.files) && s.ranges[w.kind].covers(wanted) && !stale {
+			t.setShare(file, func(s *lockShare) { s.whole[w.kind], s.widened = whole, next.widened })
 			return nil, nil
 		}
-		ranges := s.ranges
-		ranges[w.kind] = ranges[w.kind].plus(wanted)
-		if in, err := t.extend(ctx, file, names, ranges); in != nil || err != nil {
+		if in, err := t.extend(ctx, file, next); in != nil || err != nil {
 			return in, err
 		}
 		if err := t.catchUp(ctx, w); err != nil {
@@ -122,41 +134,47 @@ func (t *locks) findNames(ctx context.Context, h *Handle) ([]dentry, error) {
 			names = append(names, at)
 		}
 	}
-	return names, nil
+	at, err := t.movedTo(ctx, h)
+	if at != (dentry{}) && !slices.Contains(names, at) {
+		names = append(names, at)
+	}
+	return names, err
 }
 
-// extend gives a file's share more names or stronger ranges, all or nothing. The caller has the turn.
-func (t *locks) extend(ctx context.Context, file *openName, names []dentry, ranges [2]lockUnion) (*obstacle, error) {
-	for kind := range ranges { // the file may have been locked while the cluster's protocol was older
-		ranges[kind] = ranges[kind].plus(file.locks[kind].union()...)
+// extend gives a file's share more names, files or ranges, all or nothing. The caller has the turn.
+func (t *locks) extend(ctx context.Context, file *openName, next lockClaim) (*obstacle, error) {
+	for kind := range next.ranges { // the file may have been locked while the cluster's protocol was older
+		next.ranges[kind] = next.ranges[kind].plus(file.locks[kind].union()...)
 	}
-	for _, at := range names {
-		for kind, part := range ranges {
-			c, err := t.cluster.set(ctx, lockedName{at, client.LockKind(kind)}, file, part)
+	for _, name := range next.names {
+		for kind, ranges := range next.ranges {
+			at := lockedName{name, client.LockKind(kind)}
+			c, err := t.cluster.set(ctx, at, file, next.part(kind))
 			if c == nil && err == nil {
 				continue
 			}
-			_ = t.shrink(file, names, file.share.names, file.share.ranges) // they have had these ranges before
+			_ = t.shrink(file, next.names, file.share.lockClaim) // they have had these ranges before
 			if eggs.KindOf(err) == eggs.TooLarge {
-				t.fs.log.Warn("a lock exceeds a limit of the cluster", "path", t.fs.describe(at), "err", err)
+				t.fs.log.Warn("a lock exceeds a limit of the cluster", "path", t.fs.describe(name), "err", err)
 				return nil, syscall.ENOLCK
 			}
 			if err != nil {
 				return nil, err
 			}
-			return &obstacle{at: lockedName{at, client.LockKind(kind)}, wanted: part.against(c.LockRange)}, nil
+			return &obstacle{at: at, wanted: ranges.against(c.LockRange), files: next.files}, nil
 		}
 	}
-	t.setShare(file, func(s *lockShare) { s.names, s.ranges = names, ranges })
+	t.setShare(file, func(s *lockShare) { s.lockClaim = next })
 	return nil, nil
 }
 
-// shrink leaves a file only these ranges at the names in keep, and none at the others.
-func (t *locks) shrink(file *openName, names, keep []dentry, ranges [2]lockUnion) (err error) {
+// shrink leaves a file only what keep has at some names.
+func (t *locks) shrink(file *openName, names []dentry, keep lockClaim) (err error) {
 	for _, at := range names {
-		for kind, part := range ranges {
-			if !slices.Contains(keep, at) {
-				part = nil
+		for kind := range keep.ranges {
+			var part client.FileLocks
+			if slices.Contains(keep.names, at) {
+				part = keep.part(kind)
 			}
 			_, failed := t.cluster.set(t.fs.ctx, lockedName{at, client.LockKind(kind)}, file, part)
 			err = cmp.Or(err, failed)
@@ -176,15 +194,14 @@ func (t *locks) settle(by *Handle, file *openName, pid uint32) error {
 		t.settleEvicted(by, file, pid)
 		return nil
 	}
-	var next [2]lockUnion
-	whole, ends := s.whole, false
+	next, whole, ends := s.lockClaim, s.whole, false
 	for kind, list := range file.locks {
 		if whole[kind] = whole[kind] && len(list) > 0; whole[kind] {
-			next[kind] = lockUnion{wholeFile}
+			next.ranges[kind] = lockUnion{wholeFile}
 		} else {
-			next[kind] = list.union()
+			next.ranges[kind], next.widened[kind] = list.union(), false
 		}
-		ends = ends || !next[kind].covers(s.ranges[kind].writes()...)
+		ends = ends || !next.ranges[kind].covers(s.ranges[kind].writes()...)
 	}
 	var lost error
 	if ends {
@@ -202,15 +219,14 @@ func (t *locks) settle(by *Handle, file *openName, pid uint32) error {
 			return err
 		}
 	}
-	if t.shrink(file, s.names, s.names, next) != nil { // an unlock has split the ranges into too many
+	if t.shrink(file, s.names, next) != nil { // an unlock has split the ranges into too many
 		t.setShare(file, func(s *lockShare) { s.overdue = true })
 		return lost
 	}
-	t.setShare(file, func(s *lockShare) {
-		if s.ranges, s.whole, s.overdue, s.holders = next, whole, false, nil; len(next[0])+len(next[1]) == 0 {
-			s.names = nil
-		}
-	})
+	if !file.hasLocks() {
+		next = lockClaim{}
+	}
+	t.setShare(file, func(s *lockShare) { s.lockClaim, s.whole, s.overdue, s.holders = next, whole, false, nil })
 	return lost
 }
 
@@ -221,7 +237,7 @@ func (t *locks) remoteConflict(ctx context.Context, w *lockWait) (Lock, bool, er
 	}
 	names, err := t.namesOf(ctx, w.by)
 	for _, at := range names {
-		switch c, err := t.cluster.test(ctx, lockedName{at, w.kind}, w.bytes()); {
+		switch c, err := t.cluster.test(ctx, lockedName{at, w.kind}, w.bytes(), w.by.fileIDs()); {
 		case err != nil:
 			return Lock{}, false, err
 		case c != nil:
@@ -234,6 +250,9 @@ func (t *locks) remoteConflict(ctx context.Context, w *lockWait) (Lock, bool, er
 // beforeRename adds the locks of the file that has the name from to the name to, and keeps them from changing until
 // done is called with the result of the rename. No file's io may be held.
 func (t *locks) beforeRename(ctx context.Context, from, to dentry) (done func(error), err error) {
+	if err := t.checkMove(ctx, from, to); err != nil {
+		return nil, err
+	}
 	file := t.fs.inodes.openAt(from)
 	if file == nil || from == to {
 		return func(error) {}, nil
@@ -245,7 +264,9 @@ func (t *locks) beforeRename(ctx context.Context, from, to dentry) (done func(er
 	if len(old) == 0 || slices.Contains(old, to) {
 		return func(error) { file.endTurn() }, nil
 	}
-	in, err := t.extend(ctx, file, append(slices.Clone(old), to), file.share.ranges)
+	next := file.share.lockClaim
+	next.names = append(slices.Clone(old), to)
+	in, err := t.extend(ctx, file, next)
 	if in != nil || err == syscall.ENOLCK {
 		err = &eggs.Error{
 			Op: "fuse.rename", Inode: to.dir, Name: to.name, Kind: eggs.Busy,
@@ -260,7 +281,7 @@ func (t *locks) beforeRename(ctx context.Context, from, to dentry) (done func(er
 	return func(err error) {
 		defer file.endTurn()
 		if err != nil && eggs.KindOf(err) != eggs.Indeterminate {
-			_ = t.shrink(file, []dentry{to}, nil, [2]lockUnion{})
+			_ = t.shrink(file, []dentry{to}, lockClaim{})
 			t.setShare(file, func(s *lockShare) { s.names = old })
 		}
 	}, nil
@@ -273,7 +294,7 @@ func (t *locks) sharedFiles() []*openName {
 	return slices.Collect(maps.Keys(t.shared))
 }
 
-// poll notices an eviction, and shrinks a file's share if it could not shrink before.
+// poll notices an eviction or a move, and shrinks a file's share if it could not shrink before.
 func (t *locks) poll(file *openName) {
 	evicted := t.isEvicted(file)
 	t.mu.Lock()
@@ -282,5 +303,8 @@ func (t *locks) poll(file *openName) {
 	if due && t.takeTurn(t.fs.ctx, file) == nil {
 		_ = t.settle(nil, file, 0) // it logs a failure
 		file.endTurn()
+	}
+	if !evicted {
+		t.followMove(file)
 	}
 }

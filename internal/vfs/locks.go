@@ -36,6 +36,8 @@ type locks struct {
 	waiting []*lockWait            // requests that have met a lock of this mount
 	shared  map[*openName]struct{} // files that have a share
 	cluster clusterLocks
+
+	unmappable mappingNotice
 }
 
 func (t *locks) init(fs *FS) {
@@ -48,6 +50,7 @@ func (t *locks) init(fs *FS) {
 type fileLocks struct {
 	locks   [2]lockRanges // by kind
 	share   lockShare
+	trail   trail
 	won     bool          // a request has its lock as soon as the files have caught up
 	turn    chan struct{} // has an element while the locks change, which may take requests to the cluster
 	changed chan struct{} // closed at the next change of locks; nil: nobody waits
@@ -60,7 +63,8 @@ type lockWait struct {
 	fileLock
 	file    *openName
 	kind    client.LockKind
-	isFirst bool // of its handle
+	isFirst bool      // of its handle
+	others  []*Handle // their locks are on another file of that name (findOtherFiles); set under locks.mu
 }
 
 // obstacle is a lock that keeps a request from its own.
@@ -68,6 +72,7 @@ type obstacle struct {
 	changed <-chan struct{}  // for a lock of this mount: closed when it may be gone
 	at      lockedName       // for another mount's: its name
 	wanted  client.LockRange // and what this mount needs there
+	files   []eggs.InodeID   // on which files
 }
 
 // closing is how near an open file is to its end.
@@ -171,9 +176,9 @@ func (t *locks) lock(signal <-chan struct{}, w *lockWait, waits bool) error {
 		case in.changed != nil:
 			err = t.awaitLocal(signal, w, in.changed, waits)
 		case waits:
-			err = t.cluster.await(signal, in, 0)
+			err = t.cluster.await(signal, in, 0, !w.Write)
 		case w.kind == client.Flock && time.Since(start) < remoteCloseTime:
-			err = t.cluster.await(signal, in, remoteCloseTime)
+			err = t.cluster.await(signal, in, remoteCloseTime, false)
 		default:
 			err = syscall.EAGAIN
 		}
@@ -198,7 +203,10 @@ func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle
 	if w.kind == client.Flock && w.Write { // otherwise two readers that both want to write would wait forever
 		t.drop(w.file, w.kind, func(x fileLock) bool { return x.Owner == w.Owner && !x.Write })
 	}
-	if len(w.file.locks[w.kind].conflicts(w.fileLock)) > 0 {
+	if err := t.findOtherFiles(ctx, w); err != nil {
+		return nil, err
+	}
+	if len(w.conflicts()) > 0 {
 		return t.enqueue(w, waits)
 	}
 	defer t.setWon(w.file, false)
@@ -265,7 +273,7 @@ func (t *locks) closing(w *lockWait) closing {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := isClosed
-	for _, x := range w.file.locks[w.kind].conflicts(w.fileLock) {
+	for _, x := range w.conflicts() {
 		p = min(p, x.by.closing())
 	}
 	return p
@@ -278,7 +286,7 @@ func (t *locks) deadlocks(w *lockWait) bool {
 	for next := []*lockWait{w}; len(next) > 0; {
 		last := next[len(next)-1]
 		next = next[:len(next)-1]
-		for _, x := range last.file.locks[client.Fcntl].conflicts(last.fileLock) {
+		for _, x := range last.conflicts() {
 			if x.Owner == w.Owner {
 				return true
 			}
@@ -349,7 +357,7 @@ func (t *locks) released(h *Handle) {
 func (t *locks) conflict(w *lockWait) (fileLock, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	list := w.file.locks[w.kind].conflicts(w.fileLock)
+	list := w.conflicts()
 	if len(list) == 0 {
 		return fileLock{}, false
 	}
@@ -386,10 +394,13 @@ func (h *Handle) Unlock(l Lock) error {
 // TestLock returns a lock that conflicts with l. That of another mount has PID 0.
 func (h *Handle) TestLock(signal <-chan struct{}, l Lock) (conflict Lock, found bool, err error) {
 	t, w := &h.fs.locks, h.lockWait(l)
+	ctx, cancel := h.fs.untilSignal(signal, signalDelay)
+	defer cancel()
+	if err := t.findOtherFiles(ctx, w); err != nil {
+		return Lock{}, false, err
+	}
 	if x, found := t.conflict(w); found {
 		return x.Lock, true, nil
 	}
-	ctx, cancel := h.fs.untilSignal(signal, signalDelay)
-	defer cancel()
 	return t.remoteConflict(ctx, w)
 }
