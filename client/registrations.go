@@ -50,19 +50,7 @@ type Locker interface {
 	CheckLocks(ctx context.Context, dir eggs.InodeID) error
 }
 
-// FileLocker is a Locker whose locks survive a rename of their file within its directory, from protocol 13 on. *Client
-// implements it.
-type FileLocker interface {
-	// SetFileLocks is Locker.SetLocks, but locks on one of l.Files conflict under any name of the directory.
-	SetFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (*LockConflict, error)
-	// TestFileLocks returns the lock that SetFileLocks would, and sets nothing.
-	TestFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (*LockConflict, error)
-}
-
-var (
-	_ Locker     = (*Client)(nil)
-	_ FileLocker = (*Client)(nil)
-)
+var _ Locker = (*Client)(nil)
 
 var errLocalLocks = eggs.E("", eggs.Unsupported, "locks need a cluster of protocol 8, and a key that may write")
 
@@ -78,7 +66,7 @@ func (c *Client) SetLocks(ctx context.Context, dir eggs.InodeID, name string, ki
 	return c.SetFileLocks(ctx, dir, name, kind, FileLocks{Ranges: ranges})
 }
 
-// SetFileLocks implements FileLocker.
+// SetFileLocks is SetLocks, but from protocol 13 on, locks on one of l.Files conflict under any name of the directory.
 func (c *Client) SetFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (
 	*LockConflict, error,
 ) {
@@ -96,7 +84,7 @@ func (c *Client) TestLock(ctx context.Context, dir eggs.InodeID, name string, ki
 	return c.TestFileLocks(ctx, dir, name, kind, FileLocks{Ranges: []LockRange{r}})
 }
 
-// TestFileLocks implements FileLocker.
+// TestFileLocks returns the lock that SetFileLocks would, and sets nothing.
 func (c *Client) TestFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (
 	*LockConflict, error,
 ) {

@@ -12,8 +12,8 @@
 // (interrupt.go). Any other is answered with EINTR and goes on in the background (requests.go, killable.go). A kernel
 // that limits the age of requests aborts the connection instead, of which Mount warns (request_timeout.go).
 //
-// The kernel has a limited number of slots for read-ahead, writeback and RELEASE. So none of these handlers may wait for
-// the kernel to read or write pages. RELEASE is answered before its work begins (release.go).
+// The kernel has a limited number of slots for read-ahead, writeback and RELEASE. So none of these handlers may wait
+// for the kernel to read or write pages. RELEASE is answered before its work begins (release.go).
 //
 // # Shutdown
 //

@@ -108,7 +108,7 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.DurationVar(&m.DirTimeout, "dir-timeout", time.Second,
 		"how long the kernel caches names and attributes of directories")
 	f.Var(size(&m.ReadAhead, 4<<20), "read-ahead", "kernel read-ahead size (root only)")
-	f.IntVar(&m.MaxBackground, "max-background", 128, "maximum number of kernel read-ahead and writeback requests in flight")
+	f.IntVar(&m.MaxBackground, "max-background", 128, "maximum kernel read-ahead and writeback requests in flight")
 	f.Var(size(&m.FileMemory, 4<<20), "file-memory", "memory buffer limit for each file being written")
 	f.Var(size(&m.TotalMemory, 96<<20), "memory", "memory buffer limit for all files being written")
 	f.StringVar(&m.SpillDir, "spill-dir", fuse.SpillFolder(),

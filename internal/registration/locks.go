@@ -37,8 +37,8 @@ type LockConflict struct {
 // FileLocks are a client's locks of one kind on a name. Below protocol 13 shards record only the ranges.
 type FileLocks struct {
 	Ranges []LockRange // in order, and disjoint
-	// Files are what the locks are on. They conflict with locks on one of these under another name of the directory, and
-	// so survive a rename. Only wire.MaxLockFiles of them count, and a call that weakens locks adds none.
+	// Files are what the locks are on. They conflict with locks on one of these under another name of the directory,
+	// and so survive a rename. Only wire.MaxLockFiles of them count, and a call that weakens locks adds none.
 	Files []eggs.InodeID
 	// Widened tells other clients that a lock for reading is held as one for writing, because its holders share memory.
 	Widened bool
@@ -254,7 +254,8 @@ func conflictOf(set *wire.LocksSet) *LockConflict {
 	}
 	r := c.Range
 	return &LockConflict{
-		LockRange{r.GetStart(), r.GetEnd(), r.GetWrite(), r.GetPid()}, ClientID(c.Client), c.Process.GetHost(),
+		LockRange{r.GetStart(), r.GetEnd(), r.GetWrite(), r.GetPid()},
+		ClientID(c.Client), c.Process.GetHost(),
 		c.Widened,
 	}
 }

@@ -220,8 +220,8 @@ func (t *Table) sendReturn(d *directory) {
 			claims, v.Reserve = append(claims, c), append(v.Reserve, &wire.ReservedName{Name: c.Name})
 		}
 	}
-	for key, l := range d.locks {
-		v.Locks = append(v.Locks, key.wire(l))
+	for key, ranges := range d.locks {
+		v.Locks = append(v.Locks, key.wire(ranges))
 	}
 	t.record(d, v, claims, nil)
 	r.delegation = nil

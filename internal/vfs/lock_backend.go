@@ -9,7 +9,10 @@ import (
 
 // LockBackend is what locks use of a client beyond Backend. A *client.Client is one, and documents the methods.
 type LockBackend interface {
-	client.FileLocker
+	SetFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, l client.FileLocks) (
+		*client.LockConflict, error)
+	TestFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, l client.FileLocks) (
+		*client.LockConflict, error)
 	LeaseTenure(ctx context.Context, dir eggs.InodeID) uint64
 	Versions(ctx context.Context, dir eggs.InodeID, name string) ([]client.Version, error)
 }

@@ -186,11 +186,11 @@ func (f *file) failure() error {
 
 // isMapped reports whether a program has the file mapped for writing. io must not be held: it may be waiting for it.
 func (f *file) isMapped() bool {
-	return f.mappable.Load() && f.fs.procs.Mapped(f.possibleMappers(), sharingFile{f}.ino())
+	return f.mappable.Load() && f.fs.procs.Mapped(possibleMappers(f), sharingFile{f}.ino())
 }
 
-// possibleMappers returns the processes that may have mapped the file. io must not be held.
-func (f *file) possibleMappers() []uint32 {
+// possibleMappers returns the processes that may have mapped a file. Its io must not be held.
+func possibleMappers(f *file) []uint32 {
 	f.io.RLock()
 	defer f.io.RUnlock()
 	return slices.Concat(f.mappers, f.writersNow())

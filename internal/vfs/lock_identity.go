@@ -73,7 +73,7 @@ func (t *locks) movedTo(ctx context.Context, h *Handle) (dentry, error) {
 		return dentry{}, nil
 	}
 	if known.lost != id {
-		to, err := fs.follow(ctx, known.to, id, h.fileIDs())
+		to, err := t.follow(ctx, known.to, id, h.fileIDs())
 		if err != nil {
 			return dentry{}, err
 		}
@@ -93,7 +93,8 @@ func (t *locks) movedTo(ctx context.Context, h *Handle) (dentry, error) {
 }
 
 // follow returns the name of the file id, which was last seen at a name, or the zero value. ids are its other versions.
-func (fs *FS) follow(ctx context.Context, at dentry, id eggs.InodeID, ids []eggs.InodeID) (dentry, error) {
+func (t *locks) follow(ctx context.Context, at dentry, id eggs.InodeID, ids []eggs.InodeID) (dentry, error) {
+	fs := t.fs
 	switch e, err := fs.client.Lookup(ctx, at.dir, at.name); {
 	case err != nil && eggs.KindOf(err) != eggs.NotExist:
 		return dentry{}, err

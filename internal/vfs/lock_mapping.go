@@ -16,9 +16,9 @@ const unmappableInterval = time.Minute
 type mappingNotice struct{ last atomic.Int64 } // in ns since 1970
 
 // CheckMappable follows an Open. A finished write-once file that is open for reading and writing bypasses the page
-// cache, so the kernel refuses to map it shared, with ENODEV and without asking the mount. CheckMappable logs that cause
-// in advance. It fails for the lock file of LMDB, and the caller must release the handle then: after Kind ReadOnly, LMDB
-// reads a database without that file, which is safe since nobody can change the database in place.
+// cache, so the kernel refuses to map it shared, with ENODEV and without asking the mount. CheckMappable logs that
+// cause in advance. It fails for the lock file of LMDB, and the caller must release the handle then. After Kind
+// ReadOnly, LMDB reads a database without that file, which is safe since nobody can change the database in place.
 func (h *Handle) CheckMappable() error {
 	if h.file == nil || !h.mayMap() || h.truncates() || !h.DirectIO() {
 		return nil

@@ -89,7 +89,7 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure) && f.at.dir == at.dir &&
 				f.inode.name != s.locked
 		})
-		targetOf, err := s.fs.targetsIn(ctx, at.dir, len(unchecked))
+		targetOf, err := targetsIn(ctx, s.fs.client, at.dir, len(unchecked))
 		if err != nil {
 			return nil, err
 		}
@@ -116,10 +116,10 @@ func (s lockScope) uncheck() {
 }
 
 // targetsIn returns a function that finds what a name refers to, or 0. It is about to be asked for n names of dir.
-func (fs *FS) targetsIn(ctx context.Context, dir eggs.InodeID, n int) (func(dentry) (eggs.InodeID, error), error) {
+func targetsIn(ctx context.Context, b Backend, dir eggs.InodeID, n int) (func(dentry) (eggs.InodeID, error), error) {
 	listed, complete := map[string]eggs.InodeID{}, n > maxLookups
 	if complete {
-		for page, err := range client.EntryPages(ctx, fs.client, dir, min(n*namesPerLookup, nextPage), false) {
+		for page, err := range client.EntryPages(ctx, b, dir, min(n*namesPerLookup, nextPage), false) {
 			if err != nil && eggs.KindOf(err) != eggs.NotExist {
 				return nil, err
 			}
@@ -135,7 +135,7 @@ func (fs *FS) targetsIn(ctx context.Context, dir eggs.InodeID, n int) (func(dent
 		if target, ok := listed[at.name]; at.dir == dir && (ok || complete) {
 			return target, nil
 		}
-		e, err := fs.client.Lookup(ctx, at.dir, at.name)
+		e, err := b.Lookup(ctx, at.dir, at.name)
 		if eggs.KindOf(err) == eggs.NotExist {
 			return 0, nil
 		}
@@ -150,7 +150,7 @@ type MappingLister interface {
 
 // mapped returns the changeable files that programs have mapped for writing. An empty file has no pages.
 func (s lockScope) mapped() []*file {
-	list := s.files(func(f *file) bool { return f.mappable.Load() && f.isChangeable() && !f.isEmpty() })
+	list := s.files(func(f *file) bool { return f.mappable.Load() && f.isChangeable() && !hasNoContent(f) })
 	lister, ok := s.fs.procs.(MappingLister)
 	if !ok || len(list) <= maxMappingSearches {
 		return slices.DeleteFunc(list, func(f *file) bool { return !f.isMapped() })
@@ -161,7 +161,7 @@ func (s lockScope) mapped() []*file {
 	}
 	byProcess := map[uint32]*mappings{}
 	return slices.DeleteFunc(list, func(f *file) bool {
-		return !slices.ContainsFunc(f.possibleMappers(), func(pid uint32) bool {
+		return !slices.ContainsFunc(possibleMappers(f), func(pid uint32) bool {
 			m := byProcess[pid]
 			if m == nil {
 				m = &mappings{}
@@ -173,8 +173,8 @@ func (s lockScope) mapped() []*file {
 	})
 }
 
-// isEmpty reports whether the file has no content. It takes only meta.
-func (f *file) isEmpty() bool {
+// hasNoContent reports whether a file is empty. It takes only meta.
+func hasNoContent(f *file) bool {
 	f.meta.Lock()
 	defer f.meta.Unlock()
 	return f.attr.Size == 0

@@ -95,7 +95,7 @@ func (fs *FS) saveFiles(open map[*file]bool) {
 		wg.Go(func() {
 			defer fs.outcome.setUnsaved(f, false)
 			if f.mappable.Load() {
-				f.writeBack()
+				fs.outcome.writeBack(f)
 			}
 			fs.unsettled.settleFile(f)
 			f.save(wasOpen)
@@ -104,11 +104,11 @@ func (fs *FS) saveFiles(open map[*file]bool) {
 	wg.Wait()
 }
 
-// writeBack has the kernel write back and drop the file's pages. A later access is refused, and so raises SIGBUS.
-func (f *file) writeBack() {
+// writeBack has the kernel write back and drop a file's pages. A later access is refused, and so raises SIGBUS.
+func (o *outcome) writeBack(f *file) {
 	fs := f.fs
-	fs.outcome.writing.Store(f, nil)
-	defer fs.outcome.writing.Delete(f)
+	o.writing.Store(f, nil)
+	defer o.writing.Delete(f)
 	fs.kernel.InvalidatePages(f.node)
 	if c, ok := fs.kernel.(Connection); ok && c.Disconnected() && f.isMapped() {
 		f.reportLoss(opWriteBack, errDisconnected)
