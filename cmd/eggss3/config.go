@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
+
+	"eggsfs/cmd/eggss3/smallfile"
 )
 
 // onlyFlags can't be set by the environment or the file: they select an action.
@@ -29,7 +31,7 @@ func (s *settings) readFile(flags *pflag.FlagSet) error {
 	if path == "" {
 		path = systemFile
 	}
-	text, err := os.ReadFile(path)
+	text, err := smallfile.Read(path)
 	if s.config == "" && errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"eggsfs/cmd/eggss3/httpd"
 	"eggsfs/internal/display"
 )
 
@@ -111,7 +111,7 @@ func (s *settings) check() (err error) {
 		return errors.New("--tls-cert and --tls-key go together")
 	}
 	if s.tlsCert != "" {
-		if _, err := tls.LoadX509KeyPair(s.tlsCert, s.tlsKey); err != nil {
+		if _, err := httpd.LoadKeyPair(s.tlsCert, s.tlsKey); err != nil {
 			return fmt.Errorf("--tls-cert %s: %w", s.tlsCert, err)
 		}
 	}

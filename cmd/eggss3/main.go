@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -37,6 +38,15 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // the second signal ends the process at once
 	os.Exit(report(newRoot().ExecuteContext(ctx)))
+}
+
+// disableCoreDumps keeps the keys in memory out of a core dump. RLIMIT_CORE does not, if the kernel pipes core dumps
+// to a program.
+func disableCoreDumps() error {
+	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
+		return fmt.Errorf("disable core dumps: prctl: %w", err)
+	}
+	return nil
 }
 
 // report prints an error and returns its exit code.
@@ -79,14 +89,15 @@ func withAdvice(err error) string {
 func newRoot() *cobra.Command {
 	s := &settings{}
 	root := &cobra.Command{
-		Use:           "eggss3 [flags] [ADDR[,ADDR…]]",
-		Short:         "S3 gateway for EggsFS",
-		Long:          long,
-		Example:       example,
-		Version:       eggs.BuildVersion,
-		Args:          args(cobra.MaximumNArgs(1)),
-		SilenceUsage:  true,
-		SilenceErrors: true,
+		Use:               "eggss3 [flags] [ADDR[,ADDR…]]",
+		Short:             "S3 gateway for EggsFS",
+		Long:              long,
+		Example:           example,
+		Version:           eggs.BuildVersion,
+		Args:              args(cobra.MaximumNArgs(1)),
+		SilenceUsage:      true,
+		SilenceErrors:     true,
+		PersistentPreRunE: func(*cobra.Command, []string) error { return disableCoreDumps() },
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) > 0 {
 				if err := cmd.Flags().Set("cluster", a[0]); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -116,6 +117,17 @@ func TestProgram(t *testing.T) {
 	}
 }
 
+// TestNotDumpable: a crash passed the keys in memory to a core dump handler, to which RLIMIT_CORE does not apply.
+func TestNotDumpable(t *testing.T) {
+	require.NoError(t, unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0))
+	if code := report(called(t.Context(), "--max-requests=0")); code != exitUsage {
+		t.Errorf("exit code %d", code)
+	}
+	if dumpable, err := unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0); err != nil || dumpable != 0 {
+		t.Errorf("the process has the dumpable attribute %d, %v", dumpable, err)
+	}
+}
+
 func get(t *testing.T, url string) string {
 	t.Helper()
 	r, err := http.Get(url)
@@ -145,6 +157,7 @@ func TestVerbs(t *testing.T) {
 		{"user add bob", exitFailure},
 		{"user add two --access x/y", exitUsage},
 		{"user add two --secret-file /nonexistent", exitUsage},
+		{"user add two --secret-file /dev/zero", exitUsage},
 		{"user add", exitUsage},
 		{"user list -o json", exitOK},
 		{"user list -o xml", exitUsage},

@@ -82,11 +82,13 @@ func TestSettingsRefused(t *testing.T) {
 		{"listen: {a: 1}", "", "plain value"},
 		{"\nmax-requests: many", "", "s3.yaml:2: max-requests"},
 		{"listen = a:1", "", "--config"},
+		{strings.Repeat("#\n", 1<<20), "", "larger than 1048576 bytes"},
 		{"", "--listen=9000", "--listen 9000: must be HOST:PORT"},
 		{"", "--http=here", "--http here: must be HOST:PORT"},
 		{"", "--max-requests=0", "more than 0"},
 		{"", "--tls-key=x", "go together"},
 		{"tls-cert: /nonexistent\ntls-key: /nonexistent", "", "no such file"},
+		{"tls-cert: /dev/zero\ntls-key: /dev/zero", "", "larger than 1048576 bytes"},
 		{"", "--log-level=loud", "debug, info, warn or error"},
 		{"", "--log-format=xml", "text or json"},
 		{"", "--region=", "--region"},
@@ -96,7 +98,7 @@ func TestSettingsRefused(t *testing.T) {
 			args = []string{x.flag}
 		}
 		if _, err := given(t, x.yaml, nil, args); err == nil || !strings.Contains(err.Error(), x.says) {
-			t.Errorf("%q %s: %v, want %q", x.yaml, x.flag, err, x.says)
+			t.Errorf("%.80q %s: %v, want %q", x.yaml, x.flag, err, x.says)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggss3/smallfile"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -80,7 +81,7 @@ An account can create buckets, and use its own and those that others share with 
 			u.Access = cmp.Or(u.Access, u.Name)
 			u.Secret = rand.Text() + rand.Text()[:14] // 40 characters, as clients know it
 			if secretFile != "" {
-				text, err := os.ReadFile(secretFile)
+				text, err := smallfile.Read(secretFile)
 				if err != nil {
 					return usageError{fmt.Errorf("--secret-file: %w", err)}
 				}
