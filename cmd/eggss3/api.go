@@ -27,7 +27,8 @@ type api struct {
 	root           middlewares.RootUserConfig
 	region, domain string
 
-	controller *controllers.S3ApiController
+	controller    *controllers.S3ApiController
+	aclController controllers.S3ApiController // accepts S3's notation for grantees
 }
 
 // newServer returns the HTTP server of the S3 API. It has not started.
@@ -37,16 +38,17 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 		// versitygw requires a root account. Its credentials are never disclosed.
 		root: middlewares.RootUserConfig{Access: rand.Text(), Secret: rand.Text()},
 	}
-	b.Authorize = a.authorizeAction
+	b.Authorize, b.AuthorizePrivate = a.authorizeAction, a.authorizePrivate
 	options := []s3api.Option{
 		s3api.WithConcurrencyLimiter(0, math.MaxInt32), s3api.WithMpMaxParts(maxParts), s3api.WithKeepAlive(),
 		s3api.WithQuiet(), s3api.WithHostStyle(s.domain),
 	}
 	for _, h := range []fiber.Handler{
-		m.admit(s.maxRequests), identify(s.domain), m.count, limitText,
+		m.admit(s.maxRequests), singleRequestID, identify(s.domain), m.count, limitText,
 		controllers.WrapMiddleware(a.upgradeSignature, nil, nil),
 		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment, nameBadPeriod, keepPayload,
-		middlewares.SetDefaultValues(a.root, s.region), a.route,
+		middlewares.SetDefaultValues(a.root, s.region),
+		controllers.WrapMiddleware(a.authorizeAnonymousVersion, nil, nil), a.route,
 	} {
 		// "/" would not match a path that consists of slashes, which fiber trims to an empty one.
 		options = append(options, s3api.WithMiddleware("/*", h))
@@ -57,6 +59,7 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 		return nil, fmt.Errorf("set up the S3 API: %w", err)
 	}
 	a.controller = &server.Router.Ctrl
+	a.aclController = controllers.New(b, grantees{accounts}, nil, nil, nil, false, false, s.domain, maxParts)
 	// versitygw has no option for timeouts or listeners, and does not export its application.
 	field := reflect.ValueOf(server).Elem().FieldByName("app")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*fiber.App]() {
@@ -73,11 +76,17 @@ func (a *api) route(ctx fiber.Ctx) error {
 	ctx.Locals(callerKey{}, &caller{Ctx: ctx})
 	o := operationOf(ctx)
 	switch {
+	case isCopy(ctx):
+		return a.routeObject(ctx, a.copy)
+	case o.selector == "retention" && o.method == fiber.MethodPut:
+		return a.routeObject(ctx, a.putRetention)
 	case o.of != oneBucket:
-	case o.name == "PostObject" && ctx.Get("X-Amz-Copy-Source") == "":
+	case o.name == "PostObject" && ctx.Get(copySourceHeader) == "":
 		return a.postObject(a.routed(ctx))
-	case o.name == "CreateBucket" && needsACLs(ctx) && ctx.Get("X-Amz-Copy-Source") == "":
+	case o.name == "CreateBucket" && hasBucketACL(ctx) && ctx.Get(copySourceHeader) == "":
 		return a.createWithACL(a.routed(ctx))
+	case o.selector == "acl" && o.method == fiber.MethodPut:
+		return a.putBucketACL(a.routed(ctx))
 	case o.selector == "policy" && o.method == fiber.MethodPut:
 		return a.putPolicy(a.routed(ctx))
 	case o.selector == "lifecycle" && o.method != fiber.MethodOptions:
@@ -96,6 +105,15 @@ type routedRequest struct {
 func (a *api) routed(ctx fiber.Ctx) *routedRequest {
 	bucket, _ := bucketAndKey(ctx, a.domain)
 	return &routedRequest{Ctx: ctx, bucket: bucket, request: ctx.Request()}
+}
+
+// routeObject serves a request for an object. versitygw verifies a signature against the decoded path.
+func (a *api) routeObject(ctx fiber.Ctx, serve func(*routedRequest) error) error {
+	bucket, key := bucketAndKey(ctx, a.domain)
+	if err := middlewares.DecodeURL(ctx); err != nil {
+		return fmt.Errorf("decode the path of the request: %w", err)
+	}
+	return serve(&routedRequest{ctx, bucket, key, ctx.Request()})
 }
 
 // Params returns the only parameter of versitygw's routes.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/gofiber/fiber/v3"
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3response"
@@ -15,20 +16,28 @@ import (
 // backend gives the gateway those parts of a request that versitygw does not pass on.
 type backend struct{ *gateway.Gateway }
 
-// omitted is what versitygw does not pass on of a PUT of an object. A request keeps it under omittedKey.
+// omitted is what versitygw does not pass on of a PUT. A request keeps it under omittedKey.
 type omitted struct {
-	target   gateway.Conditions // of a copy
-	metadata map[string]string  // from the query, where SDKs put it in a presigned URL
+	target    gateway.Conditions    // of a copy
+	metadata  map[string]string     // from the query, where SDKs put it in a presigned URL
+	ownership types.ObjectOwnership // of a new bucket, without versitygw's default
 }
 
 type omittedKey struct{}
 
-// keepOmitted is a middleware that keeps these parts, and If-Range, for the backend.
+// keepOmitted is a middleware that keeps these parts, If-Range and the ACL of an object for the backend.
 func keepOmitted(ctx fiber.Ctx) error {
 	if v := ctx.Get(fiber.HeaderIfRange); v != "" {
 		ctx.Locals(gateway.IfRangeKey{}, v)
 	}
-	if operationOf(ctx).name != "PutObject" {
+	name := operationOf(ctx).name
+	if name == "CreateBucket" {
+		ctx.Locals(omittedKey{}, omitted{ownership: types.ObjectOwnership(strings.Clone(ctx.Get(ownershipHeader)))})
+	}
+	if (name == "PutObject" || name == "CreateMultipartUpload") && hasCannedACL(ctx) {
+		ctx.Locals(gateway.PrivateACLKey{}, true)
+	}
+	if name != "PutObject" {
 		return ctx.Next()
 	}
 	o := omitted{metadata: make(map[string]string)}

@@ -16,6 +16,8 @@ import (
 	"github.com/versity/versitygw/s3api/middlewares"
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
+
+	"eggsfs/cmd/eggss3/gateway"
 )
 
 // maxFormFields is how many bytes of a form may precede its file. They are held in memory before the signature is
@@ -147,6 +149,9 @@ func (f *form) resolveKey(ctx fiber.Ctx) error {
 	fields["key"] = f.key
 	if !utils.IsObjectNameValid(f.key) {
 		return s3err.GetAPIError(s3err.ErrBadRequest)
+	}
+	if fields["acl"] != "" || fields["x-amz-acl"] != "" { // checkForm accepts only private ones
+		ctx.Locals(gateway.PrivateACLKey{}, true)
 	}
 	return checkForm(fields)
 }

@@ -2,13 +2,19 @@ package main
 
 import (
 	"context"
+	"encoding/xml"
 	"net/http"
 	"regexp"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/auth"
+	"github.com/versity/versitygw/metrics"
+	"github.com/versity/versitygw/s3api/controllers"
+	"github.com/versity/versitygw/s3api/middlewares"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 )
@@ -32,19 +38,83 @@ func (b backend) GetObjectLockConfiguration(ctx context.Context, bucket string) 
 	if !asksFor(ctx, "object-lock") {
 		return nil, s3err.GetAPIError(s3err.ErrObjectLockConfigurationNotFound)
 	}
-	return b.ObjectLocks().Configuration(ctx, bucket)
+	text, err := b.ObjectLocks().Configuration(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	config, err := auth.ParseBucketLockConfigurationOutput(text)
+	if err != nil {
+		return nil, err
+	}
+	if config.Rule.DefaultRetention == nil { // versitygw would send an empty Rule
+		config.Rule = nil
+	}
+	amend(ctx, replaceWith(struct {
+		XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ObjectLockConfiguration"`
+		*types.ObjectLockConfiguration
+	}{ObjectLockConfiguration: config}))
+	return text, nil
 }
 
 func (b backend) PutObjectLockConfiguration(ctx context.Context, bucket string, config []byte) error {
 	return b.ObjectLocks().Configure(ctx, bucket, config)
 }
 
+// GetObjectRetention corrects the root element, which versitygw names after the SDK's type.
 func (b backend) GetObjectRetention(ctx context.Context, bucket, key, version string) ([]byte, error) {
-	return b.ObjectLocks().Retention(ctx, bucket, key, version)
+	text, err := b.ObjectLocks().Retention(ctx, bucket, key, version)
+	if err != nil {
+		return nil, err
+	}
+	retention, err := auth.ParseObjectLockRetentionOutput(text)
+	if err != nil {
+		return nil, err
+	}
+	amend(ctx, replaceWith(struct {
+		XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ Retention"`
+		*types.ObjectLockRetention
+	}{ObjectLockRetention: retention}))
+	return text, nil
 }
 
-func (b backend) PutObjectRetention(ctx context.Context, bucket, key, version string, retention []byte) error {
-	return b.ObjectLocks().SetRetention(ctx, bucket, key, version, retention, bypasses(ctx))
+// putRetention serves PutObjectRetention. versitygw would refuse an empty Retention, and take a period that has ended
+// for one in force.
+func (a *api) putRetention(r *routedRequest) error {
+	name, action := metrics.ActionPutObjectRetention, auth.PutObjectRetentionAction
+	return controllers.ProcessHandlers(
+		func(fiber.Ctx) (*controllers.Response, error) { return &controllers.Response{}, a.setRetention(r) },
+		name, &controllers.Services{}, middlewares.BucketObjectNameValidator(),
+		middlewares.AuthorizePublicBucketAccess(a.backend, name, action, auth.PermissionWrite, a.region, false),
+		middlewares.VerifyPresignedV4Signature(a.root, a.accounts, a.region, false),
+		middlewares.VerifyV4Signature(a.root, a.accounts, a.region, false, true, false),
+		middlewares.VerifyChecksums(false, false, true),
+		middlewares.ApplyBucketCORS(a.backend, middlewares.BucketFromPath, ""), middlewares.ParseAcl(a.backend),
+		func(fiber.Ctx) error { return a.authorize(r, action, auth.PermissionWrite) },
+	)(r)
+}
+
+func (a *api) setRetention(r *routedRequest) (err error) {
+	in := &s3response.PutObjectRetentionInput{}
+	if !isEmptyRetention(r.BodyRaw()) {
+		if in, err = auth.ParseObjectLockRetentionInput(r.BodyRaw()); err != nil {
+			return err
+		}
+	}
+	ctx := r.RequestCtx()
+	return a.backend.ObjectLocks().SetRetention(
+		ctx, r.bucket, r.key, versionOf(ctx), in.Mode, in.RetainUntilDate.Time, bypasses(ctx))
+}
+
+// isEmptyRetention reports whether the body of a PutObjectRetention asks to remove the period.
+func isEmptyRetention(body []byte) bool {
+	var in struct {
+		XMLName               xml.Name `xml:"Retention"`
+		Mode, RetainUntilDate string
+		Text                  string     `xml:",chardata"`
+		Unknown               []xml.Name `xml:",any"`
+	}
+	return xml.Unmarshal(body, &in) == nil && in.Unknown == nil &&
+		strings.TrimSpace(in.Mode+in.RetainUntilDate+in.Text) == ""
 }
 
 func (b backend) GetObjectLegalHold(ctx context.Context, bucket, key, version string) (*bool, error) {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/valyala/fasthttp"
@@ -32,7 +31,7 @@ func managesPolicy(ctx context.Context) bool {
 }
 
 // GetBucketAcl exempts the owner's requests for the policy from authorization. versitygw calls it after it has
-// verified the signature.
+// verified the signature. It also corrects the XML of the ACL.
 func (b backend) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]byte, error) {
 	acl, err := b.Gateway.GetBucketAcl(ctx, in)
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok && err == nil && managesPolicy(ctx) && isOwner(ctx, acl) {
@@ -40,15 +39,11 @@ func (b backend) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]
 	}
 	if o, _ := ctx.Value(operationKey{}).(*operation); o != nil && o.of == oneBucket && o.selector == "acl" &&
 		o.method == fasthttp.MethodGet {
-		amend(ctx, func(body []byte) ([]byte, error) {
-			return accountID.ReplaceAll(body, []byte("$0<DisplayName>$1</DisplayName>")), nil
-		})
+		parsed, _ := auth.ParseACL(acl) // versitygw reports the error
+		amend(ctx, replaceWith(documentOf(parsed)))
 	}
 	return acl, err
 }
-
-// accountID matches an account in an ACL, for which versitygw sends no name. The access key serves as that.
-var accountID = regexp.MustCompile(`<ID>([^<]+)</ID>`)
 
 // GetBucketPolicy adds a statement that allows everything when the policy is evaluated for the owner. Without a
 // policy, versitygw would not let the owner bypass governance mode.

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/cmd/eggss3/gateway"
@@ -89,13 +90,45 @@ func (b backend) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttrib
 
 // GetObjectTagging sorts the tags, which versitygw sends in random order.
 func (b backend) GetObjectTagging(ctx context.Context, bucket, key, version string) (map[string]string, error) {
-	tags, err := b.Gateway.GetObjectTagging(ctx, bucket, key, version)
+	tags, id, err := b.ObjectTags().Get(ctx, bucket, key, version)
 	var sorted s3response.Tagging
 	for _, k := range slices.Sorted(maps.Keys(tags)) {
 		sorted.TagSet.Tags = append(sorted.TagSet.Tags, s3response.Tag{Key: k, Value: tags[k]})
 	}
-	if asksFor(ctx, "tagging") {
-		amend(ctx, replaceWith(sorted))
+	amend(ctx, replaceWith(sorted))
+	return tags, sendVersion(ctx, id, err)
+}
+
+func (b backend) PutObjectTagging(ctx context.Context, bucket, key, version string, tags map[string]string) error {
+	id, err := b.ObjectTags().Put(ctx, bucket, key, version, tags)
+	return sendVersion(ctx, id, err)
+}
+
+func (b backend) DeleteObjectTagging(ctx context.Context, bucket, key, version string) error {
+	return b.PutObjectTagging(ctx, bucket, key, version, nil)
+}
+
+// sendVersion names the version that a successful request used. versitygw only repeats an id that the request has.
+func sendVersion(ctx context.Context, id string, err error) error {
+	if err == nil && id != "" && versionOf(ctx) == "" {
+		ctx.(*fasthttp.RequestCtx).Response.Header.Set("x-amz-version-id", id)
 	}
-	return tags, err
+	return err
+}
+
+// singleRequestID is a middleware that removes repeated request ids. versitygw sets them again, in lower case, after
+// it has disabled the normalization of header names.
+func singleRequestID(ctx fiber.Ctx) error {
+	err := ctx.Next()
+	h := &ctx.Response().Header
+	if wasDisabled := h.DisableNormalizing(); !wasDisabled {
+		h.EnableNormalizing()
+		return err
+	}
+	for _, name := range []string{utils.HeaderAmzRequestID, utils.HeaderAmzID2} {
+		if h.Peek(name) != nil {
+			h.Del(http.CanonicalHeaderKey(name))
+		}
+	}
+	return err
 }

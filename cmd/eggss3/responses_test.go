@@ -136,6 +136,15 @@ func (s *server) testLifecycle(t *testing.T) {
 	s.expect(t, 404, "GET /missing?lifecycle", "").has(t, "NoSuchBucket")
 }
 
+// testRequestIDs: responses with headers of their own had each id twice.
+func (s *server) testRequestIDs(t *testing.T) {
+	for _, request := range []string{"PUT /bkt/ids", "GET /bkt/ids", "HEAD /bkt", "GET /bkt", "GET /bkt/none"} {
+		if h := s.send(t, request, "").header; len(h.Values("x-amz-request-id")) != 1 || len(h.Values("x-amz-id-2")) != 1 {
+			t.Errorf("%s has the headers %v", request, h)
+		}
+	}
+}
+
 // TestReadiness: /readyz said "ready" while every request was refused, and a moment before a request's slot was
 // free.
 func TestReadiness(t *testing.T) {

@@ -54,7 +54,7 @@ var (
 		// s3cmd sends these response headers back when it modifies an object.
 		"x-amz-tagging-count", "x-amz-mp-parts-count",
 	}
-	// neutralValues ask for what the gateway does anyway. Every object belongs to the owner of its bucket.
+	// neutralValues are the values of some options that the gateway supports in every request.
 	neutralValues = map[string][]string{
 		"x-amz-acl":              {"private", "bucket-owner-full-control", "bucket-owner-read"},
 		"x-amz-storage-class":    {"STANDARD"},
@@ -177,6 +177,8 @@ func checkWriteHeaders(ctx fiber.Ctx, o *operation) error {
 		name, value := strings.ToLower(string(k)), string(v)
 		switch {
 		case !matches(guardedHeaders, name), isNeutral(name, value):
+		case name == "x-amz-acl" && o.of == oneBucket && slices.Contains(unsupportedBucketACLs, value):
+			return notImplemented("the canned ACL %s. An ACL can name access keys and the group AllUsers", value)
 		case matches(writeHeaders, name), matches(o.headers, name):
 			if !isValidHeader(name, value) {
 				return invalidArgument("The value of the header %s is not valid.", name)

@@ -103,6 +103,14 @@ func TestRequests(t *testing.T) {
 	t.Run("presigned hash", s.testPresignedHash)
 	t.Run("truncated settings", s.testTruncatedSettings)
 	t.Run("error codes", s.testErrorCodes)
+	t.Run("copy access", s.testCopyAccess)
+	t.Run("copy of odd keys", s.testCopyOfOddKeys)
+	t.Run("anonymous versions", s.testAnonymousVersions)
+	t.Run("private objects", s.testPrivateObjects)
+	t.Run("bucket grants", s.testBucketGrants)
+	t.Run("recreated bucket", s.testRecreatedBucket)
+	t.Run("version headers", s.testVersionHeaders)
+	t.Run("request ids", s.testRequestIDs)
 }
 
 // testRefused: these requests succeeded without their effect, and most of them replaced or deleted something.

@@ -30,6 +30,9 @@ type Gateway struct {
 	// Authorize checks that the request in ctx may perform an action that sets or ends the protection of versions. It
 	// returns an S3 error. New allows all.
 	Authorize func(ctx context.Context, bucket, key string, action auth.Action) error
+	// AuthorizePrivate checks that the request in ctx, which is authorized otherwise, does not owe that to a grant in
+	// the bucket's ACL. writer is the account that stored the private object. It returns an S3 error. New allows all.
+	AuthorizePrivate func(ctx context.Context, bucket, key, writer string) error
 
 	parsed  parsedSettings
 	windows snapshotWindows
@@ -39,7 +42,8 @@ type Gateway struct {
 func New(c *client.Client, top string, log *slog.Logger) *Gateway {
 	return &Gateway{
 		c: cluster{c}, log: log, top: path.Join("/", top),
-		Authorize: func(context.Context, string, string, auth.Action) error { return nil },
+		Authorize:        func(context.Context, string, string, auth.Action) error { return nil },
+		AuthorizePrivate: func(context.Context, string, string, string) error { return nil },
 	}
 }
 

@@ -130,6 +130,9 @@ func (g *Gateway) CreateMultipartUpload(ctx context.Context, in s3response.Creat
 		ContentEncoding: in.ContentEncoding, ContentLanguage: in.ContentLanguage, Expires: in.Expires,
 		WebsiteRedirectLocation: in.WebsiteRedirectLocation, Metadata: in.Metadata, Tagging: in.Tagging,
 	}).xattrs()
+	if err == nil {
+		err = markPrivate(ctx, x)
+	}
 	if err != nil {
 		return out, err
 	}

@@ -20,7 +20,11 @@ func (g *Gateway) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput
 	if err != nil {
 		return out, err
 	}
-	from, err := g.copySource(ctx, value(in.CopySource), value(in.ExpectedSourceBucketOwner))
+	source, err := ParseCopySource(value(in.CopySource))
+	if err != nil {
+		return out, err
+	}
+	from, version, err := g.copySource(ctx, source, value(in.ExpectedSourceBucketOwner))
 	if err != nil {
 		return out, err
 	}
@@ -47,8 +51,7 @@ func (g *Gateway) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput
 	if err != nil {
 		return out, err
 	}
-	out = s3response.CopyPartResult{ETag: pointer(etagOf(a)), LastModified: modified(a)}
+	out = s3response.CopyPartResult{ETag: pointer(etagOf(a)), LastModified: modified(a), CopySourceVersionId: version}
 	sum.put(&out)
-	_, _, out.CopySourceVersionId, _ = backend.ParseCopySource(*in.CopySource)
 	return out, nil
 }

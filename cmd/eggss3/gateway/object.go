@@ -101,7 +101,7 @@ func (g *Gateway) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.H
 
 // head describes an object, and says where in it the bytes begin that the request asks for. It returns an S3 error.
 func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObjectOutput, span, error) {
-	e, version, err := g.find(ctx, value(in.Bucket), value(in.Key), value(in.VersionId))
+	e, version, err := findReadable(ctx, g, value(in.Bucket), value(in.Key), value(in.VersionId))
 	if err != nil {
 		return nil, span{}, withDeleteMarker(ctx, g, in, err)
 	}
@@ -158,7 +158,7 @@ func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObj
 func (g *Gateway) ObjectAttributes(ctx context.Context, in *s3.GetObjectAttributesInput) (
 	out s3response.GetObjectAttributesResponse, parts int, err error,
 ) {
-	e, version, err := g.find(ctx, value(in.Bucket), value(in.Key), value(in.VersionId))
+	e, version, err := findReadable(ctx, g, value(in.Bucket), value(in.Key), value(in.VersionId))
 	if errors.Is(err, s3err.GetAPIError(s3err.ErrMethodNotAllowed)) {
 		out.DeleteMarker, out.VersionId = pointer(true), in.VersionId
 		return out, 0, s3err.GetAPIError(s3err.ErrNoSuchKey)

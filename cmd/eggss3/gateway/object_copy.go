@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/url"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
@@ -28,7 +27,11 @@ func (g *Gateway) CopyObject(ctx context.Context, in s3response.CopyObjectInput)
 func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInput, target Conditions) (
 	out s3response.CopyObjectOutput, err error,
 ) {
-	from, err := g.copySource(ctx, value(in.CopySource), value(in.ExpectedSourceBucketOwner))
+	source, err := ParseCopySource(value(in.CopySource))
+	if err != nil {
+		return out, err
+	}
+	from, fromVersion, err := g.copySource(ctx, source, value(in.ExpectedSourceBucketOwner))
 	if err != nil {
 		return out, err
 	}
@@ -49,12 +52,14 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 	if o.xattrs, err = copiedXattrs(from, &in); err != nil {
 		return out, err
 	}
+	if err := markPrivate(ctx, o.xattrs); err != nil {
+		return out, err
+	}
 	sum := checksumOf(from)
-	_, _, source, _ := backend.ParseCopySource(*in.CopySource)
 	var a *client.Attr
 	if to, version, err2 := g.find(ctx, o.bucket, *in.Key, ""); err2 == nil && to.Target == from.ID {
 		changes := in.MetadataDirective == types.MetadataDirectiveReplace || value(in.WebsiteRedirectLocation) != ""
-		if !changes && (source == "" || version == "") {
+		if !changes && (source.Version == "" || version == "") {
 			return out, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
 		}
 		inPlace := version == "" && target == (Conditions{}) // only a new file can be published under a condition
@@ -73,30 +78,44 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 	out.CopyObjectResult = &s3response.CopyObjectResult{ETag: &etag, LastModified: &when, ChecksumType: sum.Type}
 	sum.put(out.CopyObjectResult)
 	out.VersionId = pointer(g.versionPut(ctx, o.bucket, a))
-	out.CopySourceVersionId = pointer(source)
+	out.CopySourceVersionId = pointer(fromVersion)
 	return out, nil
 }
 
-// copySource returns the object that a header names. owner is the account to which its bucket must belong, or empty. It
-// returns an S3 error.
-func (g *Gateway) copySource(ctx context.Context, source, owner string) (*client.Attr, error) {
-	bucket, key, version, err := backend.ParseCopySource(source)
-	if err != nil {
-		return nil, err
+// CopySource is the object that a copy reads.
+type CopySource struct {
+	Bucket, Key string
+	Version     string // empty: the current one
+}
+
+// ParseCopySource parses the header x-amz-copy-source. It splits off the version before it decodes the rest, since a
+// key may contain "?versionId=". It returns an S3 error.
+func ParseCopySource(header string) (CopySource, error) {
+	path, version, _ := strings.Cut(strings.TrimPrefix(header, "/"), "?versionId=")
+	path, badPath := url.QueryUnescape(path)
+	version, badVersion := url.QueryUnescape(version)
+	if badPath != nil || badVersion != nil {
+		return CopySource{}, s3err.GetInvalidArgumentErr(s3err.InvalidArgCopySourceEncoding, header)
 	}
-	e, _, err := g.find(ctx, bucket, key, version)
-	if err != nil || owner == "" {
-		return e.Attr, err
+	bucket, key, ok := strings.Cut(path, "/") // the .NET SDK encodes this slash, too
+	if !ok {
+		return CopySource{}, s3err.GetInvalidArgumentErr(s3err.InvalidArgCopySourceBucket, path)
 	}
-	b, err := g.GetBucketAcl(ctx, &s3.GetBucketAclInput{Bucket: &bucket})
-	if err != nil {
-		return nil, err
+	return CopySource{bucket, key, version}, nil
+}
+
+// copySource returns the source of a copy, and the id of its version. owner is the account to which its bucket must
+// belong, or empty. It returns an S3 error.
+func (g *Gateway) copySource(ctx context.Context, source CopySource, owner string) (*client.Attr, string, error) {
+	e, id, err := findReadable(ctx, g, source.Bucket, source.Key, source.Version)
+	if id = cmp.Or(source.Version, id); err != nil || owner == "" {
+		return e.Attr, id, err
 	}
-	acl, err := auth.ParseACL(b)
-	if err == nil && acl.Owner != owner {
+	s, err := g.set(ctx, source.Bucket)
+	if err == nil && s.owner != owner {
 		err = s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
-	return e.Attr, err
+	return e.Attr, id, err
 }
 
 // mayCopy checks the conditions for the source of a copy. It returns an S3 error, and never status 304: clients do not
@@ -134,6 +153,8 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 				replaced = newTags
 			case redirectAttr:
 				replaced = true
+			case privateAttr:
+				replaced = false
 			}
 			if replaced == source.given && strings.HasPrefix(name, userAttrs) && !isStamp(name) {
 				x[name] = v

@@ -200,7 +200,7 @@ func (l ObjectLocks) lockOf(ctx context.Context, bucket, key, version string) (e
 	if err := l.enabled(ctx, bucket); err != nil {
 		return eggs.ObjectLock{}, err
 	}
-	e, _, err := l.g.find(ctx, bucket, key, version)
+	e, _, err := findReadable(ctx, l.g, bucket, key, version)
 	return e.ObjectLock, err
 }
 
@@ -226,18 +226,28 @@ func (l ObjectLocks) LegalHold(ctx context.Context, bucket, key, version string)
 	return &lock.LegalHold, nil
 }
 
-// SetRetention serves PutObjectRetention. With bypass it may shorten a period in governance mode.
-func (l ObjectLocks) SetRetention(ctx context.Context, bucket, key, version string, text []byte, bypass bool) error {
+// SetRetention serves PutObjectRetention. An empty mode removes the period. With bypass it may shorten or remove a
+// period in governance mode, or change its mode.
+func (l ObjectLocks) SetRetention(
+	ctx context.Context, bucket, key, version string, mode types.ObjectLockRetentionMode, until time.Time, bypass bool,
+) error {
 	if err := l.g.Authorize(ctx, bucket, key, auth.PutObjectRetentionAction); err != nil {
 		return err
 	}
 	bypass = bypass && l.g.Authorize(ctx, bucket, key, auth.BypassGovernanceRetentionAction) == nil
-	var in types.ObjectLockRetention
-	if err := json.Unmarshal(text, &in); err != nil {
-		return l.g.fail(err)
-	}
 	return l.change(ctx, bucket, key, version, bypass, func(old eggs.ObjectLock) (eggs.ObjectLock, error) {
-		return retained(old, string(in.Mode), value(in.RetainUntilDate))
+		if mode == "" {
+			return eggs.ObjectLock{LegalHold: old.LegalHold}, nil
+		}
+		lock, err := retained(old, string(mode), until)
+		if lock.Until < old.Until && !until.Before(old.Until.Std().Truncate(time.Second)) {
+			lock.Until = old.Until // it is the same date, as headers and clients truncate it
+		}
+		// The shard allows this change, which weakens nothing. S3 does not, as it cannot be undone.
+		if err == nil && lock.Compliance && !old.Compliance && old.Until > localTime() && !bypass {
+			err = s3err.GetAPIError(s3err.ErrObjectLocked)
+		}
+		return lock, err
 	})
 }
 

@@ -90,6 +90,9 @@ func (g *Gateway) PutObject(ctx context.Context, in s3response.PutObjectInput) (
 	}).xattrs(); err != nil {
 		return out, err
 	}
+	if err := markPrivate(ctx, o.xattrs); err != nil {
+		return out, err
+	}
 	if o.at.folder && string(o.xattrs[typeAttr]) == defaultType { // the client said nothing
 		delete(o.xattrs, typeAttr)
 	}

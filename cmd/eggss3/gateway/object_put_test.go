@@ -393,7 +393,7 @@ func TestCopy(t *testing.T) {
 		if err != nil || got != "xyz" || *o.ContentType != c.kind || fmt.Sprint(o.Metadata) != c.meta {
 			t.Errorf("%s: %q %+v %v", c.to, got, o, err)
 		}
-		if tags, err := s.GetObjectTagging(s.ctx, "bkt", c.to, ""); err != nil || tags["t"] != c.tags {
+		if tags, _, err := s.ObjectTags().Get(s.ctx, "bkt", c.to, ""); err != nil || tags["t"] != c.tags {
 			t.Errorf("%s: %v %v", c.to, tags, err)
 		}
 	}

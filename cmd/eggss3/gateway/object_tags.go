@@ -9,37 +9,39 @@ import (
 	"eggsfs/eggs"
 )
 
-// GetObjectTagging returns the tags of an object.
-func (g *Gateway) GetObjectTagging(ctx context.Context, bucket, key, version string) (map[string]string, error) {
-	e, _, err := g.find(ctx, bucket, key, version)
+// ObjectTags serves the tagging requests for objects. Its methods return the id of the version that they used, which
+// is empty in a bucket without versioning, and S3 errors.
+type ObjectTags struct{ g *Gateway }
+
+// ObjectTags returns the tags of the gateway's objects.
+func (g *Gateway) ObjectTags() ObjectTags { return ObjectTags{g} }
+
+// Get returns the tags of an object.
+func (t ObjectTags) Get(ctx context.Context, bucket, key, version string) (map[string]string, string, error) {
+	e, id, err := findReadable(ctx, t.g, bucket, key, version)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	return tagsOf(e.Attr), nil
+	return tagsOf(e.Attr), id, nil
 }
 
-// PutObjectTagging replaces the tags of an object.
-func (g *Gateway) PutObjectTagging(ctx context.Context, bucket, key, version string, tags map[string]string) error {
-	e, _, err := g.find(ctx, bucket, key, version)
+// Put replaces the tags of an object.
+func (t ObjectTags) Put(ctx context.Context, bucket, key, version string, tags map[string]string) (string, error) {
+	e, id, err := t.g.find(ctx, bucket, key, version)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if len(tags) == 0 {
-		err = g.c.RemoveXattr(ctx, e.Target, tagsAttr)
+		err = t.g.c.RemoveXattr(ctx, e.Target, tagsAttr)
 		if errors.Is(err, eggs.NotExist) {
 			err = nil
 		}
-		return g.fail(err)
+		return id, t.g.fail(err)
 	}
 	v := encodeTags(tags)
-	err = g.c.SetXattr(ctx, e.Target, tagsAttr, v, false, false)
+	err = t.g.c.SetXattr(ctx, e.Target, tagsAttr, v, false, false)
 	if errors.Is(err, eggs.TooLarge) {
-		return s3err.GetMetadataTooLargeErr(len(v), eggs.MaxXattrBytes)
+		return id, s3err.GetMetadataTooLargeErr(len(v), eggs.MaxXattrBytes)
 	}
-	return g.fail(err)
-}
-
-// DeleteObjectTagging removes the tags of an object.
-func (g *Gateway) DeleteObjectTagging(ctx context.Context, bucket, key, version string) error {
-	return g.PutObjectTagging(ctx, bucket, key, version, nil)
+	return id, t.g.fail(err)
 }

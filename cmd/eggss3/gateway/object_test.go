@@ -259,15 +259,18 @@ func TestTags(t *testing.T) {
 	require.NoError(t, err)
 	for _, set := range []map[string]string{{"k": "v w"}, {"a": "1", "b/c": "="}, {}} {
 		if set["k"] == "" {
-			require.NoError(t, s.PutObjectTagging(s.ctx, "bkt", "a", "", set))
+			_, err := s.ObjectTags().Put(s.ctx, "bkt", "a", "", set)
+			require.NoError(t, err)
 		}
-		got, err := s.GetObjectTagging(s.ctx, "bkt", "a", "null")
+		got, _, err := s.ObjectTags().Get(s.ctx, "bkt", "a", "null")
 		if err != nil || !maps.Equal(got, set) {
 			t.Errorf("%v %v, want %v", got, err, set)
 		}
 	}
-	require.NoError(t, s.DeleteObjectTagging(s.ctx, "bkt", "a", ""))
-	wantCode(t, s.PutObjectTagging(s.ctx, "bkt", "none", "", nil), s3err.ErrNoSuchKey)
+	_, err = s.ObjectTags().Put(s.ctx, "bkt", "a", "", nil)
+	require.NoError(t, err)
+	_, err = s.ObjectTags().Put(s.ctx, "bkt", "none", "", nil)
+	wantCode(t, err, s3err.ErrNoSuchKey)
 }
 
 // TestAttributesAnswer: GetObjectAttributes tells the same as a head, in XML.
