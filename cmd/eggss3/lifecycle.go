@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/gofiber/fiber/v3"
@@ -11,6 +12,13 @@ import (
 
 	"eggsfs/cmd/eggss3/lifecycle"
 )
+
+// transitionHeader has the size below which objects are not moved to another storage class. It has no effect, as no
+// rule has transitions, but Terraform waits until it reads back as it was put.
+const transitionHeader = "x-amz-transition-default-minimum-object-size"
+
+// transitionMinimums are its values. The first is the default.
+var transitionMinimums = []string{"all_storage_classes_128K", "varies_by_storage_class"}
 
 // lifecycle serves GET, PUT and DELETE of a bucket's lifecycle configuration.
 func (a *api) lifecycle(r *routedRequest) error {
@@ -37,10 +45,14 @@ func (a *api) serveLifecycle(r *routedRequest) (*controllers.Response, error) {
 	response := &controllers.Response{MetaOpts: &controllers.MetaOptions{}}
 	switch r.Method() {
 	case http.MethodGet:
-		text, err := store.Get(ctx, r.bucket)
+		text, minimum, err := store.Get(ctx, r.bucket)
+		if err != nil {
+			return response, err
+		}
+		r.Set(transitionHeader, cmp.Or(minimum, transitionMinimums[0]))
 		r.Response().Header.SetContentType(fiber.MIMEApplicationXML)
 		response.Data = text
-		return response, err
+		return response, nil
 	case http.MethodDelete:
 		response.MetaOpts.Status = http.StatusNoContent
 		return response, store.Delete(ctx, r.bucket)
@@ -49,5 +61,10 @@ func (a *api) serveLifecycle(r *routedRequest) (*controllers.Response, error) {
 	if err != nil {
 		return response, err
 	}
-	return response, store.Put(ctx, r.bucket, rules)
+	rules.TransitionMinimum = cmp.Or(r.Get(transitionHeader), transitionMinimums[0])
+	if err := store.Put(ctx, r.bucket, rules); err != nil {
+		return response, err
+	}
+	r.Set(transitionHeader, rules.TransitionMinimum)
+	return response, nil
 }

@@ -136,6 +136,23 @@ func (s *server) testLifecycle(t *testing.T) {
 	s.expect(t, 404, "GET /missing?lifecycle", "").has(t, "NoSuchBucket")
 }
 
+// testTransitionMinimum: Terraform waits until this header of a lifecycle configuration reads back as it was put.
+func (s *server) testTransitionMinimum(t *testing.T) {
+	const (
+		header = "x-amz-transition-default-minimum-object-size"
+		rules  = "<LifecycleConfiguration><Rule><Status>Disabled</Status><Expiration><Days>1</Days></Expiration></Rule>" +
+			"</LifecycleConfiguration>"
+	)
+	for _, x := range []struct{ sent, want string }{
+		{"\n" + header + ": varies_by_storage_class", "varies_by_storage_class"},
+		{"", "all_storage_classes_128K"},
+	} {
+		s.expect(t, 200, "PUT /bkt?lifecycle"+x.sent, rules).hasHeader(t, header, x.want)
+		s.expect(t, 200, "GET /bkt?lifecycle", "").hasHeader(t, header, x.want)
+	}
+	s.expect(t, 400, "PUT /bkt?lifecycle\n"+header+": other", rules)
+}
+
 // testRequestIDs: responses with headers of their own had each id twice.
 func (s *server) testRequestIDs(t *testing.T) {
 	for _, request := range []string{"PUT /bkt/ids", "GET /bkt/ids", "HEAD /bkt", "GET /bkt", "GET /bkt/none"} {

@@ -32,7 +32,7 @@ var (
 		"x-amz-copy-source-if-unmodified-since", "x-amz-decoded-content-length", "x-amz-expected-bucket-owner",
 		"x-amz-meta-*", "x-amz-metadata-directive", "x-amz-mp-object-size", "x-amz-object-ownership",
 		"x-amz-source-expected-bucket-owner", "x-amz-tagging", "x-amz-tagging-directive", "x-amz-trailer",
-		"x-amz-website-redirect-location",
+		"x-amz-website-redirect-location", transitionHeader,
 	}
 	// guardedHeaders change the meaning of a write. Other headers, such as those of proxies, do not.
 	guardedHeaders = []string{"x-amz-*", "if-match", "if-none-match", "if-unmodified-since", "content-range"}
@@ -46,11 +46,10 @@ var (
 	// neutralFields ask for nothing that the gateway would have to do, whatever their value.
 	neutralFields = []string{
 		"x-amz-api-version", "x-amz-user-agent", "x-amz-te", "x-amz-cf-id", "x-amz-sdk-checksum-algorithm",
-		"x-amz-request-payer",                          // there is no billing
-		bypassHeader,                                   // only a permission: the requests that need it read it
-		"x-amz-object-annotation-directive",            // no object has annotations
-		"x-amz-confirm-remove-self-bucket-access",      // a policy needs no confirmation
-		"x-amz-transition-default-minimum-object-size", // no lifecycle rule has transitions
+		"x-amz-request-payer",                     // there is no billing
+		bypassHeader,                              // only a permission: the requests that need it read it
+		"x-amz-object-annotation-directive",       // no object has annotations
+		"x-amz-confirm-remove-self-bucket-access", // a policy needs no confirmation
 		// s3cmd sends these response headers back when it modifies an object.
 		"x-amz-tagging-count", "x-amz-mp-parts-count",
 	}
@@ -197,13 +196,15 @@ func checkWriteHeaders(ctx fiber.Ctx, o *operation) error {
 	return nil
 }
 
-// isValidHeader reports whether versitygw can parse a condition or a copy source. It takes one that it cannot parse for
-// absent, and would write unconditionally.
+// isValidHeader checks the values that nothing else does. versitygw takes a condition or a copy source that it cannot
+// parse for absent, and would write unconditionally.
 func isValidHeader(name, value string) bool {
 	switch name {
 	case "if-match", "if-none-match", "x-amz-copy-source", "x-amz-copy-source-if-match",
 		"x-amz-copy-source-if-none-match":
 		return strings.Trim(value, `"`) != ""
+	case transitionHeader:
+		return value == "" || slices.Contains(transitionMinimums, value)
 	case "x-amz-if-match-size":
 		_, err := strconv.ParseInt(value, 10, 64)
 		return err == nil

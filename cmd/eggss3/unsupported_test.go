@@ -110,6 +110,7 @@ func TestRequests(t *testing.T) {
 	t.Run("bucket grants", s.testBucketGrants)
 	t.Run("recreated bucket", s.testRecreatedBucket)
 	t.Run("version headers", s.testVersionHeaders)
+	t.Run("transition minimum", s.testTransitionMinimum)
 	t.Run("request ids", s.testRequestIDs)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -69,6 +70,7 @@ func (l Lifecycles) applyAt(ctx context.Context, bucket client.Entry, file eggs.
 	for _, prefix := range x.rules.Prefixes() {
 		err = errors.Join(err, x.expireBelow(ctx, prefix))
 	}
+	x.warnOfConflicts(ctx)
 	for _, prefix := range x.rules.NoncurrentPrefixes() {
 		err = errors.Join(err, x.expireNoncurrent(ctx, prefix))
 	}
@@ -181,14 +183,21 @@ func (x *expiry) expire(ctx context.Context, key string, p place) error {
 	return nil
 }
 
+// warnOfConflicts logs a snapshot policy that conflicts with the rules, as one can that was set after them.
+func (x *expiry) warnOfConflicts(ctx context.Context) {
+	if s, _, err := x.g.settings(ctx, x.bucket); err != nil || s.versioningNow() == "" {
+		return
+	}
+	if err := x.checkNoncurrent(ctx, x.name, x.bucket, x.rules, math.MaxInt); err != nil {
+		x.g.log.Warn("lifecycle rules conflict with the directory's policy", "bucket", x.name, "err", err)
+	}
+}
+
 // expireNoncurrent deletes the expired versions of the keys with a prefix. Locked versions stay. Without the policy
 // versions=deletable it leaves them to the collector, which Lifecycles.Put has checked to be as fast.
 func (x *expiry) expireNoncurrent(ctx context.Context, prefix string) (failed error) {
 	if s, _, err := x.g.settings(ctx, x.bucket); err != nil || s.versioningNow() == "" {
 		return err
-	}
-	if err := x.checkNoncurrent(ctx, x.bucket, x.rules); err != nil {
-		x.g.log.Warn("lifecycle rules conflict with the directory's policy", "bucket", x.name, "err", err)
 	}
 	err := walkVersions(ctx, x.g, x.bucket, prefix, func(key string, all []version) bool {
 		k := &keyVersions{g: x.g, name: x.name, bucket: x.bucket, key: key, all: all}

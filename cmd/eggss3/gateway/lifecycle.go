@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/versity/versitygw/s3err"
@@ -16,6 +15,9 @@ import (
 // lifecycleSuffix follows the name of a bucket's settings in the name of its lifecycle configuration. That has a file
 // of its own, because released gateways drop the fields that they do not know when they change the settings.
 const lifecycleSuffix = ".lifecycle"
+
+// transitionAttr is an attribute of that file: the TransitionMinimum. Released gateways would refuse it in the XML.
+const transitionAttr = "user.s3.transition-minimum"
 
 var errNoLifecycle = s3err.APIError{
 	Code: "NoSuchLifecycleConfiguration", HTTPStatusCode: http.StatusNotFound,
@@ -37,58 +39,25 @@ func (l Lifecycles) file(ctx context.Context, bucket eggs.InodeID) (client.Entry
 	return l.g.settingsFile(ctx, dir, bucket.String()+lifecycleSuffix)
 }
 
-// Get returns the configuration of a bucket as XML.
-func (l Lifecycles) Get(ctx context.Context, name string) ([]byte, error) {
+// Get returns the configuration of a bucket as XML, and its TransitionMinimum, which is empty if an earlier release
+// stored it.
+func (l Lifecycles) Get(ctx context.Context, name string) (text []byte, transitionMinimum string, err error) {
 	bucket, err := l.g.bucket(ctx, name)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	text, err := readSettingsFile(ctx, l.g, bucket.String()+lifecycleSuffix)
+	text, a, err := readSettingsFile(ctx, l.g, bucket.String()+lifecycleSuffix)
 	if errors.Is(err, eggs.NotExist) {
-		return nil, errNoLifecycle
+		return nil, "", errNoLifecycle
+	} else if err != nil {
+		return nil, "", l.g.fail(err)
 	}
-	return text, l.g.fail(err)
-}
-
-// checkNoncurrent fails unless the directory of a versioned bucket retains noncurrent versions as long as the rules
-// say, and no longer.
-func (l Lifecycles) checkNoncurrent(ctx context.Context, bucket eggs.InodeID, c *lifecycle.Configuration) error {
-	p, err := l.g.c.FreshPolicies(ctx, bucket)
-	if err != nil {
-		return l.g.fail(err)
-	}
-	for _, r := range c.Rules {
-		n := r.ExpiresNoncurrent()
-		if n == nil {
-			continue
-		}
-		// The policy that does as the rule says counts the current version, too.
-		keeps, want, fix := p.Snapshot, uint32(0), fmt.Sprintf("snapshot=%dd", n.Days)
-		if n.Newer != nil {
-			want = uint32(*n.Newer) + 1
-			fix += fmt.Sprintf("+%d", want)
-		}
-		switch days := int64(keeps.KeepFor / lifecycle.Day); {
-		case days < int64(n.Days) || keeps.KeepVersions < want:
-		case p.Versions.Deletable, days == int64(n.Days) && keeps.KeepVersions <= max(want, 1):
-			continue
-		default:
-			fix = "versions=deletable"
-		}
-		return s3err.APIError{
-			Code: "InvalidBucketState", HTTPStatusCode: http.StatusConflict,
-			Description: fmt.Sprintf("Lifecycle rule %q conflicts with the snapshot policy of the bucket's "+
-				"directory, which retains old versions for %v. The operator of the cluster can change it: "+
-				"eggs policy set DIR %s",
-				r.ID, keeps.KeepFor, fix),
-		}
-	}
-	return nil
+	return text, string(a.Xattrs[transitionAttr]), nil
 }
 
 // checkVersioning is checkNoncurrent for a bucket that is about to get versions.
-func (l Lifecycles) checkVersioning(ctx context.Context, bucket eggs.InodeID) error {
-	text, err := readSettingsFile(ctx, l.g, bucket.String()+lifecycleSuffix)
+func (l Lifecycles) checkVersioning(ctx context.Context, name string, bucket eggs.InodeID) error {
+	text, _, err := readSettingsFile(ctx, l.g, bucket.String()+lifecycleSuffix)
 	if err != nil {
 		return l.g.fail(unlessGone(err))
 	}
@@ -96,7 +65,7 @@ func (l Lifecycles) checkVersioning(ctx context.Context, bucket eggs.InodeID) er
 	if err != nil {
 		return err
 	}
-	return l.checkNoncurrent(ctx, bucket, c)
+	return l.checkNoncurrent(ctx, name, bucket, c, policyDirs)
 }
 
 // Put replaces the configuration of a bucket.
@@ -112,11 +81,12 @@ func (l Lifecycles) Put(ctx context.Context, name string, c *lifecycle.Configura
 	if s, _, err := l.g.settings(ctx, bucket); err != nil {
 		return l.g.fail(err)
 	} else if s.versioningNow() != "" {
-		if err := l.checkNoncurrent(ctx, bucket, c); err != nil {
+		if err := l.checkNoncurrent(ctx, name, bucket, c, policyDirs); err != nil {
 			return err
 		}
 	}
-	return l.g.fail(writeSettingsFile(ctx, l.g, bucket.String()+lifecycleSuffix, text))
+	x := map[string][]byte{transitionAttr: []byte(c.TransitionMinimum)}
+	return l.g.fail(writeSettingsFile(ctx, l.g, bucket.String()+lifecycleSuffix, text, x))
 }
 
 // Delete removes the configuration of a bucket, if it has one.

@@ -158,7 +158,7 @@ func TestLifecycleFile(t *testing.T) {
 	s := newStore(t)
 	s.setRules(afterADay)
 	require.NoError(t, s.PutBucketTagging(s.ctx, "bkt", map[string]string{"a": "b"}))
-	if text, err := gatewayTo(s.w, "/").Lifecycles().Get(s.ctx, "bkt"); !strings.Contains(string(text), afterADay) {
+	if text, _, err := gatewayTo(s.w, "/").Lifecycles().Get(s.ctx, "bkt"); !strings.Contains(string(text), afterADay) {
 		t.Errorf("the rules are %s, %v", text, err)
 	}
 	require.NoError(t, s.DeleteBucket(s.ctx, "bkt"))
@@ -201,6 +201,41 @@ func TestNoncurrentExpiry(t *testing.T) {
 	}{{2, all}, {4, []shown{all[1], all[3], all[4]}}} {
 		if s.expireIn(x.days, file); !slices.Equal(s.versions()["dir/a"], x.want) {
 			t.Errorf("after %d days: %v, want %v", x.days, s.versions(), x.want)
+		}
+	}
+}
+
+// TestNoncurrentRuleAndSubdirectories: only the bucket's own snapshot policy was compared with a rule, so a rule was
+// accepted for a subdirectory that retains nothing, and refused for one that retains enough.
+func TestNoncurrentRuleAndSubdirectories(t *testing.T) {
+	s := versioned(t)
+	for _, key := range []string{"work/deep/tmp/a", "work/docs/a", "archive/a"} {
+		s.put(key, "")
+	}
+	for path, days := range map[string]time.Duration{"": 30, "/work/deep/tmp": 1, "/archive": 90} {
+		dir, err := s.c.Walk(bg, "/bkt"+path)
+		require.NoError(t, err)
+		p := memcluster.Policy(days*lifecycle.Day, 0)
+		p.Versions = &wire.VersionsPolicy{Deletable: true}
+		require.NoError(t, s.c.SetPolicy(bg, dir.ID, p, 0))
+	}
+	const tmp = "bkt/work/deep/tmp"
+	for rules, conflict := range map[string]string{ // each rule is PREFIX=DAYS
+		"=30": tmp, "wo=30": tmp, "work/=30": tmp, "work/deep/tmp/=30": tmp, "work/deep/tmp/new/a=30": tmp,
+		"work/do=30": "", "work/deep/tmp2=30": "", "archive/=90": "", "archive=90": "bkt", "new/=31": "bkt",
+		"=30 work/deep/=1": "", "=30 work/deep/tmp/a=1": tmp, "=30 work/=30": tmp,
+	} {
+		text := ""
+		for rule := range strings.FieldsSeq(rules) {
+			prefix, days, _ := strings.Cut(rule, "=")
+			text += "<Rule><Status>Enabled</Status><Prefix>" + prefix + "</Prefix><NoncurrentVersionExpiration>" +
+				"<NoncurrentDays>" + days + "</NoncurrentDays></NoncurrentVersionExpiration></Rule>"
+		}
+		c, err := lifecycle.Parse([]byte("<LifecycleConfiguration>" + text + "</LifecycleConfiguration>"))
+		require.NoError(t, err)
+		err = s.Lifecycles().Put(s.ctx, "bkt", c)
+		if (err == nil) != (conflict == "") || err != nil && !strings.Contains(err.Error(), "directory "+conflict+",") {
+			t.Errorf("%s: %v, want a conflict with %q", rules, err, conflict)
 		}
 	}
 }

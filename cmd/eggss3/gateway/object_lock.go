@@ -73,7 +73,7 @@ func (l ObjectLocks) configuration(ctx context.Context, name string) (*lockConfi
 	if s, _, err := l.g.settings(ctx, bucket); err != nil || s.versioningNow() == "" {
 		return nil, l.g.fail(err)
 	}
-	text, err := readSettingsFile(ctx, l.g, bucket.String()+lockSuffix)
+	text, _, err := readSettingsFile(ctx, l.g, bucket.String()+lockSuffix)
 	if err != nil {
 		return nil, l.g.fail(unlessGone(err))
 	}
@@ -102,7 +102,7 @@ func (l ObjectLocks) store(ctx context.Context, bucket eggs.InodeID, c lockConfi
 	if err != nil {
 		return &eggs.Error{Op: "gateway.objectLock", Inode: bucket, Kind: eggs.Invalid, Err: err}
 	}
-	return writeSettingsFile(ctx, l.g, bucket.String()+lockSuffix, text)
+	return writeSettingsFile(ctx, l.g, bucket.String()+lockSuffix, text, nil)
 }
 
 // Configuration serves GetObjectLockConfiguration. It leaves out CreatedAt, by which versitygw would apply the default

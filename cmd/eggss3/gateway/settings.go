@@ -184,31 +184,31 @@ func (g *Gateway) dropSettings(ctx context.Context, bucket eggs.InodeID) error {
 	return err
 }
 
-// readSettingsFile returns the contents of a file in the directory of the settings. Kind NotExist.
-func readSettingsFile(ctx context.Context, g *Gateway, name string) ([]byte, error) {
+// readSettingsFile returns the contents and attributes of a file in the directory of the settings. Kind NotExist.
+func readSettingsFile(ctx context.Context, g *Gateway, name string) ([]byte, *client.Attr, error) {
 	dir, err := g.settingsDir(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for range settingsTries {
 		e, err := g.settingsFile(ctx, dir, name)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if text, err := g.c.readSmall(ctx, e.Target); !errors.Is(err, eggs.NotExist) { // otherwise it was replaced
-			return text, err
+			return text, e.Attr, err
 		}
 	}
-	return nil, eggs.E("gateway.settings", eggs.Busy, "the bucket's settings change all the time")
+	return nil, nil, eggs.E("gateway.settings", eggs.Busy, "the bucket's settings change all the time")
 }
 
-// writeSettingsFile replaces a file in the directory of the settings.
-func writeSettingsFile(ctx context.Context, g *Gateway, name string, text []byte) error {
+// writeSettingsFile replaces a file in the directory of the settings. x are its attributes.
+func writeSettingsFile(ctx context.Context, g *Gateway, name string, text []byte, x map[string][]byte) error {
 	dir, err := g.makeSettingsDir(ctx)
 	if err != nil {
 		return err
 	}
-	return g.c.writeSmall(ctx, dir, name, client.CreateOptions{Mode: 0o600, Unregistered: true}, text, nil)
+	return g.c.writeSmall(ctx, dir, name, client.CreateOptions{Mode: 0o600, Unregistered: true}, text, x)
 }
 
 func dropSettingsFile(ctx context.Context, g *Gateway, name string) error {

@@ -89,7 +89,7 @@ func (g *Gateway) PutBucketVersioning(ctx context.Context, name string, status t
 	switch {
 	case err != nil:
 	case status == types.BucketVersioningStatusEnabled && locks == nil:
-		err = cmp.Or(checkKeepsVersions(ctx, g.c, bucket), g.Lifecycles().checkVersioning(ctx, bucket))
+		err = cmp.Or(checkKeepsVersions(ctx, g.c, bucket), g.Lifecycles().checkVersioning(ctx, name, bucket))
 	case status != types.BucketVersioningStatusEnabled && locks != nil:
 		refusal := s3err.GetAPIError(s3err.ErrSuspendedVersioningNotAllowed)
 		refusal.HTTPStatusCode = http.StatusConflict // as for every InvalidBucketState

@@ -16,6 +16,8 @@ type Configuration struct {
 	XMLName xml.Name `xml:"LifecycleConfiguration"`
 	Rules   []Rule   `xml:"Rule"`
 	others
+
+	TransitionMinimum string `xml:"-"` // from a header of the request; it has no effect
 }
 
 // others are the elements that no field takes. Parse refuses them.
@@ -88,6 +90,9 @@ func (r *Rule) conditions() Filter {
 	return *r.Filter
 }
 
+// KeyPrefix returns the prefix of the keys that a rule selects.
+func (r *Rule) KeyPrefix() string { return r.conditions().prefix() }
+
 func (f Filter) prefix() string {
 	if f.Prefix == nil {
 		return ""
@@ -145,10 +150,21 @@ func (c *Configuration) ExpiresVersion(o Object, since time.Time, newer int, now
 	})
 }
 
+// Preempts reports whether another rule expires all noncurrent versions with a key prefix sooner than r does. As in
+// S3, r then has no effect on them.
+func (c *Configuration) Preempts(r *Rule, prefix string) bool {
+	return slices.ContainsFunc(c.Rules, func(other Rule) bool {
+		n, f := other.ExpiresNoncurrent(), other.conditions()
+		onlyPrefix := f.Tags == nil && f.LargerThan == nil && f.SmallerThan == nil
+		return n != nil && onlyPrefix && strings.HasPrefix(prefix, f.prefix()) && n.Days < r.Noncurrent.Days &&
+			(n.Newer == nil || r.Noncurrent.Newer != nil && *n.Newer <= *r.Noncurrent.Newer)
+	})
+}
+
 // Aborts reports whether an unfinished upload has expired.
 func (c *Configuration) Aborts(key string, begun, now time.Time) bool {
 	return slices.ContainsFunc(c.Rules, func(r Rule) bool {
-		return r.Status == enabled && r.Abort != nil && strings.HasPrefix(key, r.conditions().prefix()) &&
+		return r.Status == enabled && r.Abort != nil && strings.HasPrefix(key, r.KeyPrefix()) &&
 			isOlder(begun, r.Abort.Days, now)
 	})
 }
@@ -165,7 +181,7 @@ func (c *Configuration) prefixes(of func(*Rule) bool) []string {
 	var all, distinct []string
 	for _, r := range c.Rules {
 		if of(&r) {
-			all = append(all, r.conditions().prefix())
+			all = append(all, r.KeyPrefix())
 		}
 	}
 	slices.Sort(all)
