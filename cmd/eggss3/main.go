@@ -11,9 +11,9 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/coredump"
 	"eggsfs/internal/display"
 )
 
@@ -38,15 +38,6 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // the second signal ends the process at once
 	os.Exit(report(newRoot().ExecuteContext(ctx)))
-}
-
-// disableCoreDumps keeps the keys in memory out of a core dump. RLIMIT_CORE does not, if the kernel pipes core dumps
-// to a program.
-func disableCoreDumps() error {
-	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
-		return fmt.Errorf("disable core dumps: prctl: %w", err)
-	}
-	return nil
 }
 
 // report prints an error and returns its exit code.
@@ -97,7 +88,7 @@ func newRoot() *cobra.Command {
 		Args:              args(cobra.MaximumNArgs(1)),
 		SilenceUsage:      true,
 		SilenceErrors:     true,
-		PersistentPreRunE: func(*cobra.Command, []string) error { return disableCoreDumps() },
+		PersistentPreRunE: func(*cobra.Command, []string) error { return coredump.Disable() },
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if len(a) > 0 {
 				if err := cmd.Flags().Set("cluster", a[0]); err != nil {

@@ -239,7 +239,7 @@ var Rules = []Rule{
 		"cmd/eggss3/...",
 		[]string{
 			"client", "eggs", "internal/display", "internal/backoff", "internal/history", "internal/share",
-			"internal/metrics/...",
+			"internal/coredump", "internal/metrics/...",
 			"cmd/eggss3/...",
 		},
 		"S3 over the client library, in a module of its own for its many dependencies",
