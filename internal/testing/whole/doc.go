@@ -20,8 +20,8 @@
 // # The model test of all features
 //
 // TestModel looks for faults between features. It runs one operation at a time on a cluster whose disks are small file
-// systems in memory, and compares the cluster with a model after each. A seed enables a random subset of the operations.
-// model_properties_test.go lists what is checked. A run that fails leaves its logs in run/model/SEED.
+// systems in memory, and compares the cluster with a model after each. A seed enables a random subset of the
+// operations. model_properties_test.go lists what is checked. A run that fails leaves its logs in run/model/SEED.
 //
 //	make sim-features RUNS=50 FROM=1000
 //	make sim-features SEED=7
