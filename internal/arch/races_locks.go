@@ -16,7 +16,7 @@ var lockRaces = []Race{
 	{
 		"file changed by another mount between open and lock", "internal/vfs", "TestDataFollowsLock",
 		"acquire makes the files of the directory catch up",
-		cut("internal/vfs/lock_data.go", "for _, f := range s.files {\n\t\tvar err error",
-			"for _, f := range s.files {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n\t\tvar err error"),
+		cut("internal/vfs/lock_data.go", "for _, f := range files {\n\t\tswitch name",
+			"for _, f := range files {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n\t\tswitch name"),
 	},
 }

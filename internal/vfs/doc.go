@@ -156,7 +156,8 @@
 // The mount has the table of its processes (locks.go). The cluster has a share for each file, which covers its locks at
 // all times (lock_share.go), as the union for each name (lock_cluster.go). Before a lock for writing ends, the file and
 // the others of its directory are published, and after a lock is won they catch up (lock_data.go). After an eviction
-// the handles that had locks fail until they are closed (lock_eviction.go).
+// the handles that had locks fail until they are closed (lock_eviction.go). Files that need no work cost a lock no
+// request (lock_scope.go). A share also names its file, since other mounts may rename that (lock_identity.go).
 //
 // A lock of fcntl(2) ends with the FLUSH of its process, after what was written is published. So every close sends a
 // FLUSH, also of a file that is only read. A lock of flock(2) ends with RELEASE, which comes after close(2) has
