@@ -90,6 +90,7 @@ func (n *Node) request(conn net.Conn, r *bufio.Reader) error {
 		Disk: d.ID, Block: eggs.BlockID(cert.Block), Size: cert.Size,
 		CRC: cert.Crc, Mark: cert.Mark,
 	}
+	copy(c.Label[:], cert.Label)
 	if keys := n.w.Key.Blocks(); cert.Open && keys.CheckOpen(c, cert.Mac) {
 		cert.Mac = keys.WriteMAC(c)
 	}
