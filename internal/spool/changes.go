@@ -79,9 +79,12 @@ func (c *Changes) BeganEmpty() bool { return !c.hasContent }
 // Discards reports whether the file was truncated to nothing although the version had content.
 func (c *Changes) Discards() bool { return !c.hasContent && c.base > 0 }
 
+// Shortens reports whether a truncation has removed bytes of the version.
+func (c *Changes) Shortens() bool { return c.isCut && c.cut < c.base }
+
 // Continues reports whether the file still begins with the whole version.
 func (c *Changes) Continues() bool {
-	return (!c.isCut || c.cut >= c.base) && (len(c.written) == 0 || c.written[0].from >= c.base)
+	return !c.Shortens() && (len(c.written) == 0 || c.written[0].from >= c.base)
 }
 
 // AtEnd reports whether the file was written only at its end since the version, or since it was truncated to nothing.

@@ -292,7 +292,10 @@ func (fs *FS) truncate(by origin, f *file, id eggs.InodeID, size uint64) error {
 		return eggs.E("fuse.truncate", eggs.Invalid, "")
 	}
 	if f != nil && (by.h != nil || f.info().unpublished && !f.isChangeable()) {
-		return f.truncate(by, int64(size))
+		if err := f.truncate(by, int64(size)); err != nil {
+			return err
+		}
+		return publishTruncation(f, by.h)
 	}
 	switch at, changeable, err := fs.isChangeable(fs.ctx, id, size > 0); {
 	case err != nil:

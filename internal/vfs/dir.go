@@ -157,7 +157,11 @@ func (fs *FS) Rename(
 	}
 	if f != nil {
 		if s := f.info(); (!over || s.visibility == toAll) && s.id == 0 && s.unpublished && s.at == from {
-			return fs.renameNew(ctx, f, to, noReplace)
+			err = fs.renameNew(ctx, f, to, noReplace)
+			if c := f.changeable.Load(); c != nil && err == nil {
+				c.publishRenamedLog()
+			}
+			return err
 		}
 	}
 	if err := fs.checkNoNewFiles(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {

@@ -91,7 +91,8 @@
 //
 // The rule above holds, with three exceptions. No file is torn: what a killed program had written is published. Each
 // program's close publishes what was written, though the file may stay open or mapped for days. And a file that is new
-// or grows slowly at its end is published every few seconds (poll.go).
+// or grows slowly at its end is published every few seconds (poll.go). One that is written with O_APPEND is also
+// published when it is truncated, and when it is renamed while it is new (appends.go).
 //
 // An open file without changes adopts what other mounts publish: when the kernel asks for attributes or opens it, and
 // every few seconds (refresh.go, poll.go). The kernel's pages are invalidated first (pages.go). Otherwise it would show

@@ -228,7 +228,7 @@ func (m *testFS) list() (names []string) {
 func TestListsFileRenamedOverRemovedName(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		m.appendLine("f", "old")
-		defer m.open("tmp", toAppend).Release()
+		defer m.open("tmp", unix.O_WRONLY).Release()
 		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
 		m.ok(m.mem.Unlink(m.ctx, eggs.Root, "f", 0))
 		if got := m.list(); !slices.Equal(got, []string{"f"}) {

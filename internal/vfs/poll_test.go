@@ -68,14 +68,13 @@ func TestLogAfterSlowPublish(t *testing.T) {
 	})
 }
 
-// TestTruncatedLog: a log is published after O_TRUNC or truncate(2), from its first new line on. It replaces the old
-// content, and survives a failed publish also after it has left the memory.
+// TestTruncatedLog: a log is published after O_TRUNC or truncate(2). Its new content replaces the old one, and
+// survives a failed publish also after it has left the memory.
 func TestTruncatedLog(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		m.appendLine("log", "earlier run\n")
 		h, line := m.open("log", toAppend|unix.O_TRUNC), strings.Repeat("l", 2*spool.MinMemory+1)
-		m.Poll()
-		m.published("log", "earlier run\n")
+		m.published("log", "")
 
 		m.append(h, line)
 		m.mem.SetHook(func(c fstest.Call) error {

@@ -137,7 +137,10 @@ func (f *file) empty(by origin) error {
 	nothing := f.body.Size() == 0 && !f.state.unpublished()
 	f.io.Unlock()
 	if !nothing {
-		return f.truncate(by, 0)
+		if err := f.truncate(by, 0); err != nil {
+			return err
+		}
+		return publishTruncation(f, by.h)
 	}
 	s := client.SetAttr{MtimeNow: true}
 	if by.ClearSetID {

@@ -39,8 +39,8 @@ func TestCloseAfterUnansweredUnlink(t *testing.T) {
 		"write-once": (*testFS).overwrite,
 		"renamed over a changeable file": func(m *testFS) *Handle {
 			m.appendLine("f", "old")
-			h := m.open("tmp", toAppend)
-			m.append(h, "new")
+			h := m.open("tmp", unix.O_WRONLY)
+			m.writeAt(h, 0, "new")
 			m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
 			return h
 		},

@@ -45,6 +45,7 @@ type draft struct {
 	opens      int         // open file descriptions
 	mutators   int         // those that may write
 	writers    int         // those of them that their opener has not closed
+	appenders  int         // those of the mutators that have O_APPEND
 
 	// Write-once files only.
 	finished     bool // it is published and has content, so it can't be written
@@ -212,6 +213,12 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	if o.opens++; mayWrite(flags) {
 		o.mutators, o.writers = o.mutators+1, o.writers+1
 	}
+	if flags&unix.O_APPEND == 0 {
+		return o, nil
+	}
+	if o.appenders++; truncates && o.changeable && o.base != nil && o.from.data != "" {
+		return o, m.publish(o.draft) // or it would discard what other mounts append from now on
+	}
 	return o, nil
 }
 
@@ -258,6 +265,9 @@ func (o *openFile) close(flags uint32, killed bool) (publishes bool) {
 func (m *model) release(d *draft, flags uint32) {
 	if mayWrite(flags) {
 		d.mutators--
+	}
+	if flags&unix.O_APPEND != 0 {
+		d.appenders--
 	}
 	if d.opens--; d.opens > 0 {
 		return
@@ -337,7 +347,13 @@ func (m *model) unlink(by *mount, p string) error {
 	return nil
 }
 
-// rename renames what lookup has found. The rename of a new file is invisible to other mounts.
+// isNewLog reports whether a draft, which may be nil, is a new changeable file that is open for appending, and has not
+// been written otherwise.
+func (d *draft) isNewLog() bool {
+	return d != nil && d.changeable && d.isNew() && d.appenders > 0 && len(d.written) == 0
+}
+
+// rename renames what lookup has found. The rename of a new file is invisible to other mounts, unless that is a log.
 func (m *model) rename(by *mount, from, to string, noReplace bool) error {
 	d, f := m.lookup(by, from)
 	if noReplace && m.isReserved(to, by) {
@@ -351,6 +367,9 @@ func (m *model) rename(by *mount, from, to string, noReplace bool) error {
 		}
 		d.path, d.replaces, d.displaces = to, m.files[to] != nil, true
 		d.exclusive, d.reserves, d.blank = noReplace, noReplace, false
+		if d.isNewLog() && d.appenders == d.mutators {
+			return m.publish(d)
+		}
 		return nil
 	}
 	for _, d := range moved {

@@ -327,7 +327,7 @@ func (w *world) renameSome(m *mount) {
 		return
 	}
 	w.logf(m, "rename %s %s, flags %d", from.path, to.path, flags)
-	failed := w.change(m, true, func() error {
+	failed := w.change(m, !from.draft.isNewLog(), func() error { // whose rename succeeds even if its publish fails
 		by := vfs.Caller{PID: w.newPID()}
 		return m.fs.Rename(m.fs.Context(), by, from.dir, path.Base(from.path), to.dir, path.Base(to.path), flags)
 	}, func() error { return w.rename(m, from.path, to.path, flags != 0) })
@@ -349,6 +349,9 @@ func (w *world) settle(m *mount, paths ...string) {
 
 // avoidRename reports whether the guides leave the result of a rename open.
 func (w *world) avoidRename(m *mount, from, to target) bool {
+	if d := from.draft; d.isNewLog() && d.writers != d.mutators { // a child may or may not count as a writer
+		return true
+	}
 	return w.anyDraft(func(d *draft) bool {
 		open := d == from.draft || from.file != nil && (d.base == from.file || d.path == from.path)
 		changesPolicy := isChangeable(from.path) != isChangeable(to.path)
