@@ -62,20 +62,22 @@ type writeBehind struct {
 
 // pendingOp is a change that is acknowledged but not committed.
 type pendingOp struct {
-	what    string
-	dir     eggs.InodeID    // the parent directory, or the directory whose attributes change
-	file    eggs.InodeID    // the inode that it creates, renames or modifies; 0: none
-	w       *writer         // of the file that it creates; nil: none
-	set     *pendingSetAttr // set if it only changes attributes
-	local   *localChange
-	run     func(context.Context, *pendingOp) error
-	name    string       // the name by which wasApplied checks the outcome; "": none
-	to      eggs.InodeID // what name refers to afterwards; 0: anything but removed
-	removed eggs.InodeID
-	after   []*pendingOp // operations that must be committed first
-	bytes   int
-	since   time.Time
-	sent    bool // guarded by writeBehind.mu
+	what   string
+	dir    eggs.InodeID    // the parent directory, or the directory whose attributes change
+	file   eggs.InodeID    // the inode that it creates, renames or modifies; 0: none
+	w      *writer         // of the file that it creates; nil: none
+	set    *pendingSetAttr // set if it only changes attributes
+	local  *localChange
+	run    func(context.Context, *pendingOp) error
+	name   string       // the name by which wasApplied checks the outcome; "": none
+	to     eggs.InodeID // what name refers to afterwards; 0: anything but the file that unlink removes
+	unlink *wire.Verb   // set if it removes a name
+	after  []*pendingOp // operations that must be committed first
+	bytes  int
+	since  time.Time
+
+	sent     bool // guarded by writeBehind.mu, as is the next
+	followed bool // it sets a directory's attributes, and a change of its entries has been queued since
 
 	upload  *backlog.Upload // of the file that it creates; nil: the content is inline, or stored already
 	span    *spanUpload     // set with upload
@@ -88,7 +90,7 @@ type pendingOp struct {
 	claimed atomic.Bool // a request has taken over local
 }
 
-func (op *pendingOp) isUnlink() bool { return op.removed != 0 }
+func (op *pendingOp) isUnlink() bool { return op.unlink != nil }
 
 func (op *pendingOp) group() eggs.GroupID { return op.dir.Shard().Group() }
 
@@ -272,16 +274,14 @@ func (b *writeBehind) awaitCommit(ctx context.Context, g eggs.GroupID) bool {
 func (b *writeBehind) add(op *pendingOp, touched ...lease.Touch) {
 	b.acknowledged.Add(1)
 	op.since, op.done, op.overdue = time.Now(), make(chan struct{}), make(chan struct{})
-	follow := func(t lease.Touch) {
+	for _, t := range touched {
 		if e := b.last[t]; e != nil {
 			op.after = append(op.after, e)
 		}
-	}
-	for _, t := range touched {
-		follow(t)
 		b.last[t] = op
-		if t.Name != "" { // it modifies the directory's times, so it follows a SetAttr of those
-			follow(lease.Touch{Inode: t.Inode})
+		// It modifies the directory's times, so it follows a SetAttr of those.
+		if set := b.last[lease.Touch{Inode: t.Inode}]; set != nil && t.Name != "" {
+			op.after, set.followed = append(op.after, set), true
 		}
 	}
 	if op.file.IsDir() { // a directory's times are set after all changes of its entries

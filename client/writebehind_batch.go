@@ -139,7 +139,7 @@ func (b *writeBehind) wasApplied(ctx context.Context, op *pendingOp) bool {
 	if op.to != 0 {
 		return err == nil && target == op.to
 	}
-	return eggs.KindOf(err) == eggs.NotExist || err == nil && target != op.removed
+	return eggs.KindOf(err) == eggs.NotExist || err == nil && uint64(target) != op.unlink.GetUnlink().GetTarget()
 }
 
 // finish records the outcome of an operation.

@@ -146,7 +146,7 @@ func (b *writeBehind) join(batch []*pendingOp) {
 // verbs returns those of a link or an unlink, and the claim of the exclusive name that they link, if any.
 func (op *pendingOp) verbs() ([]*wire.Verb, *registration.Claim) {
 	if op.isUnlink() {
-		return []*wire.Verb{unlinkVerb(op.dir, op.name, op.removed)}, nil
+		return []*wire.Verb{op.unlink}, nil
 	}
 	op.w.mu.Lock()
 	defer op.w.mu.Unlock()

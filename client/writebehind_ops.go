@@ -53,14 +53,10 @@ func (b *writeBehind) leaseExclusively(ctx context.Context, h *holder, dir eggs.
 	return err == nil && h.cache.CanApplyLocally(uint64(dir))
 }
 
-// touchTimes returns a directory's attributes after a change of its entries.
+// touchTimes returns a directory's attributes after a change of its entries. The shard keeps the new times.
 func touchTimes(a Attr) *Attr {
-	if a.Removed {
-		return nil
-	}
-	now := eggs.TimeOf(time.Now())
-	a.Mtime = max(a.Mtime, now)
-	a.advanceCtime(now)
+	a.advanceCtime(eggs.TimeOf(time.Now()))
+	a.Mtime = a.Ctime
 	return &a
 }
 
@@ -125,9 +121,10 @@ func (b *writeBehind) tryLink(ctx context.Context, w *writer, queued func(*pendi
 			if dir.Removed || taken || replaced != 0 && exclusive || !b.mayDisplace(w.dir, replaced, 0, &barrier) {
 				return nil
 			}
-			a := w.deferLink(replaced)
+			after := touchTimes(dir)
+			a := w.deferLink(replaced, after.Ctime)
 			now[0].Target, now[0].Attr, now[0].Time = uint64(a.ID), &a, int64(a.Ctime)
-			return &plan{Names: now, Attr: touchTimes(dir), Creates: true}
+			return &plan{Names: now, Attr: after, Creates: true}
 		})
 	})
 	if local == nil {
@@ -168,10 +165,10 @@ func (w *writer) LinkErr() error {
 }
 
 // deferLink freezes the file as it will be when it is linked, and returns its attributes.
-func (w *writer) deferLink(replaces eggs.InodeID) Attr {
+func (w *writer) deferLink(replaces eggs.InodeID, dirTime eggs.Time) Attr {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.state, w.replacing = linkPending, replaces
+	w.state, w.replacing, w.attrs.dirTime = linkPending, replaces, dirTime
 	w.attrs.mtimeSet, w.attrs.atimeSet = true, true // programs may see them before the shard does
 	w.attrs.linked(eggs.TimeOf(time.Now()))
 	a := w.attrs.Attr
@@ -215,6 +212,7 @@ func (w *writer) endLink(ctx context.Context, op *pendingOp, archive bool, err e
 // unlink does not cancel a pending link of the same file, since a program may have the file open.
 func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error {
 	var file eggs.InodeID
+	var after *Attr
 	var barrier backlog.Barrier
 	local, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
 		return h.cache.ApplyLocally(uint64(dir), []string{name}, func(now []lease.Entry[Attr], d Attr) *plan {
@@ -225,8 +223,8 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 			if !b.mayDisplace(dir, file, sizeOrAny(now[0].Attr), &barrier) {
 				return nil
 			}
-			now[0] = lease.Entry[Attr]{Name: name, Hash: now[0].Hash}
-			return &plan{Names: now, Attr: touchTimes(d)}
+			now[0], after = lease.Entry[Attr]{Name: name, Hash: now[0].Hash}, touchTimes(d)
+			return &plan{Names: now, Attr: after}
 		})
 	})
 	if err != nil {
@@ -236,9 +234,10 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 		return b.leased.unlink(ctx, dir, name, target)
 	}
 	defer b.mu.Unlock()
+	v := unlinkVerb(dir, name, file)
+	v.GetUnlink().DirTime = int64(after.Ctime)
 	b.add(&pendingOp{
-		what: "unlink " + name, dir: dir, local: local, name: name, removed: file, barrier: barrier,
-		run: b.verb(dir, unlinkVerb(dir, name, file)),
+		what: "unlink " + name, dir: dir, local: local, name: name, unlink: v, barrier: barrier, run: b.verb(dir, v),
 	}, lease.Touch{Inode: uint64(dir), Name: name})
 	return nil
 }
@@ -261,6 +260,7 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	}
 	dir, from, to := eggs.InodeID(r.FromDir), r.From, r.To
 	var file, replaced eggs.InodeID
+	var after *Attr
 	var barrier backlog.Barrier
 	local, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
 		return h.cache.ApplyLocally(uint64(dir), []string{from, to}, func(now []lease.Entry[Attr], d Attr) *plan {
@@ -271,8 +271,8 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 			}
 			moved := now[0]
 			moved.Name, moved.Hash, moved.Origin = to, now[1].Hash, 0
-			now[0] = lease.Entry[Attr]{Name: from, Hash: now[0].Hash}
-			return &plan{Names: []lease.Entry[Attr]{moved, now[0]}, Attr: touchTimes(d)}
+			now[0], after = lease.Entry[Attr]{Name: from, Hash: now[0].Hash}, touchTimes(d)
+			return &plan{Names: []lease.Entry[Attr]{moved, now[0]}, Attr: after}
 		})
 	})
 	if err != nil {
@@ -285,7 +285,7 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	b.add(&pendingOp{
 		what: "rename " + from, dir: dir, file: file, local: local, name: to, to: file, barrier: barrier,
 		run: b.verb(dir, renameVerb(&wire.Rename{
-			Dir: uint64(dir), From: from, To: to, Target: uint64(file),
+			Dir: uint64(dir), From: from, To: to, Target: uint64(file), DirTime: int64(after.Ctime),
 			NoReplace: replaced == 0, AssumesFree: b.c.registrations.Supported(), Replaces: uint64(replaced),
 		})),
 	}, lease.Touch{Inode: uint64(dir), Name: from}, lease.Touch{Inode: uint64(dir), Name: to},
@@ -315,7 +315,7 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 		cached := a
 		return &cached
 	}
-	if b.amend(id, s, now, change) {
+	if b.amend(id, s, change, &a) {
 		return a, nil
 	}
 	local, err := b.applyLocally(ctx, id, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
@@ -333,7 +333,7 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 	}
 	defer b.mu.Unlock()
 	op := &pendingOp{what: "set attributes", dir: eggs.InodeID(local.Dir()), file: id, local: local}
-	op.set = &pendingSetAttr{s, now}
+	op.set = &pendingSetAttr{s, a.Ctime}
 	op.run = func(ctx context.Context, op *pendingOp) error {
 		v := setAttrOf(id, op.set.SetAttr)
 		v.Ctime = int64(op.set.at)
@@ -343,26 +343,27 @@ func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested Se
 	return a, nil
 }
 
-// pendingSetAttr is a change of attributes, and the time at which it was acknowledged.
+// pendingSetAttr is a change of attributes, and the ctime that it has resulted in.
 type pendingSetAttr struct {
 	SetAttr
 	at eggs.Time
 }
 
-// amend merges a change of attributes into the inode's last operation, if that is not sent yet. change updates the
-// cache.
-func (b *writeBehind) amend(id eggs.InodeID, s SetAttr, now eggs.Time, change func(Attr) *Attr) bool {
+// amend merges a change of attributes into the inode's last operation, if that is not sent yet and no change of the
+// directory's entries follows it. change updates the cache, and sets result.
+func (b *writeBehind) amend(id eggs.InodeID, s SetAttr, change func(Attr) *Attr, result *Attr) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	op := b.last[lease.Touch{Inode: uint64(id)}]
-	if op == nil || op.sent || op.w == nil && op.set == nil || !op.local.holder.cache.Amend(uint64(id), change) {
+	open := op != nil && !op.sent && !op.followed && (op.w != nil || op.set != nil)
+	if !open || !op.local.holder.cache.Amend(uint64(id), change) {
 		return false
 	}
 	if op.w != nil {
-		op.w.setAttrAt(s, now)
+		op.w.setAttrAt(s, result.Ctime)
 	} else {
 		op.set.add(s)
-		op.set.at = now
+		op.set.at = result.Ctime
 	}
 	return true
 }

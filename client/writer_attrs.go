@@ -16,6 +16,7 @@ type pendingAttrs struct {
 	mtimeSent, atimeSent bool              // Construct carried an explicit time
 	changed              uint32            // which of setMode, setUID and setGID have changed since Construct
 	sent                 map[string][]byte // the extended attributes that the shard has: see requestLink
+	dirTime              eggs.Time         // the directory's mtime and ctime after a deferred link
 }
 
 func newPendingAttrs(o CreateOptions) pendingAttrs {

@@ -102,6 +102,7 @@ func (w *writer) linkVerbs() []*wire.Verb {
 	}
 	if w.state == linkPending {
 		link.IfAbsent, link.Replaces, link.Ctime = w.replacing == 0, uint64(w.replacing), int64(w.attrs.Ctime)
+		link.DirTime = int64(w.attrs.dirTime)
 	}
 	w.succeed(link)
 	w.markExclusive(link)

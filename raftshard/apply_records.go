@@ -220,6 +220,8 @@ type dirEntry struct {
 	rec  *DirectoryRecord
 	name string
 	hash uint64
+
+	reported int64 // the directory's times after this change, if write-behind has reported them: see reportedDirTime
 }
 
 func (a *apply) nameIn(dir uint64, name string) (dirEntry, error) {

@@ -87,7 +87,8 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 		OwnerRemoved: &wire.OwnerRemoved{Owner: d.Owner},
 	}}
 	d.LastOwner, d.LastTime = d.Owner, v.Time
-	d.Owner, d.Ctime, d.Left = 0, int64(a.now), 0
+	d.Owner, d.Left = 0, 0
+	d.setCtime(a.now)
 	a.dirs.touch(a.tx, id)
 	return res, nil
 }
@@ -145,7 +146,8 @@ func (a *apply) setOwner(v *wire.SetOwner) (*wire.Result, error) {
 	case id == eggs.Root || d.Owner != v.From:
 		return nil, fail(eggs.Conflict, id, "", "the directory has another parent")
 	}
-	d.Owner, d.Ctime = v.Owner, int64(a.now)
+	d.Owner = v.Owner
+	d.setCtime(a.now)
 	a.dirs.touch(a.tx, id)
 	return nil, nil
 }
@@ -161,7 +163,8 @@ func (a *apply) restoreOwner(v *wire.RestoreOwner) (*wire.Result, error) {
 		return nil, fail(eggs.Invalid, id, "", "the owner is no directory")
 	}
 	d.LastOwner, d.LastTime, d.Released = 0, 0, false
-	d.Owner, d.Ctime, d.Locked, d.Left = v.Owner, int64(a.now), 0, 0
+	d.Owner, d.Locked, d.Left = v.Owner, 0, 0
+	d.setCtime(a.now)
 	a.dirs.touch(a.tx, id)
 	return nil, nil
 }
@@ -194,7 +197,8 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	if q := v.Policies.GetQuota(); q != nil { // it is not inherited, so it is not among the policies
 		d.MaxBytes, d.MaxFiles = q.MaxBytes, q.MaxFiles
 	}
-	d.Policies, d.Ctime, d.Left = encode(own), int64(a.now), 0
+	d.Policies, d.Left = encode(own), 0
+	d.setCtime(a.now)
 	a.dirs.touch(a.tx, id)
 	return nil, nil
 }

@@ -31,7 +31,7 @@ func (a *apply) putEdge(p *dirEntry, e, old *EdgeRecord) {
 
 // changed sets the times of a directory whose edges changed.
 func (a *apply) changed(p *dirEntry, t eggs.Time) {
-	p.rec.Mtime, p.rec.Ctime = int64(t), int64(t)
+	p.rec.entriesChanged(t, p.reported)
 	a.dirs.touch(a.tx, p.dir)
 }
 
@@ -105,6 +105,7 @@ func (a *apply) unlink(v *wire.Unlink) (*wire.Result, error) {
 	case eggs.InodeID(e.Target).IsDir():
 		return nil, p.fail(eggs.IsDir, "")
 	}
+	p.reported = reportedDirTime(a, v.DirTime)
 	a.unlinkName(&p, e, true, a.now)
 	return &wire.Result{Result: &wire.Result_Unlinked{
 		Unlinked: &wire.Unlinked{Target: e.Target, Time: int64(a.now)},
@@ -160,6 +161,8 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 	if eggs.InodeID(src.Target).Kind() == eggs.KindFile {
 		made.ObjectLock = versioner{a}.lockRecord(&to, v.ObjectLock)
 	}
+	to.reported = reportedDirTime(a, v.DirTime)
+	from.reported = to.reported
 	a.linkName(&to, made, dst)
 	a.unlinkName(&from, src, false, a.tick())
 	return nil, nil

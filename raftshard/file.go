@@ -173,6 +173,7 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 		}
 		l.edge.Origin, l.edge.ObjectLock = v.Origin, versions.lockRecord(p, v.ObjectLock)
 	}
+	p.reported = reportedDirTime(a, v.DirTime)
 	replaced = a.linkName(p, l.edge, old)
 	a.markThin(p, old, v.Follows)
 	a.endReservation(p)
@@ -263,8 +264,9 @@ const (
 type attributes struct {
 	mode, uid, gid *uint32
 	mtime, atime   *int64
-	ctime          *int64
 	xattrs         *[]*Xattr
+	// setCtime records the change. reported is the ctime that the client has shown to programs, or 0.
+	setCtime func(reported int64)
 }
 
 // attributes returns an inode's attributes and marks its record as changed.
@@ -277,7 +279,8 @@ func (a *apply) attributes(id uint64) (*attributes, error) {
 		}
 		a.dirs.touch(a.tx, i)
 		return &attributes{
-			&d.Mode, &d.Uid, &d.Gid, &d.Mtime, &d.Atime, &d.Ctime, &d.Xattrs,
+			&d.Mode, &d.Uid, &d.Gid, &d.Mtime, &d.Atime, &d.Xattrs,
+			func(reported int64) { d.attributesChanged(a.now, reportedDirTime(a, reported)) },
 		}, nil
 	}
 	if i == 0 {
@@ -294,7 +297,7 @@ func (a *apply) attributes(id uint64) (*attributes, error) {
 		a.files.touch(a.tx, i)
 	}
 	return &attributes{
-		&f.Mode, &f.Uid, &f.Gid, &f.Mtime, &f.Atime, &f.Ctime, &f.Xattrs,
+		&f.Mode, &f.Uid, &f.Gid, &f.Mtime, &f.Atime, &f.Xattrs, func(reported int64) { f.Ctime = a.ctimeOf(reported) },
 	}, nil
 }
 
@@ -328,11 +331,8 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 	if v.Set&setAtimeNow != 0 {
 		*at.atime = int64(a.now)
 	}
-	*at.ctime = int64(a.now)
+	at.setCtime(v.Ctime)
 	id := eggs.InodeID(v.Id)
-	if !id.IsDir() { // a directory's tells the order of changes
-		*at.ctime = a.ctimeOf(v.Ctime)
-	}
 	if id == 0 {
 		id = a.constructed
 	}
@@ -379,7 +379,7 @@ func (a *apply) setXattr(v *wire.SetXattr) (*wire.Result, error) {
 		return nil, fail(eggs.TooLarge, id, v.Name, "the attributes of one inode")
 	}
 	*at.xattrs = all
-	*at.ctime = int64(a.now)
+	at.setCtime(0)
 	return nil, nil
 }
 

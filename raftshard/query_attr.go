@@ -135,7 +135,7 @@ func fillFile(at *wire.Attr, id eggs.InodeID, f *FileRecord) {
 func dirAttr(id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
 	at := &wire.Attr{
 		Id: uint64(id), Mode: d.Mode, Uid: d.Uid, Gid: d.Gid,
-		Mtime: d.Mtime, Atime: d.Atime, Ctime: d.Ctime,
+		Mtime: d.Mtime, Atime: d.Atime, Ctime: d.visibleCtime(),
 		Owner: d.Owner, Xattrs: xattrMap(d.Xattrs), Removed: removed(id, d),
 		LastOwner: d.LastOwner, LastTime: d.LastTime, Released: d.Released, Links: 2 + d.Directories,
 	}

@@ -51,14 +51,16 @@ type DirectoryRecord struct {
 	MaxBytes         uint64 `protobuf:"varint,20,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"` // its quota, as in wire.QuotaPolicy
 	MaxFiles         uint64 `protobuf:"varint,21,opt,name=max_files,json=maxFiles,proto3" json:"max_files,omitempty"`
 	// Set on a removed directory, as in wire.Attr.
-	LastOwner     uint64 `protobuf:"fixed64,22,opt,name=last_owner,json=lastOwner,proto3" json:"last_owner,omitempty"`
-	LastTime      int64  `protobuf:"fixed64,23,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
-	Released      bool   `protobuf:"varint,24,opt,name=released,proto3" json:"released,omitempty"`
-	Left          int64  `protobuf:"fixed64,25,opt,name=left,proto3" json:"left,omitempty"`                      // the collector skips its snapshot edges until this time; 0: due now
-	Ordered       uint64 `protobuf:"fixed64,26,opt,name=ordered,proto3" json:"ordered,omitempty"`                // names with hashes up to this are in the index by name; 0: none. Since protocol version 5
-	LeftDue       int64  `protobuf:"fixed64,27,opt,name=left_due,json=leftDue,proto3" json:"left_due,omitempty"` // as in wire.LeaveDirectory, with the next. Since protocol version 10
-	LeftBasis     uint64 `protobuf:"fixed64,28,opt,name=left_basis,json=leftBasis,proto3" json:"left_basis,omitempty"`
-	ObjectLocks   bool   `protobuf:"varint,29,opt,name=object_locks,json=objectLocks,proto3" json:"object_locks,omitempty"` // one of its edges has had an object lock. Since protocol version 11
+	LastOwner   uint64 `protobuf:"fixed64,22,opt,name=last_owner,json=lastOwner,proto3" json:"last_owner,omitempty"`
+	LastTime    int64  `protobuf:"fixed64,23,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	Released    bool   `protobuf:"varint,24,opt,name=released,proto3" json:"released,omitempty"`
+	Left        int64  `protobuf:"fixed64,25,opt,name=left,proto3" json:"left,omitempty"`                      // the collector skips its snapshot edges until this time; 0: due now
+	Ordered     uint64 `protobuf:"fixed64,26,opt,name=ordered,proto3" json:"ordered,omitempty"`                // names with hashes up to this are in the index by name; 0: none. Since protocol version 5
+	LeftDue     int64  `protobuf:"fixed64,27,opt,name=left_due,json=leftDue,proto3" json:"left_due,omitempty"` // as in wire.LeaveDirectory, with the next. Since protocol version 10
+	LeftBasis   uint64 `protobuf:"fixed64,28,opt,name=left_basis,json=leftBasis,proto3" json:"left_basis,omitempty"`
+	ObjectLocks bool   `protobuf:"varint,29,opt,name=object_locks,json=objectLocks,proto3" json:"object_locks,omitempty"` // one of its edges has had an object lock. Since protocol version 11
+	// The ctime that queries return, if write-behind reported one before the commit; 0: ctime. Since protocol version 13
+	ReportedCtime int64 `protobuf:"fixed64,30,opt,name=reported_ctime,json=reportedCtime,proto3" json:"reported_ctime,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,6 +289,13 @@ func (x *DirectoryRecord) GetObjectLocks() bool {
 		return x.ObjectLocks
 	}
 	return false
+}
+
+func (x *DirectoryRecord) GetReportedCtime() int64 {
+	if x != nil {
+		return x.ReportedCtime
+	}
+	return 0
 }
 
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
@@ -1334,7 +1343,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xa0\x06\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xc7\x06\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1367,7 +1376,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\bleft_due\x18\x1b \x01(\x10R\aleftDue\x12\x1d\n" +
 	"\n" +
 	"left_basis\x18\x1c \x01(\x06R\tleftBasis\x12!\n" +
-	"\fobject_locks\x18\x1d \x01(\bR\vobjectLocksJ\x04\b\n" +
+	"\fobject_locks\x18\x1d \x01(\bR\vobjectLocks\x12%\n" +
+	"\x0ereported_ctime\x18\x1e \x01(\x10R\rreportedCtimeJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +

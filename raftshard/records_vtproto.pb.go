@@ -49,6 +49,14 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ReportedCtime != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.ReportedCtime))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf1
+	}
 	if m.ObjectLocks {
 		i--
 		if m.ObjectLocks {
@@ -1255,6 +1263,9 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 	if m.ObjectLocks {
 		n += 3
 	}
+	if m.ReportedCtime != 0 {
+		n += 10
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2105,6 +2116,16 @@ func (m *DirectoryRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.ObjectLocks = bool(v != 0)
+		case 30:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReportedCtime", wireType)
+			}
+			m.ReportedCtime = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.ReportedCtime = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

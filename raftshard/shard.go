@@ -209,7 +209,7 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 		return nil, waitError(err)
 	}
 	earlier := leases.unresolvedChanges()
-	reply, proposed, err := s.replicate(ctx, leases, withoutHolder(req))
+	reply, proposed, err := s.replicate(ctx, leases, withoutHolder(change.withoutObservedTimes(req)))
 	if proposed && err == nil {
 		leases.resolve(earlier)
 		change.fillReply(reply)

@@ -287,7 +287,7 @@ func (a *apply) releaseDirectory(v *wire.ReleaseDirectory) (*wire.Result, error)
 // leaveDirectory notes until when the collector has nothing to do for a directory's snapshot edges.
 func (a *apply) leaveDirectory(v *wire.LeaveDirectory) (*wire.Result, error) {
 	id, d, err := a.dir(v.Dir)
-	if err == nil && dirDue(id, d) && d.Ctime == v.Ctime && v.Until > 0 {
+	if err == nil && dirDue(id, d) && d.visibleCtime() == v.Ctime && v.Until > 0 {
 		d.Left = v.Until
 		if a.version() >= wire.LargeClusterVersion {
 			d.LeftDue, d.LeftBasis = v.Due, v.Basis

@@ -3199,7 +3199,10 @@ type LinkFile struct {
 	ObjectLock *ObjectLock `protobuf:"bytes,13,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
 	Origin     int64       `protobuf:"varint,14,opt,name=origin,proto3" json:"origin,omitempty"` // of the version of which this file is a copy: see Entry.origin
 	// Only for the CDC, which links a file of another shard and needs no cookie: the file's size. Since version 12.
-	Size          uint64 `protobuf:"varint,15,opt,name=size,proto3" json:"size,omitempty"`
+	Size uint64 `protobuf:"varint,15,opt,name=size,proto3" json:"size,omitempty"`
+	// The directory's mtime and ctime as write-behind has already reported them; 0: the group time. The leader clears it
+	// if another client may have read the directory since. Since version 13, and not with archive.
+	DirTime       int64 `protobuf:"varint,16,opt,name=dir_time,json=dirTime,proto3" json:"dir_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3335,6 +3338,13 @@ func (x *LinkFile) GetOrigin() int64 {
 func (x *LinkFile) GetSize() uint64 {
 	if x != nil {
 		return x.Size
+	}
+	return 0
+}
+
+func (x *LinkFile) GetDirTime() int64 {
+	if x != nil {
+		return x.DirTime
 	}
 	return 0
 }
@@ -3840,7 +3850,7 @@ type SetAttr struct {
 	Gid           uint32                 `protobuf:"varint,6,opt,name=gid,proto3" json:"gid,omitempty"`
 	Mtime         int64                  `protobuf:"varint,7,opt,name=mtime,proto3" json:"mtime,omitempty"`
 	Atime         int64                  `protobuf:"varint,8,opt,name=atime,proto3" json:"atime,omitempty"`
-	Ctime         int64                  `protobuf:"varint,9,opt,name=ctime,proto3" json:"ctime,omitempty"` // of a file, as in LinkFile
+	Ctime         int64                  `protobuf:"varint,9,opt,name=ctime,proto3" json:"ctime,omitempty"` // of a file, as in LinkFile; since version 13 also of a directory, as LinkFile.dir_time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4236,6 +4246,7 @@ type Unlink struct {
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Target        uint64                 `protobuf:"fixed64,3,opt,name=target,proto3" json:"target,omitempty"`
+	DirTime       int64                  `protobuf:"varint,4,opt,name=dir_time,json=dirTime,proto3" json:"dir_time,omitempty"` // as in LinkFile. Since version 13
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4287,6 +4298,13 @@ func (x *Unlink) GetName() string {
 func (x *Unlink) GetTarget() uint64 {
 	if x != nil {
 		return x.Target
+	}
+	return 0
+}
+
+func (x *Unlink) GetDirTime() int64 {
+	if x != nil {
+		return x.DirTime
 	}
 	return 0
 }
@@ -4356,6 +4374,7 @@ type Rename struct {
 	Replaces      uint64                 `protobuf:"fixed64,7,opt,name=replaces,proto3" json:"replaces,omitempty"`                         // the file that to must point to, as in LinkFile
 	AssumesFree   bool                   `protobuf:"varint,8,opt,name=assumes_free,json=assumesFree,proto3" json:"assumes_free,omitempty"` // with no_replace, as in LinkFile. Since version 8
 	ObjectLock    *ObjectLock            `protobuf:"bytes,9,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`     // of the new name; not with exchange. Since version 11
+	DirTime       int64                  `protobuf:"varint,10,opt,name=dir_time,json=dirTime,proto3" json:"dir_time,omitempty"`            // as in LinkFile; not with exchange. Since version 13
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4451,6 +4470,13 @@ func (x *Rename) GetObjectLock() *ObjectLock {
 		return x.ObjectLock
 	}
 	return nil
+}
+
+func (x *Rename) GetDirTime() int64 {
+	if x != nil {
+		return x.DirTime
+	}
+	return 0
 }
 
 // Undelete gives the file or symlink of an owned snapshot edge a name in the same directory, and returns Linked. It
@@ -11452,7 +11478,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\" \n" +
 	"\fNamesOrdered\x12\x10\n" +
-	"\x03end\x18\x01 \x01(\bR\x03end\"\xaa\x03\n" +
+	"\x03end\x18\x01 \x01(\bR\x03end\"\xc5\x03\n" +
 	"\bLinkFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -11471,7 +11497,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vobject_lock\x18\r \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
 	"\x06origin\x18\x0e \x01(\x03R\x06origin\x12\x12\n" +
-	"\x04size\x18\x0f \x01(\x04R\x04size\"\xc6\x01\n" +
+	"\x04size\x18\x0f \x01(\x04R\x04size\x12\x19\n" +
+	"\bdir_time\x18\x10 \x01(\x03R\adirTime\"\xc6\x01\n" +
 	"\n" +
 	"ShareSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
@@ -11537,14 +11564,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05mtime\x18\x06 \x01(\x03R\x05mtime\"1\n" +
 	"\vSymlinkMade\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x03R\x04time\"F\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"a\n" +
 	"\x06Unlink\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06target\x18\x03 \x01(\x06R\x06target\"6\n" +
+	"\x06target\x18\x03 \x01(\x06R\x06target\x12\x19\n" +
+	"\bdir_time\x18\x04 \x01(\x03R\adirTime\"6\n" +
 	"\bUnlinked\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x03R\x04time\"\x88\x02\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"\xa3\x02\n" +
 	"\x06Rename\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -11556,7 +11584,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\breplaces\x18\a \x01(\x06R\breplaces\x12!\n" +
 	"\fassumes_free\x18\b \x01(\bR\vassumesFree\x126\n" +
 	"\vobject_lock\x18\t \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
-	"objectLock\"\x86\x01\n" +
+	"objectLock\x12\x19\n" +
+	"\bdir_time\x18\n" +
+	" \x01(\x03R\adirTime\"\x86\x01\n" +
 	"\bUndelete\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

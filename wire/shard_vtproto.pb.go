@@ -3246,6 +3246,13 @@ func (m *LinkFile) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DirTime != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DirTime))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.Size != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Size))
 		i--
@@ -4137,6 +4144,11 @@ func (m *Unlink) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DirTime != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DirTime))
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.Target != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Target))
@@ -4232,6 +4244,11 @@ func (m *Rename) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.DirTime != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DirTime))
+		i--
+		dAtA[i] = 0x50
 	}
 	if m.ObjectLock != nil {
 		size, err := m.ObjectLock.MarshalToSizedBufferVT(dAtA[:i])
@@ -12303,6 +12320,9 @@ func (m *LinkFile) SizeVT() (n int) {
 	if m.Size != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Size))
 	}
+	if m.DirTime != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.DirTime))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -12620,6 +12640,9 @@ func (m *Unlink) SizeVT() (n int) {
 	if m.Target != 0 {
 		n += 9
 	}
+	if m.DirTime != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.DirTime))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -12675,6 +12698,9 @@ func (m *Rename) SizeVT() (n int) {
 	if m.ObjectLock != nil {
 		l = m.ObjectLock.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.DirTime != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.DirTime))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -22461,6 +22487,25 @@ func (m *LinkFile) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 16:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DirTime", wireType)
+			}
+			m.DirTime = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DirTime |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -24267,6 +24312,25 @@ func (m *Unlink) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Target = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DirTime", wireType)
+			}
+			m.DirTime = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DirTime |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -24588,6 +24652,25 @@ func (m *Rename) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DirTime", wireType)
+			}
+			m.DirTime = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DirTime |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -129,3 +129,16 @@ func (t *Table) Exclusive(dir uint64) bool {
 	x := t.inodes[dir]
 	return x != nil && x.exclusive != nil && !x.exclusive.gone
 }
+
+// Unobserved reports whether other clients still wait for a holder's pending changes before they read a directory.
+func (t *Table) Unobserved(holder, dir uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	awaited := func(r *recall) bool { return r.exclusive && r.holder.id == holder && !r.over(now) }
+	if slices.ContainsFunc(t.flushes, awaited) {
+		return true
+	}
+	x := t.inodes[dir]
+	return x != nil && (x.exclusive != nil && x.exclusive.id == holder || slices.ContainsFunc(x.recalls, awaited))
+}

@@ -48,6 +48,7 @@ type Reader interface {
 // Kernel controls the kernel's page cache. Both methods ignore a node that the kernel has forgotten.
 type Kernel interface {
 	// InvalidatePages writes back a node's dirty pages and drops all of them. It waits for reads and writes of them.
+	// It also drops the node's cached attributes.
 	InvalidatePages(node eggs.InodeID)
 	// InvalidateName drops a cached name. It waits for the calls that have locked the directory.
 	InvalidateName(dir eggs.InodeID, name string)

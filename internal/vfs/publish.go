@@ -19,6 +19,9 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	f.publishes++
 	f.writer, f.sent = nil, nil
 	f.fs.names.put(f.id, at)
+	if f.fs.config.DirTimeout > 0 { // the kernel does not expect a close to change the directory's times
+		f.fs.kernel.InvalidatePages(at.dir)
+	}
 	if err := f.mergeLateAttr(); err != nil {
 		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}

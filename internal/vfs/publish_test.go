@@ -1,0 +1,33 @@
+package vfs
+
+import (
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+)
+
+// recordingKernel lists the nodes that were invalidated.
+type recordingKernel struct {
+	noKernel
+	invalidated []eggs.InodeID
+}
+
+func (k *recordingKernel) InvalidatePages(node eggs.InodeID) {
+	k.invalidated = append(k.invalidated, node)
+}
+
+// TestPublishInvalidatesDirectory: a close changes the times of the file's directory. The kernel went on showing those
+// that it had cached while the file was open, so they changed up to a second after the close.
+func TestPublishInvalidatesDirectory(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		k := &recordingKernel{}
+		m.kernel = k
+		m.closeFile(m.open("f", unix.O_WRONLY))
+		if !slices.Contains(k.invalidated, eggs.Root) {
+			t.Errorf("the invalidated nodes are %v, want the directory among them", k.invalidated)
+		}
+	})
+}
