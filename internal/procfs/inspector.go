@@ -50,6 +50,9 @@ func (in *Inspector) ProcessOf(thread uint32) uint32 {
 	return ProcessOf(thread)
 }
 
+// ParentOf returns the parent of a thread's process, or 0 if that is not known.
+func (*Inspector) ParentOf(thread uint32) uint32 { return statusID(thread, "PPid") }
+
 // These methods call the functions of the same name.
 
 func (*Inspector) SameProcess(a, b uint32) bool         { return SameProcess(a, b) }

@@ -87,7 +87,10 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 			return fs.openEntry(f), nil
 		}
 	}
-	e, err := fs.client.Lookup(ctx, at.dir, name)
+	e, f, err := fs.refusals.lookup(ctx, c, at)
+	if f != nil {
+		return fs.openEntry(f), nil
+	}
 	if err == nil && e.Attr == nil {
 		var a client.Attr
 		a, err = fs.client.Stat(ctx, e.Target)
@@ -112,6 +115,9 @@ func (fs *FS) Forget(node eggs.InodeID, lookups uint64) { fs.inodes.forget(node,
 
 // lookupFile answers a lookup that found a file or a symlink.
 func (fs *FS) lookupFile(ctx context.Context, at dentry, found *client.Attr) (e Entry, err error) {
+	if err := fs.inodes.updatePlaceholders(ctx, at); err != nil {
+		return Entry{}, err
+	}
 	for range maxConflicts {
 		if e, err = fs.tryLookupFile(ctx, at, *found); err != errNodeChanged {
 			break
@@ -190,7 +196,7 @@ func (fs *FS) Quotas(ctx context.Context, node eggs.InodeID) ([]client.Quota, er
 func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, err error) {
 	if f := fs.inodes.file(node); f == nil {
 		a, err = fs.client.Stat(ctx, fs.inodes.versionOf(node))
-	} else if s := f.info(); s.unpublished || s.id == 0 {
+	} else if s := f.info(); s.unpublished {
 		a = f.currentAttr()
 	} else {
 		a, err = statVersion(ctx, f, s.id)
@@ -199,8 +205,12 @@ func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, e
 	return a, err
 }
 
-// statVersion returns the attributes of an open file's published version id, or the file's own if that was collected.
+// statVersion returns the attributes of an open file's published version id, or the file's own if that was collected
+// or is 0.
 func statVersion(ctx context.Context, f *file, id eggs.InodeID) (client.Attr, error) {
+	if id == 0 {
+		return f.currentAttr(), nil
+	}
 	a, err := f.fs.client.Stat(ctx, id)
 	if eggs.KindOf(err) == eggs.NotExist {
 		return f.currentAttr(), nil
@@ -244,6 +254,11 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 	f := fs.inodes.file(node)
 	if h != nil && h.file != nil {
 		f = h.file
+	}
+	if f != nil && (size == nil || h == nil) { // ftruncate(2) is a change like a write
+		if err := (placeholder{f}).require("fuse.setattr", false); err != nil {
+			return Attr{}, err
+		}
 	}
 	if size != nil && h == nil {
 		if _, err := fs.paths.checkFile(fs.ctx, c.PID, node); err != nil {

@@ -26,6 +26,9 @@ type changeable struct {
 }
 
 func (f *changeable) onFirstChange(e event) error {
+	if f.isPlaceholder() {
+		return placeholder{f.file}.onFirstChange(e)
+	}
 	// The file got such attributes before it became changeable, or from another kind of client.
 	if n := client.XattrBytes(f.currentAttr().Xattrs); n > f.xattrLimit() {
 		f.fs.log.Warn("a file cannot be changed until it has fewer extended attributes", "name", f.info().at.name,

@@ -152,7 +152,6 @@ func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
 		return err
 	case !whole && f.changes.Blank() && a.Ctime == a.Mtime && len(a.Xattrs) == 0: // nor were attributes set
 		f.dropWriter()
-		f.setFirst(nodeOf(theirs))
 		f.adopt(theirs)
 		f.setState(clean)
 		f.indeterminate = nil

@@ -21,7 +21,7 @@ func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 	}
 	a, err := fs.client.Mkdir(fs.ctx, dir, name, o)
 	if err != nil {
-		return Entry{}, fs.paths.staleIfRemoved(fs.ctx, c.PID, dir, err)
+		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
 	fs.client.Prepare(a.ID)
 	fs.paths.show(a.ID, dentry{dir, name}, c.PID)
@@ -36,7 +36,7 @@ func (fs *FS) Symlink(c Caller, dir eggs.InodeID, name, target string) (Entry, e
 	}
 	a, err := fs.client.Symlink(fs.ctx, dir, name, target, fs.options(c, dir, 0o777))
 	if err != nil {
-		return Entry{}, fs.paths.staleIfRemoved(fs.ctx, c.PID, dir, err)
+		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
 	return fs.entry(&a), nil
 }
@@ -50,13 +50,18 @@ func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32, s eggs
 	o.Exclusive, o.Special = true, s
 	w, err := fs.client.Create(fs.ctx, dir, name, o)
 	if err != nil {
-		return Entry{}, fs.paths.staleIfRemoved(fs.ctx, c.PID, dir, err)
+		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
 	if _, err := w.Close(fs.ctx); err != nil {
 		w.Abort()
 		return Entry{}, err
 	}
 	return fs.newEntry(w.ID(), dentry{dir, name})
+}
+
+// createError is the error of a request that has failed to create a name which must be new.
+func (fs *FS) createError(c Caller, at dentry, err error) error {
+	return fs.paths.staleIfRemoved(fs.ctx, c.PID, at.dir, fs.refusals.note(c, at, 0, err))
 }
 
 // newEntry is the answer to a request that has published a file or a symlink.
@@ -139,6 +144,9 @@ func (fs *FS) Rename(
 	}
 	if len(newName) > eggs.MaxName {
 		return eggs.NameTooLong
+	}
+	if noReplace {
+		defer func() { err = fs.refusals.noteRename(ctx, c, from, to, err) }()
 	}
 	renamed, err := fs.locks.beforeRename(ctx, from, to)
 	if err != nil {

@@ -123,6 +123,10 @@
 // file with a new name. One that will replace a finished file is seen by the process that writes it and its
 // descendants; all others see the old file until the close.
 //
+// O_EXCL and RENAME_NOREPLACE reserve a name before its file is published. A program on another mount that is refused
+// such a name (refusals.go) finds a placeholder under it, which it can open and lock (placeholder.go). That shows no
+// content until it has become the published file.
+//
 // An OPEN with O_TRUNC of a finished file with content starts a file with a new id, and answers ESTALE. The kernel then
 // looks the name up again, gets the new id, and opens that (otrunc.go). So the old file's pages stay valid, and whoever
 // has it open goes on reading it.

@@ -24,6 +24,8 @@ type Backend interface {
 	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
 	// CachedDir returns the directory that a name refers to if that is known without a request, and otherwise 0.
 	CachedDir(dir eggs.InodeID, name string) eggs.InodeID
+	// NameHold returns how clients keep a name that may have no file yet.
+	NameHold(ctx context.Context, dir eggs.InodeID, name string) (client.NameHold, error)
 	// NewCharge returns the charge of a file in its quotas, which may be nil.
 	NewCharge() *client.Charge
 }
@@ -59,6 +61,7 @@ type Kernel interface {
 // Processes inspects the processes that use the mount. procfs.Inspector implements it and documents the methods.
 type Processes interface {
 	ProcessOf(thread uint32) uint32
+	ParentOf(thread uint32) uint32
 	SameProcess(a, b uint32) bool
 	Related(pid uint32, to []uint32) bool
 	Gone(pid uint32) bool
@@ -117,6 +120,7 @@ type FS struct {
 
 	paths     *pathCheck
 	unsettled unsettled
+	refusals  refusals
 
 	cacheHits, cacheMisses atomic.Uint64
 	sawLinks               atomic.Bool // the kernel was shown a file that link(2) has marked
@@ -131,6 +135,7 @@ func New(c Config) *FS {
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
 	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
+	fs.refusals.fs, fs.refusals.byName = fs, map[refusalKey]*refusal{}
 	fs.locks.init(fs)
 	go fs.pollLoop()
 	return fs

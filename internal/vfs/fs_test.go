@@ -38,6 +38,7 @@ type blind struct{ *procfs.Inspector }
 
 func (blind) Mapped([]uint32, uint64) bool          { return false }
 func (blind) Forks() uint64                         { return 0 }
+func (blind) ParentOf(uint32) uint32                { return 0 }
 func (blind) ProcessOf(thread uint32) uint32        { return thread }
 func (blind) Inspect(procfs.Close) procfs.CloseInfo { return procfs.CloseInfo{By: procfs.ByWriter} }
 

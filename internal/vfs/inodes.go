@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -19,6 +20,7 @@ type inodeTable struct {
 	files        map[dentry][]*file            // names.go
 	openNames    map[dentry]*openName          // open_names.go
 	pendingOpens map[pendingKey]*pendingOpen
+	lookedUp     map[*file]*time.Timer // placeholders that have a handle for their lookup, and its end
 	open         map[*file]struct{}
 	unpublished  int // how many of open have something to publish
 }
@@ -39,6 +41,7 @@ func newInodeTable() *inodeTable {
 		byNode: map[eggs.InodeID]*inode{}, files: map[dentry][]*file{}, openNames: map[dentry]*openName{},
 		pendingOpens: map[pendingKey]*pendingOpen{}, open: map[*file]struct{}{},
 		lookups: map[eggs.InodeID]uint64{}, assigned: map[eggs.InodeID]eggs.InodeID{},
+		lookedUp: map[*file]*time.Timer{},
 	}
 }
 

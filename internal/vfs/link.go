@@ -38,7 +38,7 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 	mark := eggs.HardLink{Number: linkNumber(&source), Shared: true, Partner: source.ID}
 	id, err := linker{fs}.clone(sharer, &source, dentry{dir, name}, mark)
 	if err != nil {
-		return Entry{}, fs.paths.staleIfRemoved(fs.ctx, c.PID, dir, err)
+		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
 	// Not before the name exists: programs that lock by link(2) trust st_nlink more than its result.
 	if mark.Partner = id; source.HardLink.Partner != 0 {

@@ -49,7 +49,7 @@ func (fs *FS) createFile(ctx context.Context, by origin, at dentry, mode uint32)
 	}
 	f, err := fs.startFile(ctx, by.PID, b, o)
 	if err != nil {
-		return err
+		return fs.refusals.note(by.Caller, at, mode, err)
 	}
 	by.h.publishes = true
 	f.attach(by.h)
@@ -129,6 +129,16 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 		return nil, err
 	}
 	h := &Handle{fs: fs, node: node, flags: flags, opener: c.PID}
+	if fs.inodes.hasPlaceholder(node) {
+		f := fs.inodes.retain(node)
+		if f == nil {
+			return nil, eggs.Stale
+		}
+		if err := (placeholder{f}).open(origin{c, h}); err != nil {
+			return nil, err
+		}
+		return h, nil
+	}
 	at, changeable, err := fs.opensChangeable(ctx, h)
 	switch {
 	case err != nil:

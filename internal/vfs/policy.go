@@ -72,6 +72,9 @@ func (fs *FS) opensChangeable(ctx context.Context, h *Handle) (dentry, bool, err
 // fileFor returns the open file that a handle reads, or nil. The reader of a write-once file joins the other handles
 // when the file changes after all. Otherwise it would fill the shared pages with its old version.
 func (fs *FS) fileFor(h *Handle) (*file, error) {
+	if h.file != nil && h.direct.Load() { // as the handles of a placeholder are
+		return h.file, placeholder{h.file}.require("fuse.read", true)
+	}
 	if h.file != nil || h.version == 0 {
 		return h.file, nil
 	}

@@ -45,6 +45,9 @@ func (fs *FS) showVersion(version *client.Attr, at dentry) eggs.InodeID {
 
 // update adopts the newest version, and has the kernel drop the pages of the old one.
 func (f *file) update(ctx context.Context) error {
+	if f.fs.inodes.hasPlaceholder(f.node) {
+		return placeholder{f}.update(ctx)
+	}
 	err := f.mode().refresh(ctx)
 	f.mode().dropStalePages(true)
 	return err
@@ -55,7 +58,7 @@ func (f *changeable) advance(ctx context.Context, unmapped bool) (mappers []uint
 	f.io.Lock()
 	defer f.io.Unlock()
 	s := f.info()
-	if f.err != nil || s.unpublished || !s.linked || s.ended {
+	if f.err != nil || s.unpublished || !s.linked || s.ended || s.id == 0 {
 		return nil, nil
 	}
 	a, err := f.locate(ctx)
@@ -91,6 +94,10 @@ func (f *file) addMapper(thread uint32) {
 
 // adopt makes a published version the content. io is held.
 func (f *changeable) adopt(version *client.Attr) {
+	if f.id == 0 {
+		f.setFirst(nodeOf(version))
+		f.fs.names.put(f.node, f.info().at)
+	}
 	f.inode.pages.stale.Store(true)
 	f.body.Reset()
 	f.body.SetBase(f.fs.openReader(version.ID), version.Size)

@@ -14,7 +14,10 @@ import (
 // which replaces whatever has the name.
 type writeOnce struct{ *file }
 
-func (f writeOnce) onFirstChange(event) error {
+func (f writeOnce) onFirstChange(e event) error {
+	if f.isPlaceholder() {
+		return placeholder(f).onFirstChange(e)
+	}
 	f.base = f.currentAttr()
 	f.base.ID = f.id                // and not the node
 	f.inode.pages.stale.Store(true) // for readers of the published file

@@ -29,3 +29,8 @@ func (m *Memory) TestLock(_ context.Context, dir eggs.InodeID, name string, _ cl
 
 // CheckLocks never fails.
 func (m *Memory) CheckLocks(context.Context, eggs.InodeID) error { return nil }
+
+// NameHold returns zero, as a client does that does not share locks.
+func (m *Memory) NameHold(context.Context, eggs.InodeID, string) (client.NameHold, error) {
+	return client.NameHold{}, nil
+}

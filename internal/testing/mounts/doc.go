@@ -40,7 +40,8 @@
 //
 // A fault starts before, during or after a request. Each workload has its properties:
 //
-//	exclusive  a name has one winner, by any exclusive operation; a refused close keeps its bytes
+//	exclusive  a name has one winner, by any exclusive operation, and the others can open it; a refused close keeps
+//	           its bytes
 //	locks      a lock has one holder, who sees all that its predecessors wrote; an evicted one changes nothing
 //	rmdir      a directory in which a file is being written is not removed
 //	paths      no change lands in a directory that had lost its path when the call began

@@ -64,6 +64,9 @@ func (w *exclusiveNames) decide(p *process, name string, err error) *winner {
 	if eggs.KindOf(err) == eggs.Exist && w.winners[name] == nil {
 		w.winners[name] = []*winner{}
 	}
+	if eggs.KindOf(err) == eggs.Exist && p.chance(2) {
+		w.openTaken(p, name)
+	}
 	if !p.ok(err, eggs.Exist) {
 		return nil
 	}
@@ -74,6 +77,20 @@ func (w *exclusiveNames) decide(p *process, name string, err error) *winner {
 	x := &winner{process: p}
 	w.winners[name] = append(w.winners[name], x)
 	return x
+}
+
+// openTaken opens a name that a process was refused. It is there, unless a winner has removed or lost it.
+func (w *exclusiveNames) openTaken(p *process, name string) {
+	node, err := p.stat(name)
+	if err == nil && node.Kind() == eggs.KindFile {
+		var d *descriptor
+		if d, err = p.open(name, unix.O_RDONLY); err == nil {
+			err = p.close(d)
+		}
+	}
+	mayBeFree := w.fault.dooms || slices.ContainsFunc(w.winners[name], func(x *winner) bool { return x.released })
+	w.require(mayBeFree || eggs.KindOf(err) != eggs.NotExist, takenExists, "%v does not find %s", p, name)
+	p.ok(err, eggs.NotExist)
 }
 
 // isolated reports whether a mount has been cut off for longer than it may trust a registration, and still is.

@@ -169,6 +169,7 @@ func (k *kernel) InvalidatePages(node eggs.InodeID)     { k.pages.Delete(node) }
 func (k *kernel) InvalidateName(eggs.InodeID, string)   {}
 func (k *kernel) StorePage(eggs.InodeID, int64, []byte) {}
 func (k *kernel) ProcessOf(thread uint32) uint32        { return thread }
+func (k *kernel) ParentOf(uint32) uint32                { return 0 }
 func (k *kernel) SameProcess(a, b uint32) bool          { return a == b }
 func (k *kernel) Related(pid uint32, to []uint32) bool  { return slices.Contains(to, pid) }
 func (k *kernel) OverridesAppend(uint32) bool           { return false }

@@ -16,6 +16,7 @@ import (
 // The properties of concurrent mounts. Each violation names one.
 const (
 	oneWinner      = "one winner"
+	takenExists    = "a taken name exists"
 	oneHolder      = "one lock holder"
 	dataFollows    = "data follows the lock"
 	fenced         = "a stalled holder is fenced"
@@ -133,6 +134,9 @@ func (s *scenario) checkEnd() {
 		s.require(!s.checkRegistrations(), noRegistration, "a dead client is still registered after %v", abandonedTime)
 	}
 	for _, m := range s.machines {
+		if m.fs.Stats().Files > 0 {
+			time.Sleep(2 * time.Minute) // a placeholder waits that long for the OPEN that may follow its lookup
+		}
 		n := m.fs.Stats().Files
 		s.require(n == 0, consistent, "%s has state for %d files, but none is open", m.host, n)
 	}

@@ -21,6 +21,9 @@ var Sharing = []SharingBug{
 	// Nor does it record its locks.
 	sharingBug("return-forgets-locks", "locks", "one lock holder",
 		patch.Skip("internal/registration/send.go", "v.Locks = append(v.Locks, key.wire(ranges))")),
+	// A process that is refused a name does not find it until the winner has published its file.
+	sharingBug("refusal-is-forgotten", "exclusive", "a taken name exists",
+		patch.Skip("internal/vfs/refusals.go", "t.add(c, at, mode, false)")),
 	// The winner of a lock goes on with the version that it had.
 	sharingBug("lock-keeps-version", "locks", "data follows the lock",
 		patch.Skip("internal/vfs/lock_data.go", "err = f.catchUp(ctx, t.heldBefore(name))")),

@@ -1,0 +1,224 @@
+package vfs
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// maxHolderWait is how long a placeholder waits for a changeable file. The other mount publishes that at its second
+// poll at the latest, unless it grows fast.
+const maxHolderWait = 3 * pollInterval
+
+// placeholder is an open file that stands for one which another mount has reserved a name for, and has not published
+// (refusals.go). It can be opened and locked. It is clean and has no version, so nothing publishes it. It becomes the
+// other mount's file once that is published, or a new file of its name if a program changes it before then.
+type placeholder struct{ *file }
+
+// newPlaceholder creates a placeholder. Its one handle is the lookup's: see keep.
+func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptions) (*file, error) {
+	mayChange, err := fs.mayChange(ctx, at.dir)
+	if err != nil {
+		return nil, err
+	}
+	o.Unregistered = true
+	w, err := fs.create(ctx, at, o) // only for an id that no other file gets
+	if err != nil {
+		return nil, err
+	}
+	w.Pin()
+	w.Abort()
+	f, now := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: standIn}), eggs.TimeOf(time.Now())
+	f.attr = client.Attr{ID: f.node, Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now}
+	if mayChange {
+		f.changeable.Store(&changeable{file: f})
+	}
+	t := fs.inodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.insert(f)
+	t.lookedUp[f] = time.AfterFunc(reopenTimeout, func() {
+		t.mu.Lock()
+		delete(t.lookedUp, f)
+		t.mu.Unlock()
+		f.release(&Handle{})
+	})
+	return f, nil
+}
+
+// isPlaceholder reports whether the file still stands for an unpublished one. io or inodeTable.mu is held.
+func (b *binding) isPlaceholder() bool { return b.blank == standIn && b.id == 0 && !b.ended }
+
+// hasPlaceholder reports whether a node is a placeholder.
+func (t *inodeTable) hasPlaceholder(node eggs.InodeID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	f := t.fileLocked(node)
+	return f != nil && f.isPlaceholder()
+}
+
+// keep makes the placeholder last for another reopenTimeout without being open. It reports false if the file is no
+// longer one of that name.
+func (f placeholder) keep(at dentry) bool {
+	t := f.fs.inodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	end := t.lookedUp[f.file]
+	if end == nil || !f.isPlaceholder() || !f.linked || f.at != at || !end.Stop() {
+		return false
+	}
+	end.Reset(reopenTimeout)
+	return true
+}
+
+// endLookup lets a former placeholder end with its last descriptor.
+func (f placeholder) endLookup() {
+	t := f.fs.inodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if end := t.lookedUp[f.file]; end != nil && end.Stop() {
+		end.Reset(0)
+	}
+}
+
+// open completes a handle that the placeholder has counted. It bypasses the page cache, or the kernel would answer
+// reads by itself, with the end of an empty file.
+func (f placeholder) open(by origin) error {
+	by.h.publishes = Mutates(by.h.flags)
+	by.h.direct.Store(true)
+	if err := f.truncateAndAttach(by, by.h.truncates()); err != nil || !by.h.truncates() {
+		return err
+	}
+	err := publishTruncation(f.file, by.h)
+	if err != nil {
+		by.h.Release()
+	}
+	return err
+}
+
+// resolve adopts the other mount's file if that is published. A placeholder that nobody has open stays as it is, so
+// that the file keeps its own inode number. io is held.
+func (f placeholder) resolve(ctx context.Context) (published bool, err error) {
+	s := f.info()
+	if !f.isPlaceholder() || !s.linked {
+		return false, nil
+	}
+	e, err := f.fs.client.Lookup(ctx, s.at.dir, s.at.name)
+	if eggs.KindOf(err) == eggs.NotExist {
+		return false, nil
+	}
+	a, isOpen := e.Attr, len(f.writable) > 0 || f.fs.inodes.openName(f.node) != nil
+	if err != nil || a == nil || a.ID.Kind() != eggs.KindFile || a.Special.Valid() || !isOpen || !f.mayAccess(a) {
+		return err == nil, err
+	}
+	if c := f.changeable.Load(); c != nil {
+		c.adopt(a)
+	} else {
+		writeOnce(f).adopt(s.at, *a)
+	}
+	f.endLookup()
+	return true, nil
+}
+
+// mayAccess reports whether a file's mode lets the placeholder's owner open it in the same way. The kernel has checked
+// only the mode of the placeholder. io is held.
+func (f placeholder) mayAccess(a *client.Attr) bool {
+	own, granted, needed := f.currentAttr(), a.Mode, uint32(0o4)
+	if len(f.writable) > 0 {
+		needed = 0o6
+	}
+	switch {
+	case own.UID == 0:
+		return true
+	case own.UID == a.UID:
+		granted >>= 6
+	case own.GID == a.GID:
+		granted >>= 3
+	}
+	return granted&needed == needed
+}
+
+// await is resolve, but waits for a changeable file. If the file is still a placeholder afterwards, it returns how the
+// other mount keeps the name. io is held.
+func (f placeholder) await() (hold client.NameHold, err error) {
+	for start := time.Now(); f.isPlaceholder() && f.info().linked; {
+		at := f.info().at
+		if hold, err = f.fs.client.NameHold(f.fs.ctx, at.dir, at.name); err != nil {
+			return hold, err
+		}
+		if published, err := f.resolve(f.fs.ctx); published || err != nil {
+			return client.NameHold{}, err
+		}
+		waits := f.isChangeable() && hold != client.NameHold{} && time.Since(start) < maxHolderWait
+		if !waits || !f.fs.sleep(maxConflictPause) {
+			break
+		}
+	}
+	return hold, nil
+}
+
+// require fails with Kind Busy if the file still is a placeholder after await. A lock file may be read: it is empty
+// until the holder's unlock publishes its content, as it would be if it had been published before it was locked.
+func (f placeholder) require(op string, reads bool) error {
+	if !f.fs.inodes.hasPlaceholder(f.node) {
+		return nil
+	}
+	f.io.Lock()
+	defer f.io.Unlock()
+	hold, err := f.await()
+	if err != nil || !f.isPlaceholder() || reads && hold.Locked {
+		return err
+	}
+	at := f.info().at
+	return &eggs.Error{
+		Op: op, Inode: at.dir, Name: at.name, Kind: eggs.Busy,
+		Err: eggs.E("", eggs.Busy, "the file was opened before another mount had published it"),
+	}
+}
+
+// onFirstChange applies the change to the other mount's file if that is published in time. Otherwise the placeholder
+// becomes a new file, as if the program had created the name without O_EXCL. io is held.
+func (f placeholder) onFirstChange(e event) error {
+	if _, err := f.await(); err != nil {
+		return err
+	}
+	switch {
+	case f.isPlaceholder():
+		f.endLookup()
+		return nil
+	case transitions[f.state][e] == erofs:
+		return eggs.E("fuse.write", eggs.ReadOnly, "another mount has finished the file since it was opened")
+	}
+	if err := f.beginVersion(e); err != nil {
+		return err
+	}
+	if e == onTruncate {
+		f.body.Reset()
+	}
+	return nil
+}
+
+// update is resolve for a caller that does not hold io.
+func (f placeholder) update(ctx context.Context) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	_, err := f.resolve(ctx)
+	return err
+}
+
+// updatePlaceholders has the open placeholders of a name adopt the file that a lookup has found, so that a changeable
+// file gets no second node.
+func (t *inodeTable) updatePlaceholders(ctx context.Context, at dentry) error {
+	t.mu.RLock()
+	list := slices.DeleteFunc(slices.Clone(t.files[at]), func(f *file) bool { return !f.isPlaceholder() })
+	t.mu.RUnlock()
+	for _, f := range list {
+		if err := (placeholder{f}).update(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
