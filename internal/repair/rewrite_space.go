@@ -100,7 +100,8 @@ func (n spaceNeed) place(p *Placement, unreported func(eggs.DiskID) int64) (avoi
 	}
 	if places < n.blocks {
 		return nil, eggs.E("", eggs.NoSpace, fmt.Sprintf("a span needs %d disks with %d bytes free beyond the %d %% "+
-			"that are left to clients, and there are %d: %s", n.blocks, n.blockSize, headroomPercent, places, spaceRemedy))
+			"that are left to clients, and there are %d: %s",
+			n.blocks, n.blockSize, headroomPercent, places, spaceRemedy))
 	}
 	if n.accept != nil {
 		err = n.accept(usable)
