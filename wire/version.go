@@ -44,7 +44,9 @@ import (
 //	12 2026-12-28  shared spans (since 9fc263da). A file refers to spans of other files of its shard, and the
 //	               coordinator links a file in a directory of another shard: see packages raftshard, cdc and share
 //	13 2026-12-29  (since 0254e5b5). Blocks that replace others have labels, by which a restored cluster finds
-//	               them: see packages blockswap and relocate
+//	               them: see packages blockswap and relocate. Shards count the references that a holder has ever had, and
+//	               a rewrite that has not seen all of them only adds parity: see packages raftshard and repair. Locks
+//	               name their files and say whether they are widened: see packages raftshard and registration
 //
 // A change that raises it adds a line, and follows these rules:
 //

@@ -210,18 +210,12 @@ func (p *pass) relocateAll(ctx context.Context) (failed error) {
 				candidates = append(candidates, parseCandidate(labeled.Record, p.disks))
 			}
 		}
-		for r.At(origin) {
-			file, offset := r.Record[1], r.Record[2]
-			var missing []uint64
-			for ; r.At(origin) && r.Record[1] == file && r.Record[2] == offset; r.Next() {
-				missing = append(missing, r.Record[3])
-			}
-			used, err := p.relocate(ctx, eggs.InodeID(file), offset, missing, candidates)
-			if failed = cmp.Or(failed, err); err != nil {
-				candidates = nil // the span may have got them
-			}
-			candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return slices.Contains(used, c.id) })
+		file, offset := eggs.InodeID(r.Record[1]), r.Record[2]
+		var missing []uint64
+		for ; r.At(origin); r.Next() {
+			missing = append(missing, r.Record[3])
 		}
+		failed = cmp.Or(failed, p.relocate(ctx, file, offset, missing, candidates))
 	}
 	return cmp.Or(ctx.Err(), failed)
 }

@@ -11,14 +11,13 @@ import (
 	"eggsfs/wire"
 )
 
-// relocate gives one span the candidates that it lacks, and marks the blocks that stay missing. It returns the blocks
-// that the span has then.
+// relocate gives one span the candidates that it lacks, and marks the blocks that stay missing.
 func (p *pass) relocate(
 	ctx context.Context, file eggs.InodeID, offset uint64, missing []uint64, candidates []candidate,
-) (blocks []uint64, err error) {
+) error {
 	s, err := p.getSpan(ctx, file, offset)
 	if s == nil {
-		return nil, err
+		return err
 	}
 	v := &wire.RelocateSpan{File: uint64(file), Offset: offset, Class: s.Class}
 	gone := &wire.MarkDamaged{File: uint64(file), Offset: offset} // missing on a disk that was listed
@@ -34,7 +33,7 @@ func (p *pass) relocate(
 	}
 	if same.spare() < 0 || len(gone.Damaged) > 0 {
 		if err := p.tryOthers(ctx, s, same, candidates, v); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if v.Location == nil && improved {
@@ -48,18 +47,15 @@ func (p *pass) relocate(
 		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_MarkDamaged{MarkDamaged: gone}})
 	}
 	if len(verbs) == 0 {
-		return nil, nil
+		return nil
 	}
 	if _, err := p.cfg.Client.Shard(ctx, p.shard, verbs...); err != nil {
-		return nil, err // also when repair was faster: the next pass sees its blocks
-	}
-	for _, b := range v.Location.GetBlocks() {
-		blocks = append(blocks, b.Id)
+		return err // also when repair was faster: the next pass sees its blocks
 	}
 	if v.Location != nil {
 		p.relocated.Add(1)
 	}
-	return blocks, nil
+	return nil
 }
 
 // getSpan returns a span of blocks that a linked file holds, or nil if there is none.

@@ -1,12 +1,16 @@
 package whole
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
 	"time"
 
+	"eggsfs/eggs"
+	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/wire"
 )
 
 // Faults of disks and of the network. None destroys more than one disk's blocks, which every policy survives.
@@ -14,6 +18,7 @@ func init() {
 	features = append(features, feature{operations: []operation{
 		{name: "lose-disk", by: operator, cost: 1, do: (*model).loseDisk},
 		{name: "read-only-disks", by: operator, cost: 3, do: (*model).readOnlyDisks},
+		{name: "drain-read-only-disk", by: operator, cost: 2, do: (*model).drainReadOnlyDisk},
 		{name: "lose-segments", by: operator, cost: 1, do: (*model).loseSegments},
 		{name: "full-disks", by: operator, cost: 1, do: (*model).fullDisks},
 		{name: "lose-replies", by: operator, do: (*model).loseReplies},
@@ -63,6 +68,25 @@ func (m *model) readOnlyDisks() {
 	remount(syscall.MS_RDONLY)
 	m.withoutWrites()
 	remount(0)
+}
+
+// drainReadOnlyDisk replaces a disk that can't erase the blocks that have left it.
+func (m *model) drainReadOnlyDisk() {
+	d := pick(m, m.disks)
+	id := m.idOf(d)
+	m.addDisk(d.server, d.class)
+	m.note("%s", d)
+	m.restart([]*Server{d.server}, func() { m.must(syscall.Mount("", d.mount, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, "")) })
+	m.cdc(putDisk(&wire.DiskFact{Id: id, Draining: true}, maskDiskDraining))
+	m.await("no file needs the disk", func() error {
+		left, err := repair.RemainingOn(m.ctx, m.client, []eggs.DiskID{eggs.DiskID(id)})
+		if err == nil && left.Linked > 0 {
+			err = fmt.Errorf("files left: %+v", left)
+		}
+		return err
+	})
+	m.retire(id)
+	m.restart([]*Server{d.server}, func() { m.dropDisk(d) })
 }
 
 // fullDisks has other data fill some disks for a while.

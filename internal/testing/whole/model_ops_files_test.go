@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"path"
@@ -62,7 +63,7 @@ func (m *model) publish(p string, source version, keep int, more []byte) {
 	if m.noWrites && errors.Is(err, eggs.NoSpace) {
 		m.note("refused: %v", err)
 	} else if m.admitted(err, p, int64(len(data))) {
-		m.link(version{id: w.ID(), data: data}, p)
+		m.link(version{id: w.ID(), data: data, family: cmp.Or(source.family, w.ID())}, p)
 	}
 }
 

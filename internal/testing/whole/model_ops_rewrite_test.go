@@ -85,6 +85,11 @@ func (m *model) rewrite() {
 			m.checkRewritten(v)
 		}
 	}
+	for _, failed := range real.failed {
+		if !m.sharedBetweenDirectories(failed) {
+			m.failf("no file in another directory shares blocks with %s, and its rewrite failed: %v", failed, real.errs)
+		}
+	}
 	if again := m.runRewrite(p, true); len(real.failed) == 0 && again.spans > 0 {
 		m.failf("the rewrite of %s has succeeded, and another would do more: %v", p, again)
 	}
@@ -98,4 +103,11 @@ func (m *model) checkRewritten(v version) {
 			m.failf("%s (%v) was rewritten, and has %s instead of %s", v.path, v.id, s.Parity, target.Parity)
 		}
 	}
+}
+
+// sharedBetweenDirectories reports whether a version of a name may share blocks with a file of another directory.
+func (m *model) sharedBetweenDirectories(p string) bool {
+	return slices.ContainsFunc(m.all(func(v version) bool { return v.path == p }), func(v version) bool {
+		return len(m.all(func(x version) bool { return x.family == v.family && !x.within(path.Dir(p)) })) > 0
+	})
 }

@@ -28,8 +28,9 @@ type version struct {
 	id      versionID
 	path    string
 	current bool
-	data    []byte // never changed
-	held    bool   // by a legal hold
+	data    []byte    // never changed
+	held    bool      // by a legal hold
+	family  versionID // the file from which it was copied, through any number of copies, or itself
 }
 
 // tree is what the metadata must say. A backup saves it, and a restore brings it back.
