@@ -58,7 +58,7 @@ var Rules = []Rule{
 	{"internal/statestore", []string{"eggs"}, "state machines on disk; it knows no log file"},
 	{
 		"internal/raftgroup",
-		[]string{"eggs", "wire", "internal/raftlog", "internal/logarchive", "internal/statestore"},
+		[]string{"eggs", "wire", "internal/raftlog", "internal/logarchive", "internal/statestore", "internal/disk"},
 		"a group does not know what it replicates",
 	},
 	{"internal/safety", []string{"eggs", "wire", "internal/backoff"}, "definitions and counts; it repairs nothing"},
@@ -186,7 +186,7 @@ var Rules = []Rule{
 		"an ordinary client of the cluster",
 	},
 	{".", []string{"eggs", "client"}, "what programs import: the client by names of io/fs"},
-	{"internal/filecache", []string{"eggs"}, "copies by a key; it knows no kernel and no network"},
+	{"internal/filecache", []string{"eggs", "internal/disk"}, "copies by a key; it knows no kernel and no network"},
 	{"internal/procfs", nil, "reads /proc; it knows neither FUSE nor the cluster"},
 	{
 		"internal/spool",

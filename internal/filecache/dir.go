@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/disk"
 )
 
 const (
@@ -132,11 +133,11 @@ func (d cacheDir) remove(k Key) {
 
 // free is how many bytes the disk has space for, less a sixteenth, which file systems need for themselves.
 func (d cacheDir) free() int64 {
-	var st unix.Statfs_t
-	if err := unix.Statfs(d.path, &st); err != nil {
+	space, err := disk.SpaceAt(d.path)
+	if err != nil {
 		return 0
 	}
-	return int64(st.Bavail) * int64(st.Bsize) / 16 * 15
+	return int64(space.Free) / 16 * 15
 }
 
 // touch notes on the disk when a copy was used.

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/disk"
 	"eggsfs/internal/raftlog"
 )
 
@@ -56,11 +56,11 @@ func (a *archiver) budget() int64 {
 
 // freeSpace returns the bytes that are available on a directory's file system, 0 if that is unknown.
 func freeSpace(dir string) int64 {
-	var fs syscall.Statfs_t
-	if syscall.Statfs(dir, &fs) != nil || fs.Files > 0 && fs.Ffree < 16*eggs.Groups {
+	space, err := disk.SpaceAt(dir)
+	if err != nil || space.Inodes < 16*eggs.Groups {
 		return 0
 	}
-	return int64(fs.Bavail) * int64(fs.Bsize)
+	return int64(space.Free)
 }
 
 // needs returns, for each member that may lack archived entries, the oldest one that it needs; 0 if that is unknown.
