@@ -46,7 +46,9 @@ import (
 //	13 2026-12-29  (since 0254e5b5). Blocks that replace others have labels, by which a restored cluster finds
 //	               them: see packages blockswap and relocate. Shards count the references that a holder has ever had, and
 //	               a rewrite that has not seen all of them only adds parity: see packages raftshard and repair. Locks
-//	               name their files and say whether they are widened: see packages raftshard and registration
+//	               name their files and say whether they are widened: see packages raftshard and registration. Disks
+//	               report that they are read-only or have lost blocks, and gossip names their file systems: see
+//	               packages blockd and gossip
 //
 // A change that raises it adds a line, and follows these rules:
 //
