@@ -18,13 +18,14 @@ func (c *Client) NameHold(ctx context.Context, dir eggs.InodeID, name string) (h
 	if !c.SharesLocks() {
 		return hold, nil
 	}
+	locksName := func(l *wire.NameLocks) bool { return l.Name == name }
 	all, err := c.registrations.List(ctx, dir, 0)
 	for _, r := range all {
 		if time.Duration(r.SilentSeconds)*time.Second >= wire.RegistrationOverdue {
 			continue
 		}
 		hold.Reserved = hold.Reserved || slices.Contains(r.Reserved, name)
-		hold.Locked = hold.Locked || slices.ContainsFunc(r.Locks, func(l *wire.NameLocks) bool { return l.Name == name })
+		hold.Locked = hold.Locked || slices.ContainsFunc(r.Locks, locksName)
 	}
 	return hold, fail("NameHold", dir, name, err)
 }
