@@ -133,7 +133,7 @@ var Rules = []Rule{
 	{"internal/clusterfacts", []string{"eggs", "wire", "client"}, "reads what the coordinator owns"},
 	{
 		"internal/gc",
-		[]string{"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff"},
+		[]string{"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/display"},
 		"an ordinary user, no back door",
 	},
 	{

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // Report says what was collected, and what had to be left.
@@ -31,13 +32,13 @@ func (r Report) Any() bool { return r.Versions+r.Directories+r.Files+r.Spans > 0
 
 // String is the report in words.
 func (r Report) String() string {
-	s := fmt.Sprintf("collected %d old versions, %d directories, %d files and %d blocks",
-		r.Versions, r.Directories, r.Files, r.Blocks)
+	s := fmt.Sprintf("collected %s, %s, %s and %s", display.Count(r.Versions, "old version"),
+		display.Count(r.Directories, "directory"), display.Count(r.Files, "file"), display.Count(r.Blocks, "block"))
 	if r.Left > 0 {
-		s += fmt.Sprintf("; left %d files for later", r.Left)
+		s += "; left " + display.Count(r.Left, "file") + " for later"
 	}
 	if r.Failed > 0 {
-		s += fmt.Sprintf("; %d steps failed", r.Failed)
+		s += "; " + display.Count(r.Failed, "step") + " failed"
 	}
 	if len(r.Reasons) > 0 {
 		s += ": " + strings.Join(r.Reasons, "; ")

@@ -44,8 +44,8 @@ func (m *model) backUp() {
 	m.backup = &savedBackup{f.Name(), m.clone()}
 }
 
-// restore loses all metadata, and follows the runbook. Every version in the backup must read back, unless it has been
-// destroyed since.
+// restore loses all metadata, and follows the runbook. Every version in the backup must have all its blocks, unless it
+// has been destroyed since.
 func (m *model) restore() {
 	m.must(m.client.Close())
 	m.must(m.Stop(m.Servers))
@@ -67,19 +67,19 @@ func (m *model) restore() {
 
 	live := m.versions
 	m.tree, m.seen = m.backup.tree.clone(), nil
-	for _, v := range m.all(anyVersion) {
-		if _, exists := live[v.id]; exists {
-			m.checkContent(v)
-		}
+	exists := func(v version) bool { return live[v.id].id != 0 }
+	if err := m.damage(exists); err != nil {
+		m.failf("the restore has not found all blocks of an unchanged file: %v", err)
+	}
+	for _, v := range m.all(exists) {
+		m.checkContent(v)
 	}
 	m.checkStatus()
-	for _, v := range m.all(anyVersion) {
-		if _, exists := live[v.id]; !exists {
-			if v.held {
-				m.setHold(v, false)
-			}
-			m.destroy(m.versions[v.id])
+	for _, v := range m.all(func(v version) bool { return !exists(v) }) {
+		if v.held {
+			m.setHold(v, false)
 		}
+		m.destroy(m.versions[v.id])
 	}
 	m.confirmRestore()
 	m.backUp()

@@ -26,10 +26,17 @@ const maskRetired = 4 // of PutDisk.mask
 func (m *model) addDisk(s *Server, class uint8) {
 	d := m.newDisk(s, class)
 	m.note("%s is added", d)
-	reply, err := m.client.CallNode(m.ctx, eggs.NodeID(m.nodeOf(s)), wire.MethodAddDisk,
-		&wire.AddDisk{Path: d.path(), Class: uint32(class)}, func() wire.Message { return &wire.AddDiskReply{} })
-	m.must(err)
-	m.must(reply.(*wire.AddDiskReply).Error.AsError())
+	m.await("the node serves the new disk", func() error {
+		reply, err := m.client.CallNode(m.ctx, eggs.NodeID(m.nodeOf(s)), wire.MethodAddDisk,
+			&wire.AddDisk{Path: d.path(), Class: uint32(class)}, func() wire.Message { return &wire.AddDiskReply{} })
+		if err != nil { // the call is not repeated when its connection ends, as after a restart
+			return err
+		}
+		if err := reply.(*wire.AddDiskReply).Error.AsError(); !errors.Is(err, eggs.Exist) {
+			m.must(err)
+		}
+		return nil
+	})
 	m.await("the new disk takes blocks", func() error {
 		if !slices.ContainsFunc(m.client.Routes().Disks, func(r *wire.RouteDisk) bool {
 			return r.Id == m.idOf(d) && r.Writable

@@ -24,7 +24,7 @@ func init() {
 
 // All layouts survive the loss of a disk. On three nodes, 7+2 and 3+1 do not survive that of a node.
 var (
-	layouts      = []*wire.SpanClass{{D: 4, P: 2}, {D: 7, P: 2}, {D: 3, P: 1}, {D: 2, P: 1}, {D: 1, P: 2}, {D: 3, P: 3}}
+	layouts      = []*wire.SpanClass{{D: 4, P: 2}, {D: 7, P: 2}, {D: 7, P: 2}, {D: 3, P: 1}, {D: 2, P: 1}, {D: 1, P: 2}, {D: 3, P: 3}}
 	flashLayouts = []*wire.SpanClass{{D: 2, P: 1, Class: uint32(eggs.ClassFlash)}, {D: 1, P: 2, Class: uint32(eggs.ClassFlash)}}
 )
 
@@ -69,7 +69,7 @@ func (m *model) runRewrite(p string, dryRun bool) (result rewriteResult) {
 func (m *model) rewrite() {
 	p := pick(m, modelDirs)
 	if m.rng.IntN(4) > 0 {
-		m.setSpanPolicy(p, pick(m, layouts))
+		m.setSpanPolicy(p, pick(m, slices.Concat(layouts, flashLayouts)))
 	}
 	if m.rng.IntN(4) == 0 {
 		p = "/"
@@ -77,6 +77,7 @@ func (m *model) rewrite() {
 	m.note("%s", p)
 	m.touched = []string{p}
 	predicted, real := m.runRewrite(p, true), m.runRewrite(p, false)
+	m.checkFiles(false) // harm to other files weighs more than a wrong report
 	if predicted.String() != real.String() {
 		m.failf("the dry run of %s says %v, and the real run %v %v", p, predicted, real, real.errs)
 	}

@@ -37,9 +37,9 @@ type spanSafety struct {
 	survivesNode bool
 }
 
-// weaker reports whether a span is less safe than it was. Placement counts only if the cluster is the same.
+// weaker reports whether a span is less safe than it was. Width and placement count only if the cluster is the same.
 func (s spanSafety) weaker(was spanSafety, sameCluster bool) bool {
-	return s.parity.P < was.parity.P || was.class != eggs.ClassAny && s.class != was.class ||
+	return s.parity.P < was.parity.P || sameCluster && s.parity.D > was.parity.D || was.class != eggs.ClassAny && s.class != was.class ||
 		sameCluster && was.survivesNode && !s.survivesNode
 }
 
@@ -140,8 +140,8 @@ func (m *model) checkAllContent() {
 
 // damage returns an error for a block that is missing or corrupt, or for a span that is narrow. It asks the disks, and
 // tells no shard.
-func (m *model) damage() error {
-	for _, v := range m.all(anyVersion) {
+func (m *model) damage(some func(version) bool) error {
+	for _, v := range m.all(some) {
 		for i, s := range m.spansOf(v) {
 			if s.Want != (eggs.Parity{}) {
 				return fmt.Errorf("%s (%v) has %s instead of %s", v.path, v.id, s.Parity, s.Want)
@@ -164,7 +164,7 @@ func (m *model) checkStatus() *client.ClusterStatus {
 	st, err := m.client.ClusterStatus(m.ctx)
 	m.must(err)
 	if st.Health == client.Healthy {
-		if err := m.damage(); err != nil {
+		if err := m.damage(anyVersion); err != nil {
 			m.failf("the status is healthy, but %v", err)
 		}
 	}
@@ -188,7 +188,7 @@ func (m *model) settle() {
 		if s := m.crowded(); s != "" {
 			return fmt.Errorf("%s is crowded: %v", s, st.Problems)
 		}
-		return m.damage()
+		return m.damage(anyVersion)
 	})
 }
 
