@@ -72,7 +72,8 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 		return s
 	}
 	f, err := disk.Open(disk.Options{
-		Path: dc.Path, Want: dc.Want, Cluster: c.Cluster, Node: c.Node, Adopt: c.Adopt, Fault: dc.fault,
+		Path: dc.Path, Want: dc.Want, Cluster: c.Cluster, Node: c.Node, Adopt: c.Adopt, Ancestor: c.Ancestor,
+		Fault: dc.fault,
 	})
 	if err != nil {
 		s.setGone(err)

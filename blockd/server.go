@@ -26,8 +26,9 @@ type Config struct {
 	Logger  *slog.Logger
 	Event   func(level, text string) // for the node's list of events; nil: the Logger
 
-	Adopt  func(disk.Identity) (bool, error) // see disk.Options
-	Admits func(net.Conn) bool               // asked before each request; false ends the connection. nil: all are good
+	Adopt    func(disk.Identity) (bool, error) // see disk.Options, also for the next
+	Ancestor eggs.ClusterID
+	Admits   func(net.Conn) bool // asked before each request; false ends the connection. nil: all are good
 
 	// Segments is asked before each put of a small block: may it go into a segment? nil means no. A disk that has had a
 	// segment is refused by binaries that know none.

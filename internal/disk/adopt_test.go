@@ -52,3 +52,26 @@ func TestAdopt(t *testing.T) {
 		t.Errorf("the old cluster after the adoption: %v", err)
 	}
 }
+
+// TestAdoptFromRelative: a second restore of a backup refused the disks that were added after it, since the first
+// restore had made them its own. Blocks that had moved there were lost.
+func TestAdoptFromRelative(t *testing.T) {
+	descendant := func(path string, cluster, ancestor eggs.ClusterID) error {
+		f, err := Open(Options{Path: path, Cluster: cluster, Ancestor: ancestor, Adopt: func(id Identity) (bool, error) {
+			return id.Cluster == ancestor, nil
+		}})
+		if err == nil {
+			err = f.Close()
+		}
+		return err
+	}
+	adopted, formatted := t.TempDir(), t.TempDir()
+	require.NoError(t, descendant(adopted, 1, 0))
+	for _, path := range []string{adopted, formatted} {
+		require.NoError(t, descendant(path, 2, 1))
+		if err := descendant(path, 8, 7); !errors.Is(err, eggs.WrongCluster) {
+			t.Errorf("a restore of another cluster: %v", err)
+		}
+		require.NoError(t, descendant(path, 3, 1))
+	}
+}

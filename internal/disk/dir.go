@@ -28,8 +28,10 @@ type Options struct {
 	Node    eggs.NodeID    // recorded when formatting
 
 	// Adopt, if not nil, is asked about a disk of another cluster while Want is 0. If it agrees, the disk becomes
-	// Cluster's.
+	// Cluster's. If it declines, it is asked again as if the disk belonged to its recorded Ancestor.
 	Adopt func(Identity) (bool, error)
+	// Ancestor is the first cluster from which Cluster descends by restores; 0: it was not restored.
+	Ancestor eggs.ClusterID
 
 	// Fault is for tests. It is called with an operation (sync, write, open, read, send, uncache, rename, remove,
 	// check, direct, overwrite, punch) and a name, and returns the error that the system call should seem to return.
@@ -75,6 +77,7 @@ func Open(o Options) (*Dir, error) {
 		dir.Close()
 		return nil, err
 	}
+	f.recordAncestor(o.Ancestor)
 	return f, nil
 }
 

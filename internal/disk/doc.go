@@ -4,6 +4,7 @@
 // # The directory
 //
 //	identity    which disk this is, see below
+//	ancestor    in a restored cluster: the id of the first cluster that it descends from, in hexadecimal
 //	tmp/        files that are being written; emptied at every Open, unless the disk is read-only
 //	...         what the owner of the Dir puts there
 //

@@ -64,7 +64,8 @@ func (n *Node) diskConfig(d diskIdentity) blockd.DiskConfig {
 func (n *Node) openDisks() error {
 	conf := blockd.Config{
 		Auth: n.key.Blocks(), Node: n.id, Cluster: n.identity.cluster(), Reserve: n.cfg.Reserve,
-		Adopt: n.diskAdopter(), RepairRate: n.cfg.RepairRate, Scrub: scrubConfig(n),
+		Adopt: n.diskAdopter(), Ancestor: n.identity.Lineage.first(),
+		RepairRate: n.cfg.RepairRate, Scrub: scrubConfig(n),
 		// Below this version a node may go back to a binary that refuses disks with segments.
 		Segments: func() bool { return n.writes() >= wire.SmallFilesVersion && !n.cfg.TestBlockFiles },
 		Logger:   n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },

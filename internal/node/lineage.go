@@ -53,6 +53,14 @@ func (l *lineage) message() *wire.Lineage {
 	}
 }
 
+// first returns the oldest ancestor, which all related clusters have in common. It returns 0 if there is none.
+func (l *lineage) first() eggs.ClusterID {
+	if ancestors := l.message().GetAncestors(); len(ancestors) > 0 {
+		return eggs.ClusterID(ancestors[0])
+	}
+	return 0
+}
+
 func (l *lineage) isDrill() bool { return l != nil && l.Drill }
 
 // related reports whether a node belongs to an ancestor, or to another cluster that descends from one. A drill has no

@@ -82,7 +82,6 @@ func (m *model) restore() {
 		m.destroy(m.versions[v.id])
 	}
 	m.confirmRestore()
-	m.backUp()
 }
 
 // confirmRestore retires the disks that are gone, ends the hold, and erases the blocks of the files that were written
