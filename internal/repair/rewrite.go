@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -126,7 +127,11 @@ func (r *Rewriter) RunAll(ctx context.Context, paths []string) []error {
 		r.estimate.Store(dry.totals)
 		errs := dry.run(ctx, paths)
 		r.estimate.Store(nil)
-		w.shortage = dry.demand.shortage(w.start)
+		facts, err := r.m.facts.Get(ctx)
+		if err != nil {
+			return slices.Repeat([]error{err}, len(paths))
+		}
+		w.shortage = dry.demand.shortage(w.start, safety.HeldUntil(facts, eggs.TimeOf(time.Now())) != 0)
 		s := dry.totals.get()
 		if s.Failed == 0 && w.shortage.none() && (r.cfg.DryRun || s.Spans+s.Relabeled == 0) {
 			r.totals.add(s) // another walk would find the same

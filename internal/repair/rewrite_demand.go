@@ -40,8 +40,12 @@ type spaceShortage [2]error
 
 func (s spaceShortage) none() bool { return s[shrinks] == nil && s[grows] == nil }
 
-// shortage compares the demand with the disks as they will be when the old blocks are erased.
-func (s *spaceDemand) shortage(p *Placement) (short spaceShortage) {
+// shortage compares the demand with the disks as they will be when the old blocks are erased. While garbage
+// collection is paused, they are not.
+func (s *spaceDemand) shortage(p *Placement, paused bool) (short spaceShortage) {
+	if paused {
+		s.returned = [2]map[eggs.DiskID]int64{}
+	}
 	free := make([]float64, len(p.open))
 	for i, d := range p.open {
 		free[i] = float64(d.Free)
@@ -55,6 +59,9 @@ func (s *spaceDemand) shortage(p *Placement) (short spaceShortage) {
 			for i, d := range p.open {
 				free[i] = room[i] + float64(g.headroom(d))
 			}
+		} else if paused {
+			short[g] = fmt.Errorf("%w. The old blocks are not erased until the restore is confirmed: see 'eggs status'",
+				short[g])
 		}
 	}
 	return short

@@ -105,6 +105,19 @@ func TestRewriteWaitsForCollector(t *testing.T) {
 	})
 }
 
+// TestRewriteWhileCollectionIsPaused: after a restore the dry run counted on old blocks that nobody erases.
+func TestRewriteWhileCollectionIsPaused(t *testing.T) {
+	withSmallDisks(t, 14, func(t *testing.T, s *sampledDisks) {
+		setParity(t, s.c, eggs.Root, 4, 2)
+		_, err := s.c.CDC(t.Context(), &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{
+			RetireAfterNs: -time.Now().Add(time.Hour).UnixNano(),
+		}}})
+		require.NoError(t, err)
+		_, failed := predictedRewrite(t, s.c, "/")
+		wantFailed(t, map[string]error{"/0": failed["/0"]}, "until the restore is confirmed", "/0")
+	})
+}
+
 // TestRewriteComparesTotals: each span fitted, so the dry run promised a rewrite whose total did not.
 func TestRewriteComparesTotals(t *testing.T) {
 	withSmallDisks(t, 14, func(t *testing.T, s *sampledDisks) {
