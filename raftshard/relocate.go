@@ -43,15 +43,42 @@ func (a relocator) recordSearch(v *wire.RecordSearch) (*wire.Result, error) {
 	switch v.Step {
 	case wire.RecordSearch_BEGIN:
 		a.abandonAll()
+		a.retireHolders(search.LastFile)
+		search.Begun = true
 	case wire.RecordSearch_PASS:
+		if v.Round != search.Round {
+			return nil, fail(eggs.Conflict, 0, "", "a disk was opened again during the pass")
+		}
 		search.Disks, search.Unresolved = slices.Sorted(slices.Values(v.Disks)), v.Unresolved
-		a.tx.Set([]byte{tableSearch}, encode(search))
+	case wire.RecordSearch_REOPEN:
+		search.Disks = slices.DeleteFunc(search.Disks, func(d uint64) bool { return slices.Contains(v.Disks, d) })
+		search.Round++
 	case wire.RecordSearch_END:
 		a.tx.Delete([]byte{tableSearch})
+		return nil, nil
 	default:
 		return nil, fail(eggs.Invalid, 0, "", "unknown step")
 	}
+	a.tx.Set([]byte{tableSearch}, encode(search))
 	return nil, nil
+}
+
+// retireHolders ends the construction of the backup's files whose spans other files share. Their writers are gone, and
+// only the spans of linked files can be relocated.
+func (a relocator) retireHolders(lastFile uint64) {
+	var files []eggs.InodeID
+	a.tx.Scan([]byte{tableTransient}, []byte{tableTransient + 1}, false, func(k, v []byte) bool {
+		id, t := eggs.InodeID(u64(k[1:])), &TransientRecord{}
+		if id.Number() <= lastFile && t.UnmarshalVT(v) == nil && t.File.GetReferences() > 0 {
+			files = append(files, id)
+		}
+		return true
+	})
+	for _, id := range files {
+		t := a.transient.get(a.tx, id)
+		t.Deadline = int64(a.now)
+		sharer(a).retire(id, t)
+	}
 }
 
 // abandonAll abandons all spans that abandon applies to.

@@ -19,6 +19,7 @@ import (
 type restoredShard struct {
 	*bench
 	file, scratch uint64
+	holder        uint64   // is under construction, and a linked file shares its span
 	old           []uint64 // the blocks that the backup names
 	moved         []*wire.Certificate
 }
@@ -35,6 +36,10 @@ func newRestoredShard(t *testing.T) *restoredShard {
 	for _, b := range r.span(t).blocks() {
 		r.old = append(r.old, b.Id)
 	}
+	r.holder = r.id(t)
+	share := shareVerb(0, r.holder, 0, 100)
+	share.GetShareSpans().SourceCookie = r.spanOfBlocks(t, r.holder, true)
+	r.compose(t, "version", share)
 	r.scratch = r.id(t)
 	r.moved = r.do(t,
 		&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{Id: r.scratch, LifeNs: int64(time.Minute)}}},
@@ -146,7 +151,8 @@ func TestEraseLeakedAwaitsSearch(t *testing.T) {
 		{&wire.RecordSearch{Step: wire.RecordSearch_BEGIN}, false},
 		{&wire.RecordSearch{Step: wire.RecordSearch_PASS, Disks: []uint64{8}}, false},
 		{&wire.RecordSearch{Step: wire.RecordSearch_PASS, Disks: []uint64{8, 7}}, true},
-		{&wire.RecordSearch{Step: wire.RecordSearch_PASS, Disks: []uint64{8, 7}, Unresolved: true}, false},
+		{&wire.RecordSearch{Step: wire.RecordSearch_REOPEN, Disks: []uint64{7}}, false},
+		{&wire.RecordSearch{Step: wire.RecordSearch_PASS, Disks: []uint64{8, 7}, Unresolved: true, Round: 1}, false},
 		{&wire.RecordSearch{Step: wire.RecordSearch_END}, true},
 	} {
 		r.record(t, c.step)
@@ -155,4 +161,18 @@ func TestEraseLeakedAwaitsSearch(t *testing.T) {
 			t.Errorf("after %v: %v, %v", c.step, a, err)
 		}
 	}
+}
+
+// TestRestoredHolderIsLinked: the search skipped the spans that a version shared from a file under construction, as
+// when the backup was made within the close(2) of a large changeable file.
+func TestRestoredHolderIsLinked(t *testing.T) {
+	r := newRestoredShard(t)
+	r.record(t, &wire.RecordSearch{Step: wire.RecordSearch_BEGIN})
+	a, err := r.s.Query(t.Context(), &wire.ShardQuery{
+		Shard: uint32(r.shard), Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: r.holder, Own: true}},
+	})
+	if err != nil || len(a.GetGetSpans().GetSpans()) != 1 {
+		t.Errorf("the holder's spans: %v, %v", a, err)
+	}
+	r.span(t)
 }

@@ -57,7 +57,7 @@ func Revived(shard eggs.ShardID, now eggs.Time, next func() (k, v []byte, err er
 		if v = Revive(k, v, now); bytes.Equal(k, []byte{tableState}) {
 			var st state
 			if st.decode(v); st.blocks > 0 {
-				search = &wire.BlockSearch{FirstBlock: uint64(eggs.MakeBlockID(shard, st.block))}
+				search = &wire.BlockSearch{FirstBlock: uint64(eggs.MakeBlockID(shard, st.block)), LastFile: st.file}
 			}
 		}
 		return k, v, nil

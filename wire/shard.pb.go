@@ -26,9 +26,12 @@ const (
 type RecordSearch_Step int32
 
 const (
-	RecordSearch_BEGIN RecordSearch_Step = 0 // scratch files of the backup give up their unfinished spans, whose blocks may be in use by now
-	RecordSearch_PASS  RecordSearch_Step = 1 // a pass has ended
-	RecordSearch_END   RecordSearch_Step = 2 // no further disk will be searched
+	// Scratch files of the backup give up their unfinished spans, whose blocks may be in use by now. Unfinished files
+	// of the backup whose spans are shared become nameless linked ones.
+	RecordSearch_BEGIN  RecordSearch_Step = 0
+	RecordSearch_PASS   RecordSearch_Step = 1 // a pass has ended; Conflict if it began in an earlier round
+	RecordSearch_END    RecordSearch_Step = 2 // no further disk will be searched
+	RecordSearch_REOPEN RecordSearch_Step = 3 // the disks were opened again, and may have more blocks than when they were listed
 )
 
 // Enum value maps for RecordSearch_Step.
@@ -37,11 +40,13 @@ var (
 		0: "BEGIN",
 		1: "PASS",
 		2: "END",
+		3: "REOPEN",
 	}
 	RecordSearch_Step_value = map[string]int32{
-		"BEGIN": 0,
-		"PASS":  1,
-		"END":   2,
+		"BEGIN":  0,
+		"PASS":   1,
+		"END":    2,
+		"REOPEN": 3,
 	}
 )
 
@@ -5745,6 +5750,9 @@ type BlockSearch struct {
 	FirstBlock    uint64                 `protobuf:"fixed64,1,opt,name=first_block,json=firstBlock,proto3" json:"first_block,omitempty"` // the lowest block id that the shard hands out since the restore
 	Disks         []uint64               `protobuf:"fixed64,2,rep,packed,name=disks,proto3" json:"disks,omitempty"`                      // that the last pass has listed
 	Unresolved    bool                   `protobuf:"varint,3,opt,name=unresolved,proto3" json:"unresolved,omitempty"`                    // the last pass found blocks that are of use only with those of further disks
+	LastFile      uint64                 `protobuf:"varint,4,opt,name=last_file,json=lastFile,proto3" json:"last_file,omitempty"`        // files with higher numbers were made since the restore
+	Begun         bool                   `protobuf:"varint,5,opt,name=begun,proto3" json:"begun,omitempty"`
+	Round         uint64                 `protobuf:"varint,6,opt,name=round,proto3" json:"round,omitempty"` // grows when disks are to be listed again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5800,12 +5808,34 @@ func (x *BlockSearch) GetUnresolved() bool {
 	return false
 }
 
+func (x *BlockSearch) GetLastFile() uint64 {
+	if x != nil {
+		return x.LastFile
+	}
+	return 0
+}
+
+func (x *BlockSearch) GetBegun() bool {
+	if x != nil {
+		return x.Begun
+	}
+	return false
+}
+
+func (x *BlockSearch) GetRound() uint64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
 // RecordSearch changes the shard's BlockSearch. It fails with Conflict if there is none.
 type RecordSearch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          RecordSearch_Step      `protobuf:"varint,1,opt,name=step,proto3,enum=eggs.wire.RecordSearch_Step" json:"step,omitempty"`
-	Disks         []uint64               `protobuf:"fixed64,2,rep,packed,name=disks,proto3" json:"disks,omitempty"` // of a pass, as the next
-	Unresolved    bool                   `protobuf:"varint,3,opt,name=unresolved,proto3" json:"unresolved,omitempty"`
+	Disks         []uint64               `protobuf:"fixed64,2,rep,packed,name=disks,proto3" json:"disks,omitempty"`
+	Unresolved    bool                   `protobuf:"varint,3,opt,name=unresolved,proto3" json:"unresolved,omitempty"` // of a pass, as the next
+	Round         uint64                 `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5859,6 +5889,13 @@ func (x *RecordSearch) GetUnresolved() bool {
 		return x.Unresolved
 	}
 	return false
+}
+
+func (x *RecordSearch) GetRound() uint64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
 }
 
 // RelocateSpan gives a linked file's span blocks from before the restore that are in no span, if it still has the blocks
@@ -11677,24 +11714,30 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\adamaged\x18\x03 \x03(\x06R\adamaged\x12\x16\n" +
 	"\x06intact\x18\x04 \x03(\x06R\x06intact\"#\n" +
 	"\vAssessSpans\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\rR\x05limit\"d\n" +
+	"\x05limit\x18\x01 \x01(\rR\x05limit\"\xad\x01\n" +
 	"\vBlockSearch\x12\x1f\n" +
 	"\vfirst_block\x18\x01 \x01(\x06R\n" +
 	"firstBlock\x12\x14\n" +
 	"\x05disks\x18\x02 \x03(\x06R\x05disks\x12\x1e\n" +
 	"\n" +
 	"unresolved\x18\x03 \x01(\bR\n" +
-	"unresolved\"\x9c\x01\n" +
+	"unresolved\x12\x1b\n" +
+	"\tlast_file\x18\x04 \x01(\x04R\blastFile\x12\x14\n" +
+	"\x05begun\x18\x05 \x01(\bR\x05begun\x12\x14\n" +
+	"\x05round\x18\x06 \x01(\x04R\x05round\"\xbe\x01\n" +
 	"\fRecordSearch\x120\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x1c.eggs.wire.RecordSearch.StepR\x04step\x12\x14\n" +
 	"\x05disks\x18\x02 \x03(\x06R\x05disks\x12\x1e\n" +
 	"\n" +
 	"unresolved\x18\x03 \x01(\bR\n" +
-	"unresolved\"$\n" +
+	"unresolved\x12\x14\n" +
+	"\x05round\x18\x04 \x01(\x04R\x05round\"0\n" +
 	"\x04Step\x12\t\n" +
 	"\x05BEGIN\x10\x00\x12\b\n" +
 	"\x04PASS\x10\x01\x12\a\n" +
-	"\x03END\x10\x02\"\x93\x01\n" +
+	"\x03END\x10\x02\x12\n" +
+	"\n" +
+	"\x06REOPEN\x10\x03\"\x93\x01\n" +
 	"\fRelocateSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x10\n" +

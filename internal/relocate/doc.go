@@ -9,8 +9,8 @@
 // Blocks that are not found are marked as damaged, so they are counted by the status and repaired.
 //
 // Disks return one node at a time, and the backup does not know those that were added later. So a shard records which
-// disks its last pass has listed, and its leader makes another pass whenever a further disk is served. That ends when
-// the restore is confirmed and no pass is due.
+// disks its last pass has listed, and its leader makes another pass whenever a further disk is served, or a node has
+// restarted. That ends when the restore is confirmed and no pass is due.
 //
 // The lists go through external sorts, so the memory does not grow with the shard.
 package relocate

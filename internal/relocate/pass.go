@@ -24,10 +24,10 @@ const (
 // pass is one search of the served disks for one shard.
 type pass struct {
 	*Searcher
-	shard      eggs.ShardID
-	firstBlock uint64 // as in wire.BlockSearch
-	disks      []uint64
-	temp       *spill.Dir
+	shard  eggs.ShardID
+	search *wire.BlockSearch // when it began
+	disks  []uint64
+	temp   *spill.Dir
 
 	mu         sync.Mutex      // guards the next two and the sorters, while disks are asked
 	listed     map[uint64]bool // disks whose blocks and labels are all known
@@ -41,10 +41,10 @@ type pass struct {
 	labeled *spill.Sorter // blocks that are in no span: see candidate.record
 }
 
-func newPass(ctx context.Context, s *Searcher, shard eggs.ShardID, firstBlock uint64, disks []uint64) *pass {
+func newPass(ctx context.Context, s *Searcher, shard eggs.ShardID, search *wire.BlockSearch, disks []uint64) *pass {
 	temp := spill.New(ctx, s.cfg.Temp)
 	return &pass{
-		Searcher: s, shard: shard, firstBlock: firstBlock, disks: disks, temp: temp, listed: map[uint64]bool{},
+		Searcher: s, shard: shard, search: search, disks: disks, temp: temp, listed: map[uint64]bool{},
 		wanted: temp.Sorter(), spans: temp.Sorter(), found: temp.Sorter(), missing: temp.Sorter(),
 		labeled: temp.Sorter(),
 	}
@@ -56,8 +56,10 @@ func (p *pass) run(ctx context.Context) error {
 	for _, s := range []*spill.Sorter{p.wanted, p.spans, p.found, p.missing, p.labeled} {
 		defer s.Close()
 	}
-	if err := p.record(ctx, p.shard, &wire.RecordSearch{Step: wire.RecordSearch_BEGIN}); err != nil {
-		return err
+	if !p.search.Begun {
+		if err := p.record(ctx, p.shard, &wire.RecordSearch{Step: wire.RecordSearch_BEGIN}); err != nil {
+			return err
+		}
 	}
 	if err := p.survey(ctx); err != nil {
 		return err
@@ -76,7 +78,7 @@ func (p *pass) run(ctx context.Context) error {
 	}
 	listed := slices.DeleteFunc(slices.Clone(p.disks), func(d uint64) bool { return !p.listed[d] })
 	err := p.record(ctx, p.shard, &wire.RecordSearch{
-		Step: wire.RecordSearch_PASS, Disks: listed, Unresolved: p.unresolved,
+		Step: wire.RecordSearch_PASS, Disks: listed, Unresolved: p.unresolved, Round: p.search.Round,
 	})
 	return cmp.Or(err, p.diskErr)
 }
@@ -149,7 +151,7 @@ func (p *pass) compare() (unused *spill.Sorter) {
 	for want, found := p.wanted.Sorted(), p.found.Sorted(); want.Valid || found.Valid; {
 		order := slices.Compare(want.Record[:2], found.Record[:2])
 		if !want.Valid || found.Valid && order > 0 {
-			if found.Record[1] < p.firstBlock {
+			if found.Record[1] < p.search.FirstBlock {
 				unused.Add(found.Record)
 			}
 			found.Next()

@@ -70,7 +70,7 @@ func NewSearcher(cfg Config) *Searcher {
 func (s *Searcher) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { s.awaitOwnDisks(ctx) })
+	wg.Go(func() { s.start(ctx) })
 	for next := pollEvery; backoff.Sleep(ctx, next); {
 		if next = pollEvery; !s.poll(ctx) && !s.cfg.Held() {
 			next = time.Minute // a replica with a search may still be placed here
@@ -112,7 +112,7 @@ func (s *Searcher) poll(ctx context.Context) (searches bool) {
 func (s *Searcher) advance(ctx context.Context, shard eggs.ShardID, search *wire.BlockSearch, disks []uint64) error {
 	switch {
 	case isDue(search, disks):
-		return newPass(ctx, s, shard, search.FirstBlock, disks).run(ctx)
+		return newPass(ctx, s, shard, search, disks).run(ctx)
 	case len(disks) > 0 && !s.cfg.Held():
 		return s.record(ctx, shard, &wire.RecordSearch{Step: wire.RecordSearch_END})
 	}
@@ -163,17 +163,31 @@ func (s *Searcher) Due() (shards int) {
 // Starting reports whether the node has just started, and some shard has not searched its disks yet.
 func (s *Searcher) Starting() bool { return !s.started.Load() }
 
-// awaitOwnDisks waits until all shards have searched this node's disks, or for startPatience. It asks the leaders,
-// since followers apply entries late.
-func (s *Searcher) awaitOwnDisks(ctx context.Context) {
+// start has all shards search this node's disks, and waits for that for at most startPatience. A disk that was listed
+// before is searched again: the operator may have completed a copy of it meanwhile.
+func (s *Searcher) start(ctx context.Context) {
 	defer s.started.Store(true)
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
-	defer cancel()
+	patience := time.AfterFunc(startPatience, func() { s.started.Store(true) })
+	defer patience.Stop()
+	own := s.cfg.OwnDisks()
+	s.untilEach(ctx, func(shard eggs.ShardID, search *wire.BlockSearch) bool {
+		listed := func(d uint64) bool { return slices.Contains(search.Disks, d) }
+		return !slices.ContainsFunc(own, listed) ||
+			s.record(ctx, shard, &wire.RecordSearch{Step: wire.RecordSearch_REOPEN, Disks: own}) == nil
+	})
+	s.untilEach(ctx, func(_ eggs.ShardID, search *wire.BlockSearch) bool {
+		return s.started.Load() || !isDue(search, s.cfg.OwnDisks())
+	})
+}
+
+// untilEach calls done for each shard that has a search, until it returns true. It asks the leaders, since followers
+// apply entries late.
+func (s *Searcher) untilEach(ctx context.Context, done func(eggs.ShardID, *wire.BlockSearch) bool) {
 	for shard := uint32(0); shard < eggs.Shards; {
 		a, err := s.cfg.Client.Query(ctx, &wire.ShardQuery{
 			Shard: shard, Query: &wire.ShardQuery_ShardStat{ShardStat: &wire.ShardStat{Search: true}},
 		})
-		if search := a.GetShardStat().GetSearch(); err == nil && (search == nil || !isDue(search, s.cfg.OwnDisks())) {
+		if search := a.GetShardStat().GetSearch(); err == nil && (search == nil || done(eggs.ShardID(shard), search)) {
 			shard++
 		} else if !backoff.Sleep(ctx, pollEvery/4) {
 			return

@@ -197,7 +197,9 @@ func (p *pass) read(ctx context.Context, file eggs.InodeID, l erasure.Layout, c 
 		}
 		got, err := p.readBlock(ctx, file, b)
 		if err != nil {
-			failed = err
+			if failed == nil || eggs.KindOf(err) != eggs.Corrupt { // while a disk may yet answer, the pass is repeated
+				failed = err
+			}
 			continue
 		}
 		defer got.Release()
