@@ -243,6 +243,7 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 	if there && e.Target.IsDir() {
 		return eggs.IsDir
 	}
+	wasExclusive := f.exclusive
 	mayChange, err := fs.mayChange(ctx, to.dir)
 	if err == nil {
 		err = f.retarget(ctx, to, noReplace)
@@ -253,7 +254,9 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 	if s := f.info(); s.replaces && f.isChangeable() { // what it had displaced must not come back
 		err = fs.client.Unlink(fs.ctx, s.at.dir, s.at.name, 0)
 	}
-	if err != nil && eggs.KindOf(err) != eggs.NotExist {
+	if err != nil && eggs.KindOf(err) != eggs.NotExist { // the file keeps its old name
+		f.unreserve()
+		f.exclusive = wasExclusive
 		return err
 	}
 	t := fs.inodes

@@ -31,3 +31,19 @@ func TestPublishInvalidatesDirectory(t *testing.T) {
 		}
 	})
 }
+
+// TestFailedRenameReleasesName: RENAME_NOREPLACE of a new file fails after it has reserved the new name. That name
+// stayed taken, and the file could no longer replace anything under its old one.
+func TestFailedRenameReleasesName(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.put("a", 0, 0, "old")
+		h := m.open("tmp", unix.O_WRONLY)
+		m.writeAt(h, 0, "new")
+		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "a", 0))
+		m.once("Unlink", func() error { return eggs.Timeout })
+		m.fails("rename", m.renameNoReplace("a", "b"), eggs.Timeout)
+		m.closeFile(m.second().open("b", toReserve))
+		m.closeFile(h)
+		m.published("a", "new")
+	})
+}
