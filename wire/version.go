@@ -43,12 +43,14 @@ import (
 //	               see packages raftshard and cdc
 //	12 2026-12-28  shared spans (since 9fc263da). A file refers to spans of other files of its shard, and the
 //	               coordinator links a file in a directory of another shard: see packages raftshard, cdc and share
-//	13 2026-12-29  (since 0254e5b5). Blocks that replace others have labels, by which a restored cluster finds
-//	               them: see packages blockswap and relocate. Shards count the references that a holder has ever had, and
-//	               a rewrite that has not seen all of them only adds parity: see packages raftshard and repair. Locks
-//	               name their files and say whether they are widened: see packages raftshard and registration. Disks
-//	               report that they are read-only or have lost blocks, and gossip names their file systems: see
-//	               packages blockd and gossip
+//	13 2026-12-29  features that are safe together (since 0254e5b5).
+//	               Blocks that replace others have labels, by which a restored cluster finds them: see packages
+//	               blockswap and relocate.
+//	               A rewrite that has not seen all references to a holder only adds parity: see package repair.
+//	               Locks name their files and say whether they are widened: see package registration.
+//	               A directory keeps the times that write-behind has reported: see package raftshard.
+//	               Disks report that they are read-only or have lost blocks, and gossip names their file systems:
+//	               see packages blockd and gossip
 //
 // A change that raises it adds a line, and follows these rules:
 //
