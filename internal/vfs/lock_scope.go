@@ -73,8 +73,8 @@ func (s lockScope) usesLock(threads []uint32) bool {
 	})
 }
 
-// behind returns the locked file, and the other changeable files that have failed or may lack a newer version. A file
-// that is found up to date is not checked again while the mount keeps its lease on the directory.
+// behind returns the locked file, and the other changeable files that have failed, have stale pages, or may lack a
+// newer version. A file that is found up to date is not looked up again while the mount keeps the directory's lease.
 func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 	list := s.files(func(f *file) bool { return f.inode.name == s.locked })
 	var dirs []eggs.InodeID
@@ -86,8 +86,8 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 		tenure := LockBackendOf(s.fs.client).LeaseTenure(ctx, at.dir) // before the names are read
 		unchecked := s.files(func(f *file) bool {
 			c := f.changeable.Load()
-			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure) && f.at.dir == at.dir &&
-				f.inode.name != s.locked
+			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure || !f.inode.pages.valid()) &&
+				f.at.dir == at.dir && f.inode.name != s.locked
 		})
 		targetOf, err := targetsIn(ctx, s.fs.client, at.dir, len(unchecked))
 		if err != nil {
@@ -98,7 +98,7 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 			switch target, err := targetOf(i.at); {
 			case err != nil:
 				return nil, err
-			case i.linked && target != i.id || f.failure() != nil:
+			case i.linked && target != i.id || f.failure() != nil || !f.inode.pages.valid():
 				list = append(list, f)
 			case c != nil && i.linked:
 				c.checkedIn.Store(tenure)

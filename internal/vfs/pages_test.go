@@ -48,3 +48,23 @@ func TestWriteAfterEvictionDropsPages(t *testing.T) {
 		a.refusesWrite(db, 3, eggs.Evicted)
 	})
 }
+
+// TestLockDropsStalePagesOfOtherFiles: a stat(2) has moved a file to the newest version, and has yet to drop its pages.
+// A lock of another file skipped it, so the holder read the old pages.
+func TestLockDropsStalePagesOfOtherFiles(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		a.put("lock", "x")
+		a.put("data", "old")
+		lock, data := b.open("lock", unix.O_RDONLY), b.open("data", unix.O_RDWR)
+		a.put("data", "new")
+		b.ok(data.file.mode().refresh(b.ctx))
+		for _, state := range []string{"adopted", "already checked"} {
+			b.tryLock(lock, flock(1, true), nil)
+			if !data.inode.pages.valid() {
+				t.Errorf("the lock has left stale pages of a file that was %s", state)
+			}
+			b.ok(lock.Unlock(flock(1, true)))
+			data.inode.pages.stale.Store(true)
+		}
+	})
+}
