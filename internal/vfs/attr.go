@@ -256,8 +256,11 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		f = h.file
 	}
 	if f != nil && (size == nil || h == nil) { // ftruncate(2) is a change like a write
-		if err := (placeholder{f}).require("fuse.setattr", false); err != nil {
+		switch done, err := (placeholder{f}).beforeSetAttr(s, size != nil); {
+		case err != nil:
 			return Attr{}, err
+		case done:
+			return fs.statAttr(new(f.currentAttr())), nil
 		}
 	}
 	if size != nil && h == nil {

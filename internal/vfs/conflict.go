@@ -97,6 +97,8 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 			First: f.node, New: f.isExclusive() || newest == nil && !f.displaces, MayDefer: plain && !f.isExclusive(),
 			Empties: true, SharedLocks: shared && !plain,
 		}, nil
+	case !(placeholder{f.file}).mayAdopt(newest):
+		return nil, placeholder{f.file}.denied()
 	case f.overtaken && locked && !f.changes.OnlyAppends():
 		return nil, f.staleError(errLocalLocks)
 	case newest.ID == f.id:

@@ -24,6 +24,7 @@ type file struct {
 	inode          *inode
 	opener         uint32        // the process that opened it first; 0: of another pid namespace
 	forksAtOpen    uint64        // Processes.Forks when it was opened
+	wasPlaceholder bool          // it began as one, so the kernel has not checked the mode of a file that it adopts
 	nodeIsFinished atomic.Bool   // the node is that of a published write-once file with content
 	shown          atomic.Uint64 // the inode number that the kernel was told last; 0: the node
 	anyUnclosed    atomic.Bool   // unclosed > 0, for readers without io
@@ -396,6 +397,11 @@ func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	if err := f.setVisibleAttr(s, thread); err != nil {
 		return client.Attr{}, err
 	}
+	return f.setOwnAttr(s), nil
+}
+
+// setOwnAttr changes the attributes that only this mount has, and returns them.
+func (f *file) setOwnAttr(s client.SetAttr) client.Attr {
 	now := eggs.TimeOf(time.Now())
 	f.meta.Lock()
 	defer f.meta.Unlock()
@@ -410,7 +416,7 @@ func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	if s.AtimeNow {
 		a.Atime = now
 	}
-	return *a, nil
+	return *a
 }
 
 func set[T any](to, from *T) {

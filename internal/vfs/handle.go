@@ -165,6 +165,9 @@ func (h *Handle) Fsync() error {
 	if err := h.checkLocks(); err != nil {
 		return err
 	}
+	if h.fs.inodes.hasPlaceholder(h.node) { // nothing was written
+		return h.fs.Sync()
+	}
 	h.fs.unsettled.settleFile(h.file)
 	switch f, err := h.fs.fileFor(h); {
 	case err != nil:

@@ -207,7 +207,8 @@ func (f writeOnce) adoptNewest(ctx context.Context, name *openName) error {
 		return nil
 	}
 	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
-	adopts := err == nil && e.Attr != nil && e.Target != f.id && e.Target.Kind() == eggs.KindFile
+	adopts := err == nil && e.Attr != nil && e.Target != f.id && e.Target.Kind() == eggs.KindFile &&
+		placeholder(f).mayAdopt(e.Attr)
 	if adopts {
 		f.adopt(at, *e.Attr)
 	}

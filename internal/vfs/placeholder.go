@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -33,6 +34,7 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 	w.Abort()
 	f, now := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: standIn}), eggs.TimeOf(time.Now())
 	f.attr = client.Attr{ID: f.node, Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now}
+	f.wasPlaceholder = true
 	if mayChange {
 		f.changeable.Store(&changeable{file: f})
 	}
@@ -100,7 +102,7 @@ func (f placeholder) open(by origin) error {
 }
 
 // resolve adopts the other mount's file if that is published. A placeholder that nobody has open stays as it is, so
-// that the file keeps its own inode number. io is held.
+// that the file keeps its own inode number. The error is of Kind Permission if it may not adopt it. io is held.
 func (f placeholder) resolve(ctx context.Context) (published bool, err error) {
 	s := f.info()
 	if !f.isPlaceholder() || !s.linked {
@@ -111,8 +113,11 @@ func (f placeholder) resolve(ctx context.Context) (published bool, err error) {
 		return false, nil
 	}
 	a, isOpen := e.Attr, len(f.writable) > 0 || f.fs.inodes.openName(f.node) != nil
-	if err != nil || a == nil || a.ID.Kind() != eggs.KindFile || a.Special.Valid() || !isOpen || !f.mayAccess(a) {
+	if err != nil || a == nil || a.ID.Kind() != eggs.KindFile || a.Special.Valid() || !isOpen {
 		return err == nil, err
+	}
+	if !f.mayAdopt(a) {
+		return true, f.denied()
 	}
 	if c := f.changeable.Load(); c != nil {
 		c.adopt(a)
@@ -123,11 +128,14 @@ func (f placeholder) resolve(ctx context.Context) (published bool, err error) {
 	return true, nil
 }
 
-// mayAccess reports whether a file's mode lets the placeholder's owner open it in the same way. The kernel has checked
-// only the mode of the placeholder. io is held.
-func (f placeholder) mayAccess(a *client.Attr) bool {
+// mayAdopt reports whether any open file may build on another mount's. One that is or was a placeholder, and has no
+// version yet, may only if the mode lets its owner open that file in the same way. io is held.
+func (f placeholder) mayAdopt(a *client.Attr) bool {
+	if !f.wasPlaceholder || f.id != 0 {
+		return true
+	}
 	own, granted, needed := f.currentAttr(), a.Mode, uint32(0o4)
-	if len(f.writable) > 0 {
+	if len(f.writable) > 0 || f.state.unpublished() {
 		needed = 0o6
 	}
 	switch {
@@ -141,48 +149,86 @@ func (f placeholder) mayAccess(a *client.Attr) bool {
 	return granted&needed == needed
 }
 
-// await is resolve, but waits for a changeable file. If the file is still a placeholder afterwards, it returns how the
-// other mount keeps the name. io is held.
-func (f placeholder) await() (hold client.NameHold, err error) {
+// denied is the error for a file that mayAdopt has refused.
+func (f placeholder) denied() error {
+	return f.errorOf("fuse.open", eggs.Permission, "the mode of the file that another mount has published denies it")
+}
+
+func (f placeholder) errorOf(op string, kind eggs.Kind, cause string) error {
+	at := f.info().at
+	return &eggs.Error{Op: op, Inode: at.dir, Name: at.name, Kind: kind, Err: errors.New(cause)}
+}
+
+// await is resolve, but waits for a changeable file. If that is still unpublished afterwards, it returns how the other
+// mount keeps the name. io is held.
+func (f placeholder) await() (hold client.NameHold, published bool, err error) {
 	for start := time.Now(); f.isPlaceholder() && f.info().linked; {
 		at := f.info().at
 		if hold, err = f.fs.client.NameHold(f.fs.ctx, at.dir, at.name); err != nil {
-			return hold, err
+			return hold, false, err
 		}
 		if published, err := f.resolve(f.fs.ctx); published || err != nil {
-			return client.NameHold{}, err
+			return client.NameHold{}, published, err
 		}
 		waits := f.isChangeable() && hold != client.NameHold{} && time.Since(start) < maxHolderWait
 		if !waits || !f.fs.sleep(maxConflictPause) {
 			break
 		}
 	}
-	return hold, nil
+	return hold, false, nil
 }
 
-// require fails with Kind Busy if the file still is a placeholder after await. A lock file may be read: it is empty
-// until the holder's unlock publishes its content, as it would be if it had been published before it was locked.
+// require fails if the file still is a placeholder after await. A lock file may be read: it is empty until the holder's
+// unlock publishes its content, as it would be if it had been published before it was locked.
 func (f placeholder) require(op string, reads bool) error {
 	if !f.fs.inodes.hasPlaceholder(f.node) {
 		return nil
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
-	hold, err := f.await()
+	hold, published, err := f.await()
 	if err != nil || !f.isPlaceholder() || reads && hold.Locked {
 		return err
 	}
-	at := f.info().at
-	return &eggs.Error{
-		Op: op, Inode: at.dir, Name: at.name, Kind: eggs.Busy,
-		Err: eggs.E("", eggs.Busy, "the file was opened before another mount had published it"),
+	return f.unresolved(op, published)
+}
+
+// unresolved returns the error of an operation that needs the other mount's file. It is Kind NotExist, as without a
+// placeholder, since programs that wait for a lock file retry after that. After Kind Stale the kernel looks again.
+func (f placeholder) unresolved(op string, published bool) error {
+	if published {
+		return f.errorOf(op, eggs.Stale, "another mount has published the name since its lookup")
 	}
+	return f.errorOf(op, eggs.NotExist, "another mount has not published the file yet")
+}
+
+// beforeSetAttr is require for a change of attributes. It reports true if the change is done: the times of an open
+// placeholder may be set, as by touch(1), and last until the other mount's file is published.
+func (f placeholder) beforeSetAttr(s client.SetAttr, resizes bool) (done bool, err error) {
+	const op = "fuse.setattr"
+	if !f.fs.inodes.hasPlaceholder(f.node) {
+		return false, nil
+	}
+	if resizes || s.Mode != nil || s.UID != nil || s.GID != nil {
+		return false, f.require(op, false)
+	}
+	f.io.Lock()
+	defer f.io.Unlock()
+	published, err := f.resolve(f.fs.ctx)
+	switch {
+	case err != nil || !f.isPlaceholder():
+		return false, err
+	case published || f.fs.inodes.openName(f.node) == nil:
+		return false, f.unresolved(op, published)
+	}
+	f.setOwnAttr(s)
+	return true, nil
 }
 
 // onFirstChange applies the change to the other mount's file if that is published in time. Otherwise the placeholder
 // becomes a new file, as if the program had created the name without O_EXCL. io is held.
 func (f placeholder) onFirstChange(e event) error {
-	if _, err := f.await(); err != nil {
+	if _, _, err := f.await(); err != nil {
 		return err
 	}
 	switch {
@@ -201,12 +247,14 @@ func (f placeholder) onFirstChange(e event) error {
 	return nil
 }
 
-// update is resolve for a caller that does not hold io.
+// update is resolve for a caller that does not hold io, and needs no access to the content.
 func (f placeholder) update(ctx context.Context) error {
 	f.io.Lock()
 	defer f.io.Unlock()
-	_, err := f.resolve(ctx)
-	return err
+	if _, err := f.resolve(ctx); eggs.KindOf(err) != eggs.Permission {
+		return err
+	}
+	return nil
 }
 
 // updatePlaceholders has the open placeholders of a name adopt the file that a lookup has found, so that a changeable

@@ -46,10 +46,10 @@ func (m *testFS) lacks(c Caller, name string) {
 	m.fails("lookup", err, eggs.NotExist)
 }
 
-func (m *testFS) readFails(h *Handle) {
+func (m *testFS) readFails(h *Handle, want eggs.Kind) {
 	m.t.Helper()
 	_, _, err := h.Read(make([]byte, 1), 0)
-	m.fails("read", err, eggs.Busy)
+	m.fails("read", err, want)
 }
 
 // TestTakenNameCanBeOpened: a program that is refused a name can open and lock it, although the other mount has not
@@ -136,11 +136,12 @@ func TestPlaceholderShowsNoPartialFile(t *testing.T) {
 			h := b.openExisting(refused, "f", unix.O_RDONLY)
 			b.lacks(Caller{PID: 20}, "f")
 			b.lacks(Caller{PID: 10, UID: 1}, "f")
-			b.readFails(h)
-			_, err := b.SetAttr(refused, h.node, nil, nil, client.SetAttr{MtimeNow: true})
-			b.fails("utimes", err, eggs.Busy)
-			b.fails("truncate", b.resizeNode(h.node, 0), eggs.Busy)
-			b.fails("setxattr", b.SetXattr(h.node, "user.a", nil, false, false), eggs.Busy)
+			b.readFails(h, eggs.NotExist)
+			_, err := b.SetAttr(refused, h.node, nil, nil, client.SetAttr{MtimeNow: true, AtimeNow: true})
+			b.ok(err) // as touch(1) does
+			b.ok(h.Fsync())
+			b.fails("truncate", b.resizeNode(h.node, 0), eggs.NotExist)
+			b.fails("setxattr", b.SetXattr(h.node, "user.a", nil, false, false), eggs.NotExist)
 			a.write(held, "the whole")
 			a.close(held)
 			b.reads(h, "the whole")
@@ -150,16 +151,56 @@ func TestPlaceholderShowsNoPartialFile(t *testing.T) {
 
 // TestPlaceholderChecksMode: a placeholder gives no access to a file that its user may not open.
 func TestPlaceholderChecksMode(t *testing.T) {
-	runMounts(t, false, func(a, b *lockMount) {
-		_, held, err := a.Create(a.ctx, Caller{}, eggs.Root, "f", toReserve, 0o600)
-		a.ok(err)
-		user := Caller{UID: 1, GID: 1}
-		b.fails("O_EXCL", b.createExclusive(user, "f"), eggs.Exist)
-		h := b.openExisting(user, "f", unix.O_RDONLY)
-		a.write(held, "secret")
-		a.close(held)
-		b.readFails(h)
-	})
+	user := Caller{UID: 1, GID: 1}
+	for name, test := range map[string]func(m *lockMount, h *Handle, publish func()){
+		"read": func(m *lockMount, h *Handle, publish func()) {
+			publish()
+			m.readFails(h, eggs.Permission)
+		},
+		"lock": func(m *lockMount, h *Handle, publish func()) {
+			publish()
+			m.lockFile(h)
+			m.readFails(h, eggs.Permission)
+		},
+		"write": func(m *lockMount, h *Handle, publish func()) {
+			publish()
+			m.fails("write", h.Write(user, []byte("X"), 0, unix.O_RDWR, false), eggs.Permission)
+			m.close(h)
+		},
+		"touch": func(m *lockMount, h *Handle, publish func()) {
+			publish()
+			_, err := m.SetAttr(user, h.node, nil, nil, client.SetAttr{MtimeNow: true})
+			m.fails("futimens", err, eggs.Permission)
+		},
+		"lock after a truncation": func(m *lockMount, h *Handle, publish func()) {
+			m.truncateTo(h, 0)
+			publish()
+			m.lockFile(h)
+			m.reads(h, "")
+		},
+		"merge": func(m *lockMount, h *Handle, publish func()) {
+			m.ok(h.Write(user, []byte("X"), 6, unix.O_RDWR, false))
+			if publish(); h.file.isChangeable() {
+				m.fails("fsync", h.Fsync(), eggs.Permission)
+			}
+			m.reads(h, "\x00\x00\x00\x00\x00\x00X")
+		},
+	} {
+		for _, changeable := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", changeable ", changeable), func(t *testing.T) {
+				runMounts(t, changeable, func(a, b *lockMount) {
+					_, held, err := a.Create(a.ctx, Caller{}, eggs.Root, "f", toReserve, 0o600)
+					a.ok(err)
+					b.fails("O_EXCL", b.createExclusive(user, "f"), eggs.Exist)
+					test(b, b.openExisting(user, "f", unix.O_RDWR), func() {
+						a.write(held, "secret")
+						a.close(held)
+					})
+					a.has("f", "secret")
+				})
+			})
+		}
+	}
 }
 
 // TestPlaceholderEndsWithReservation: the name is free again when its holder removes it, or is overdue.
