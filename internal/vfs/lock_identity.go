@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"eggsfs/client"
@@ -109,7 +108,7 @@ func (t *locks) follow(ctx context.Context, at dentry, id eggs.InodeID, ids []eg
 	return at, err
 }
 
-// followMove adds a file's locks to its name in another directory, when a client that ignores locks has moved it there.
+// followMove adds a file's locks to its name in another directory, when another client has moved it there.
 func (t *locks) followMove(file *openName) {
 	t.mu.Lock()
 	held, before := slices.Concat(file.locks[:]...), file.share.names
@@ -134,35 +133,6 @@ func (t *locks) followMove(file *openName) {
 		t.fs.log.Error("a locked file was moved to another directory, where another mount has locked it too",
 			"path", t.fs.describe(names[i]))
 	}
-}
-
-// checkMove refuses to move a file to another directory while another mount has locked it. Its locks are recorded in
-// the old directory, so the file could be locked a second time.
-func (t *locks) checkMove(ctx context.Context, from, to dentry) error {
-	if from.dir == to.dir || t.areLocal() {
-		return nil
-	}
-	e, err := t.fs.client.Lookup(ctx, from.dir, from.name)
-	if err != nil && eggs.KindOf(err) != eggs.NotExist {
-		return err
-	}
-	if e.Attr == nil || e.Target.Kind() != eggs.KindFile {
-		return nil
-	}
-	for _, kind := range []client.LockKind{client.Flock, client.Fcntl} {
-		c, err := t.cluster.test(ctx, lockedName{from, kind}, wholeFile, []eggs.InodeID{nodeOf(e.Attr)})
-		if c != nil {
-			err = &eggs.Error{
-				Op: "fuse.rename", Inode: from.dir, Name: from.name, Kind: eggs.Busy,
-				Err: fmt.Errorf("client %v on %q has locked the file", c.Client, c.Host),
-			}
-			t.fs.log.Warn("a file that another mount has locked cannot move to another directory", "err", err)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // findOtherFiles notes which locks in the way of a request are on another file: another mount has removed a write-once

@@ -67,17 +67,54 @@ func TestLockSurvivesMoveElsewhere(t *testing.T) {
 		b.put("f", "x")
 		x := a.open("f", flags)
 		a.tryLock(x, flock(1, true), nil)
-		b.fails("move of a locked file", b.rename("f", dir.ID, "f"), eggs.Busy)
+		a.tryLock(x, byteLock(1, 5, 9, true), nil)
+		b.ok(b.rename("f", dir.ID, "moved"))
+		b.ok(b.Rename(b.ctx, Caller{}, dir.ID, "moved", dir.ID, "f", 0))
+		y := openMoved("f")
+		b.tryLock(y, flock(1, true), syscall.EAGAIN)
+		if _, found, err := y.TestLock(nil, byteLock(1, 9, 9, false)); !found {
+			b.t.Errorf("F_GETLK finds no lock: %v", err)
+		}
+		a.ok(x.Unlock(byteLock(1, 5, 9, true)))
+		result := b.awaitLock(y, flock(1, true), nil)
 		a.ok(x.Unlock(flock(1, true)))
-		b.ok(b.rename("f", dir.ID, "f"))
-		b.tryLock(openMoved("f"), flock(1, true), nil)
+		result(nil)
 		a.tryLock(x, flock(1, true), syscall.EAGAIN)
+
+		b.put("job", "first")
+		b.ok(b.rename("job", dir.ID, "job"))
+		b.put("job", "second")
+		a.tryLock(a.open("job", flags), flock(3, true), nil)
+		b.tryLock(openMoved("job"), flock(3, true), nil) // its old name has another file
 
 		b.put("g", "x")
 		a.tryLock(a.open("g", flags), flock(2, true), nil)
 		b.ok(b.api.Rename(b.ctx, eggs.Root, "g", dir.ID, "g", false)) // as "eggs mv", which ignores locks
 		a.Poll()
 		b.tryLock(openMoved("g"), flock(2, true), syscall.EAGAIN)
+	})
+}
+
+// TestMoveIgnoresLocks: the move of an unlocked file waited for the eviction of an unreachable mount that had the
+// delegation for its directory's locks.
+func TestMoveIgnoresLocks(t *testing.T) {
+	runMounts(t, false, func(a, b *lockMount) {
+		dir, err := a.Mkdir(Caller{}, eggs.Root, "dir", 0o755)
+		a.ok(err)
+		b.put("other", "x")
+		b.put("lock", "x")
+		lock := b.open("lock", unix.O_RDONLY)
+		for range 300 { // long enough to get the delegation
+			b.tryLock(lock, flock(1, true), nil)
+			b.ok(lock.Unlock(flock(1, true)))
+			time.Sleep(20 * time.Millisecond)
+		}
+		b.tryLock(lock, flock(1, true), nil)
+		b.cut(true)
+		err = a.rename("other", dir.ID, "other")
+		b.cut(false)
+		a.ok(err)
+		a.tryLock(a.open("lock", unix.O_RDONLY), flock(1, true), syscall.EAGAIN)
 	})
 }
 
@@ -120,5 +157,24 @@ func TestReaderOfMappedLockFile(t *testing.T) {
 		a.tryLock(x, write, nil) // and a reader waits for a writer
 		time.AfterFunc(time.Minute, func() { _ = x.Unlock(write) })
 		b.ok(y.Lock(nil, read, true))
+	})
+}
+
+// TestReaderWaitsForUpgradedLock: a read lock of a mapped file that became a write lock still counted as widened, so a
+// reader on another mount failed with ENOLCK instead of waiting.
+func TestReaderWaitsForUpgradedLock(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		a.put("db", "x")
+		x, y := a.open("db", unix.O_RDWR), b.open("db", unix.O_RDONLY)
+		read, write := byteLock(1, 0, 0, false), byteLock(1, 0, 0, true)
+		a.processes.mapped = x.node
+		a.tryLock(x, read, nil)
+		a.tryLock(x, write, nil)
+		a.tryLock(x, byteLock(1, 5, 5, false), nil)
+		time.AfterFunc(time.Minute, func() { _ = x.Unlock(write) })
+		start := time.Now()
+		if err := y.Lock(nil, read, true); err != syscall.ENOLCK || time.Since(start) < time.Minute {
+			t.Errorf("%v after %v, want ENOLCK when only the read lock is left", err, time.Since(start))
+		}
 	})
 }

@@ -140,3 +140,8 @@ func (u lockUnion) against(other client.LockRange) client.LockRange {
 	}
 	return wholeFile
 }
+
+// hasWrite reports whether one of the locks is for writing.
+func (r lockRanges) hasWrite() bool {
+	return slices.ContainsFunc(r, func(x fileLock) bool { return x.Write })
+}

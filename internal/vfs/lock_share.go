@@ -30,7 +30,7 @@ type lockClaim struct {
 	names   []dentry       // each has all of the rest; a file keeps its old names until it has no locks
 	files   []eggs.InodeID // by which other mounts know it, also under a name that they have given it
 	ranges  [2]lockUnion   // by kind
-	widened [2]bool        // a lock for reading has made that kind whole
+	widened [2]bool        // that kind is whole, although all its locks are for reading
 }
 
 func (c lockClaim) part(kind int) client.FileLocks {
@@ -92,10 +92,13 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 		}
 		next := lockClaim{names, withIDs(s.files, w.by.fileIDs()), s.ranges, s.widened}
 		next.ranges[w.kind] = next.ranges[w.kind].plus(wanted)
-		next.widened[w.kind] = s.widened[w.kind] || whole && !s.whole[w.kind] && !w.Write
+		next.widened[w.kind] = whole && !w.Write && !file.locks[w.kind].hasWrite()
 		if len(names) == len(s.names) && len(next.files) == len(s.files) && s.ranges[w.kind].covers(wanted) && !stale {
 			t.setShare(file, func(s *lockShare) { s.whole[w.kind], s.widened = whole, next.widened })
 			return nil, nil
+		}
+		if in, err := t.leftBehind(ctx, next, w.kind, wanted); in != nil || err != nil {
+			return in, err
 		}
 		if in, err := t.extend(ctx, file, next); in != nil || err != nil {
 			return in, err
@@ -197,7 +200,7 @@ func (t *locks) settle(by *Handle, file *openName, pid uint32) error {
 	next, whole, ends := s.lockClaim, s.whole, false
 	for kind, list := range file.locks {
 		if whole[kind] = whole[kind] && len(list) > 0; whole[kind] {
-			next.ranges[kind] = lockUnion{wholeFile}
+			next.ranges[kind], next.widened[kind] = lockUnion{wholeFile}, !list.hasWrite()
 		} else {
 			next.ranges[kind], next.widened[kind] = list.union(), false
 		}
@@ -236,7 +239,7 @@ func (t *locks) remoteConflict(ctx context.Context, w *lockWait) (Lock, bool, er
 		return Lock{}, false, nil
 	}
 	names, err := t.namesOf(ctx, w.by)
-	for _, at := range names {
+	for _, at := range append(names, t.moves.sources(names)...) {
 		switch c, err := t.cluster.test(ctx, lockedName{at, w.kind}, w.bytes(), w.by.fileIDs()); {
 		case err != nil:
 			return Lock{}, false, err
@@ -250,9 +253,7 @@ func (t *locks) remoteConflict(ctx context.Context, w *lockWait) (Lock, bool, er
 // beforeRename adds the locks of the file that has the name from to the name to, and keeps them from changing until
 // done is called with the result of the rename. No file's io may be held.
 func (t *locks) beforeRename(ctx context.Context, from, to dentry) (done func(error), err error) {
-	if err := t.checkMove(ctx, from, to); err != nil {
-		return nil, err
-	}
+	t.moves.note(from, to)
 	file := t.fs.inodes.openAt(from)
 	if file == nil || from == to {
 		return func(error) {}, nil

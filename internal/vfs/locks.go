@@ -36,6 +36,7 @@ type locks struct {
 	waiting []*lockWait            // requests that have met a lock of this mount
 	shared  map[*openName]struct{} // files that have a share
 	cluster clusterLocks
+	moves   recentMoves
 
 	unmappable mappingNotice
 }
