@@ -270,7 +270,8 @@ func TestAbortFileSparesSuccessor(t *testing.T) {
 	r.ok(os.WriteFile(r.path("f"), []byte("new"), 0o644))
 }
 
-// After umount -f the kernel cannot write back what was stored through a mapping. The shutdown reported no loss.
+// After umount -f the kernel cannot write back what was stored through a mapping. The shutdown logs that, but
+// does not fail: systemd would mount again.
 func TestShutdownReportsMappingAfterDisconnect(t *testing.T) {
 	r := newChangeable(t)
 	r.failingMount(Config{Client: r.mem})
@@ -279,8 +280,8 @@ func TestShutdownReportsMappingAfterDisconnect(t *testing.T) {
 	r.storeByMapping()
 	r.ok(unix.Unmount(r.dir, unix.MNT_FORCE|unix.MNT_DETACH))
 	r.m.Wait()
-	if err := r.m.Unmount(); err == nil || !strings.Contains(err.Error(), "write back mapped pages of f: ") ||
-		strings.Contains(err.Error(), "unmapped") {
-		t.Errorf("Unmount: %v", err)
+	r.ok(r.m.Unmount())
+	if log := r.log.String(); strings.Count(log, "may be lost") != 1 || !strings.Contains(log, `may be lost" path=f`) {
+		t.Error("the log does not name just the mapped file as a possible loss")
 	}
 }

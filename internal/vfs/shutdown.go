@@ -30,8 +30,6 @@ var (
 	errShutDown = eggs.E("fuse.shutdown", eggs.IO, "the mount has shut down")
 	// ErrTooLate is the cause of a step of the shutdown that was abandoned.
 	ErrTooLate = errors.New("not completed within the time limit")
-	// errDisconnected is the cause of a loss that cannot be verified: nothing tells whether a mapping had dirty pages.
-	errDisconnected = errors.New("the kernel's connection has ended: changes since the last msync(2) may be lost")
 )
 
 // opWriteBack is the operation of the shutdown that saves what programs have stored through mappings.
@@ -111,7 +109,9 @@ func (o *outcome) writeBack(f *file) {
 	defer o.writing.Delete(f)
 	fs.kernel.InvalidatePages(f.node)
 	if c, ok := fs.kernel.(Connection); ok && c.Disconnected() && f.isMapped() {
-		f.reportLoss(opWriteBack, errDisconnected)
+		// Nothing tells whether it had dirty pages. If the shutdown failed, systemd would undo the operator's unmount.
+		fs.log.Warn("the kernel's connection has ended: changes of a mapped file since the last msync(2) may be lost",
+			"path", fs.describe(f.info().at))
 	}
 }
 
