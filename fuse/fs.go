@@ -100,7 +100,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 		w = neverStalled{}
 	}
 	if c.Debug {
-		backend = traced{backend, vfs.LockBackendOf(backend), c.Logger}
+		backend = newTraced(backend, c.Logger)
 	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),

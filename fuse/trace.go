@@ -11,10 +11,29 @@ import (
 )
 
 // traced logs every request to the cluster, for --debug. It does not log reads and writes of content, but publishes.
+// It must have every optional method of a backend, or the mount would behave differently.
 type traced struct {
 	vfs.Backend
 	vfs.LockBackend
-	log *slog.Logger
+	vfs.Sharer // nil if the backend is none
+	log        *slog.Logger
+}
+
+func newTraced(b vfs.Backend, log *slog.Logger) traced {
+	sharer, _ := b.(vfs.Sharer)
+	return traced{b, vfs.LockBackendOf(b), sharer, log}
+}
+
+func (t traced) SharesSpans() bool { return t.Sharer != nil && t.Sharer.SharesSpans() }
+
+func (t traced) ReadDirFiles(
+	ctx context.Context, dir eggs.InodeID, after uint64, limit int,
+) (list []client.Entry, owner eggs.InodeID, end bool, err error) {
+	defer t.done("readdir", dir, "", time.Now(), &err)
+	if files, ok := t.Backend.(vfs.FileLister); ok {
+		return files.ReadDirFiles(ctx, dir, after, limit)
+	}
+	return t.Backend.ReadDir(ctx, dir, after, limit, true)
 }
 
 func (t traced) done(op string, id eggs.InodeID, name string, start time.Time, err *error) {

@@ -263,7 +263,7 @@ func (l *Dir) fetchAhead(after uint64, attrs bool) *fetch {
 func (l *Dir) fetch(ctx context.Context, after uint64, limit int) (page, error) {
 	fs, dir := l.fs, l.id
 	p := page{asked: time.Now(), creating: fs.inodes.newIn(dir)}
-	files, cheaper := fs.client.(fileLister)
+	files, cheaper := fs.client.(FileLister)
 	everything := fs.config.FileTimeout > 0 || !cheaper
 	var err error
 	if everything {
@@ -283,8 +283,8 @@ func (l *Dir) fetch(ctx context.Context, after uint64, limit int) (page, error) 
 	return p, nil
 }
 
-// fileLister is a Backend that can leave out the attributes of directories, which are in other shards.
-type fileLister interface {
+// FileLister is a Backend that can leave out the attributes of directories, which are in other shards.
+type FileLister interface {
 	ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint64, limit int) (
 		[]client.Entry, eggs.InodeID, bool, error)
 }
