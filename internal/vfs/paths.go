@@ -23,6 +23,11 @@ const (
 	// formerNameMargin is the same for a name that the kernel has replaced by another one. It is short, since every
 	// change below the directory takes two tries meanwhile.
 	formerNameMargin = time.Second
+	// expiryMargin is how much later than Config.DirTimeout a name may leave the kernel's cache, since the kernel
+	// counts from when the thread has received the reply.
+	expiryMargin = 100 * time.Millisecond
+	// maxExpiryWait is how long a refusal waits for that. It covers several moves at the default DirTimeout.
+	maxExpiryWait = 5 * time.Second
 
 	maxShownDirs = 1 << 16          // those shown longest ago are not checked; about 300 bytes each
 	maxRetries   = 4096             // threads between their two tries
@@ -51,9 +56,15 @@ type shownDir struct {
 	// The first and the last of a series of checks that found that at leads elsewhere; zero: none has.
 	lost, checked time.Time
 
-	// Until formerUntil, a thread other than movedBy may have come by a former name.
+	// Until formerUntil, a thread may have come by a former name, unless it has looked up the current one. foundBy has
+	// the first thread that did, and those that did after an ESTALE.
 	formerUntil time.Time
-	movedBy     uint32
+	foundBy     []uint32
+}
+
+// hasFormerName reports whether a thread may have come by a name that the kernel has replaced since.
+func (s shownDir) hasFormerName(thread uint32) bool {
+	return time.Now().Before(s.formerUntil) && !slices.Contains(s.foundBy, thread)
 }
 
 // retry says that a thread was answered ESTALE, so that its next change may be its last try.
@@ -87,7 +98,9 @@ func (p *pathCheck) show(dir eggs.InodeID, at dentry, thread uint32) {
 	now := time.Now()
 	s, known := p.dirs.Peek(dir)
 	if known && s.at != at {
-		s.formerUntil, s.movedBy = now.Add(formerNameMargin), thread
+		s.formerUntil, s.foundBy = now.Add(formerNameMargin), []uint32{thread}
+	} else if p.retries.Contains(thread) && s.hasFormerName(thread) {
+		s.foundBy = append(s.foundBy, thread)
 	}
 	s.shown, s.lost, s.checked = now, time.Time{}, time.Time{}
 	p.rename(dir, s, at)
@@ -179,7 +192,8 @@ type walk struct {
 	moved  []eggs.InodeID // the directories that have lost their names
 	again  bool           // the thread's last try had found one of them
 	walked bool           // another one of them was shown after that try
-	former bool           // the thread may have come by a former name
+	former bool           // the thread may have come by a former name, and this is its first try
+	expiry time.Time      // until when the kernel may have cached a lost name
 }
 
 // refused reports whether the kernel may have used a name that is lost.
@@ -188,6 +202,39 @@ type walk struct {
 // descriptor. It has looked up each name that it used, so the others do not count. A try that meets only other moved
 // directories may be another system call, since a second try can end before it makes a change.
 func (w *walk) refused() bool { return w.former || w.walked || len(w.moved) > 0 && !w.again }
+
+// addMoved records a directory that has lost a name, and reports whether the thread's last try had found it.
+func (w *walk) addMoved(dir eggs.InodeID) (known bool) {
+	known = slices.Contains(w.last.moved, dir)
+	w.moved, w.again = append(w.moved, dir), w.again || known
+	return known
+}
+
+// refuseWalk is refuse for a check of dirs that has failed.
+//
+// If the thread was refused before, this may be its last try. Its next change is then a new system call, which would
+// pass for a second try from a working directory. So the refusal waits until that call cannot find a lost name in the
+// kernel's cache. If that takes too long, the next change is refused as well.
+func (p *pathCheck) refuseWalk(ctx context.Context, w *walk, dirs ...eggs.InodeID) error {
+	for limit := time.Now().Add(maxExpiryWait); w.last.spent && time.Now().Before(w.expiry); {
+		if w.expiry.After(limit) || !p.fs.sleep(time.Until(w.expiry)) {
+			return p.refuse(w.thread, dirs[0], nil)
+		}
+		if err := p.ascendAll(ctx, w, dirs); err != nil { // the next try must know of moves during the wait
+			return err
+		}
+	}
+	return p.refuse(w.thread, dirs[0], w.moved)
+}
+
+func (p *pathCheck) ascendAll(ctx context.Context, w *walk, dirs []eggs.InodeID) error {
+	for _, dir := range dirs {
+		if _, err := p.ascend(ctx, w, dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // ascend checks the names from a directory upwards. named: its own name leads to it, so it is not removed.
 func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (named bool, err error) {
@@ -201,12 +248,17 @@ func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (name
 			return false, err
 		case err != nil || target != dir:
 			p.markLost(dir, s)
-			known := slices.Contains(w.last.moved, dir)
-			w.moved, w.again = append(w.moved, dir), w.again || known
+			known := w.addMoved(dir)
 			w.walked = w.walked || !known && s.shown.After(w.last.since)
+			if expiry := s.shown.Add(p.fs.config.DirTimeout + expiryMargin); expiry.After(w.expiry) {
+				w.expiry = expiry
+			}
 		default:
 			named = named || depth == 0
-			w.former = w.former || !w.last.spent && s.movedBy != w.thread && time.Now().Before(s.formerUntil)
+			if s.hasFormerName(w.thread) {
+				w.addMoved(dir)
+				w.former = w.former || !w.last.spent
+			}
 		}
 		dir = s.at.dir
 	}
@@ -229,25 +281,25 @@ func (p *pathCheck) check(ctx context.Context, thread uint32, dirs ...eggs.Inode
 }
 
 func (p *pathCheck) checkAll(ctx context.Context, w *walk, dirs ...eggs.InodeID) error {
-	for _, dir := range dirs {
-		if _, err := p.ascend(ctx, w, dir); err != nil {
-			return err
-		}
+	if err := p.ascendAll(ctx, w, dirs); err != nil || !w.refused() {
+		return err
 	}
-	if w.refused() {
-		return p.refuse(w.thread, dirs[0], w.moved)
-	}
-	return nil
+	return p.refuseWalk(ctx, w, dirs...)
 }
 
 // checkCreate is check for a new name. It refuses a removed directory at every try.
 func (p *pathCheck) checkCreate(ctx context.Context, thread uint32, dir eggs.InodeID) error {
 	w := walk{thread: thread, last: p.takeRetry(thread)}
 	named, err := p.ascend(ctx, &w, dir)
-	if err == nil && (w.refused() || !named && p.isRemoved(ctx, dir)) {
+	switch {
+	case err != nil:
+		return err
+	case !named && p.isRemoved(ctx, dir):
 		return p.refuse(thread, dir, w.moved)
+	case w.refused():
+		return p.refuseWalk(ctx, &w, dir)
 	}
-	return err
+	return nil
 }
 
 // checkFile precedes a change of a file that the kernel has found by a path. lastTry: the kernel will not try again.

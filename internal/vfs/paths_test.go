@@ -133,6 +133,88 @@ func TestFormerNameIsChecked(t *testing.T) {
 	})
 }
 
+// replaceOut has another mount move the directory out aside, and make a new one.
+func (m *testFS) replaceOut(aside string) {
+	m.t.Helper()
+	m.ok(m.mem.Rename(m.ctx, eggs.Root, "out", eggs.Root, aside, false))
+	_, err := m.mem.Mkdir(m.ctx, eggs.Root, "out", client.CreateOptions{Mode: 0o755})
+	m.ok(err)
+}
+
+func (m *testFS) lookupInRoot(c Caller, name string) Entry {
+	m.t.Helper()
+	e, err := m.Lookup(m.ctx, c, eggs.Root, name)
+	m.ok(err)
+	return e
+}
+
+// TestCallAfterRefusedSecondTry: a directory was replaced before each of the two tries. The thread's next system call
+// found the second one in the kernel's cache, passed for a second try, and changed it.
+func TestCallAfterRefusedSecondTry(t *testing.T) {
+	for _, timeout := range []time.Duration{time.Second, time.Hour} {
+		runChangeable(t, func(m *testFS) {
+			m.config.DirTimeout = timeout
+			first := m.mkdir(eggs.Root, "out")
+			m.replaceOut("first")
+			m.kind("the first try", m.createIn(thread, first, "f"), eggs.Stale)
+			time.Sleep(time.Millisecond)
+			second, begun := m.lookupInRoot(thread, "out"), time.Now()
+			m.replaceOut("second")
+			m.kind("the second try", m.createIn(thread, second.ID, "f"), eggs.Stale)
+			if waited := time.Since(begun); waited > maxExpiryWait {
+				t.Fatalf("the second try took %v", waited)
+			} else if waited < second.NameTimeout {
+				m.kind("the next call, by the cached name", m.createIn(thread, second.ID, "g"), eggs.Stale)
+			}
+		})
+	}
+}
+
+// TestWorkingDirectoryAfterUnusedRetry: the second try made no change, so the next call's first try may be taken for a
+// last one. Its own second try must still reach a working directory that was moved.
+func TestWorkingDirectoryAfterUnusedRetry(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		first := m.mkdir(eggs.Root, "out")
+		m.replaceOut("first")
+		m.kind("unlink", m.Unlink(thread, first, "f"), eggs.Stale)
+		time.Sleep(time.Millisecond)
+		cwd := m.lookupInRoot(thread, "out").ID
+		m.replaceOut("second")
+		m.kind("the first try", m.createIn(thread, cwd, "f"), eggs.Stale)
+		m.ok(m.createIn(thread, cwd, "f"))
+	})
+}
+
+// TestFormerNameAfterUnusedRetry: a second try that made no change turned the check of former names off for the
+// thread's next call.
+func TestFormerNameAfterUnusedRetry(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		first := m.mkdir(eggs.Root, "out")
+		m.replaceOut("first")
+		m.kind("unlink", m.Unlink(thread, first, "f"), eggs.Stale)
+		second := m.lookupInRoot(thread, "out").ID
+		m.replaceOut("second")
+		m.lookupInRoot(Caller{PID: thread.PID + 1}, "second")
+		m.kind("the first try", m.createIn(thread, second, "f"), eggs.Stale)
+		m.ok(m.createIn(thread, second, "f"))
+	})
+}
+
+// TestSecondTriesByNewName: a directory that the kernel knows takes the path. Every thread's second try may use it.
+func TestSecondTriesByNewName(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		old, threads := m.mkdir(eggs.Root, "out"), []Caller{thread, {PID: thread.PID + 1}}
+		m.mkdir(eggs.Root, "next")
+		m.ok(m.mem.Exchange(m.ctx, eggs.Root, "out", "next"))
+		for _, c := range threads {
+			m.kind("the first try", m.paths.check(m.ctx, c.PID, old), eggs.Stale)
+		}
+		for _, c := range threads {
+			m.ok(m.paths.check(m.ctx, c.PID, m.lookupInRoot(c, "out").ID))
+		}
+	})
+}
+
 // TestOwnRenamesKeepPathsValid: the kernel knows of them.
 func TestOwnRenamesKeepPathsValid(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
