@@ -274,7 +274,6 @@ func TestAbortFileSparesSuccessor(t *testing.T) {
 // does not fail: systemd would mount again.
 func TestShutdownReportsMappingAfterDisconnect(t *testing.T) {
 	r := newChangeable(t)
-	r.failingMount(Config{Client: r.mem})
 	r.sh("printf old > f")
 	r.openWith("unmapped", os.O_RDWR, "saved")
 	r.storeByMapping()
