@@ -142,10 +142,10 @@ func (m *model) collectNow() {
 	dir := pick(m, modelDirs)
 	m.note("%s", dir)
 	m.touched = []string{}
-	_, err := gc.NewCollector(gc.Config{Client: m.client}).CollectNow(m.ctx, eggs.Root, path.Base(dir))
+	report, err := gc.NewCollector(gc.Config{Client: m.client}).CollectNow(m.ctx, eggs.Root, path.Base(dir))
 	held := m.all(func(v version) bool { return v.held && !v.current && v.within(dir) })
 	switch {
-	case m.noWrites: // read-only disks can't erase
+	case m.disturbed && report.Left > 0 && err != nil: // it says that disks could not erase
 	case len(held) == 0:
 		m.must(err)
 	case !errors.Is(err, eggs.Permission):

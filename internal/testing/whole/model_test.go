@@ -79,11 +79,12 @@ type model struct {
 	began   time.Time
 	real    float64 // when it began, in real time
 
-	disks    []*testDisk
-	noWrites bool     // too many disks may be full or read-only for a write
-	touched  []string // the paths that the present step is about, if it is not about the whole cluster
-	seen     map[versionID]observed
-	backup   *savedBackup // the newest
+	disks     []*testDisk
+	noWrites  bool     // too many disks may be full or read-only for a write
+	disturbed bool     // a fault or a change of the cluster is in progress
+	touched   []string // the paths that the present step is about, if it is not about the whole cluster
+	seen      map[versionID]observed
+	backup    *savedBackup // the newest
 }
 
 // TestModel runs random operations of all features on a cluster, one after the other, and checks the properties in
@@ -205,6 +206,8 @@ func (m *model) step(op operation) {
 
 // meanwhile does some operations of users during a fault or a change of the cluster.
 func (m *model) meanwhile() {
+	m.disturbed = true
+	defer func() { m.disturbed = false }()
 	for range 1 + m.rng.IntN(3) {
 		op := m.draw(func(op operation) bool { return op.by == user })
 		m.note("meanwhile: %s", op.name)
