@@ -61,6 +61,8 @@ type preparation struct {
 	constructed eggs.InodeID                    // the file constructed last; 0: its id is not known yet
 	fresh       func() (statestore.View, error) // a linearizable view, for what this replica has not applied yet
 	err         error                           // of fresh
+
+	constructedName string
 }
 
 // lazyView is a view of what this replica has applied. It is opened when it is first needed, as most requests need
@@ -92,11 +94,12 @@ func (p *preparation) run() {
 func (p *preparation) verb(i uint32, v *wire.Verb) {
 	switch x := v.GetVerb().(type) {
 	case *wire.Verb_Construct:
-		p.constructed = eggs.InodeID(x.Construct.GetId())
+		p.constructed, p.constructedName = eggs.InodeID(x.Construct.GetId()), x.Construct.GetName()
 	case *wire.Verb_AddInline:
 		p.cookie(i, x.AddInline.GetFile(), x.AddInline.GetCookie())
 	case *wire.Verb_InitiateSpan:
 		p.cookie(i, x.InitiateSpan.GetFile(), x.InitiateSpan.GetCookie())
+		p.inferLabels(x.InitiateSpan)
 		p.entry.Choices = append(p.entry.Choices, p.choose(x.InitiateSpan))
 	case *wire.Verb_CertifySpan:
 		p.cookie(i, x.CertifySpan.GetFile(), x.CertifySpan.GetCookie())

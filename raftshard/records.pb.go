@@ -784,13 +784,11 @@ type SpanRecord struct {
 	WantD uint32 `protobuf:"varint,6,opt,name=want_d,json=wantD,proto3" json:"want_d,omitempty"`
 	WantP uint32 `protobuf:"varint,7,opt,name=want_p,json=wantP,proto3" json:"want_p,omitempty"`
 	// Since protocol version 7.
-	Damaged    []uint64 `protobuf:"fixed64,8,rep,packed,name=damaged,proto3" json:"damaged,omitempty"` // ids of its blocks that are known to be missing or corrupt
-	Deliberate bool     `protobuf:"varint,9,opt,name=deliberate,proto3" json:"deliberate,omitempty"`   // a directory's policy chose its parity, so it is not provisional
-	Risks      uint32   `protobuf:"varint,10,opt,name=risks,proto3" json:"risks,omitempty"`            // the bits of safety.Risks under which it is counted
-	Shape      uint32   `protobuf:"varint,11,opt,name=shape,proto3" json:"shape,omitempty"`            // the safety.Shape under which it is indexed. Since protocol version 10
-	// Since protocol version 13.
-	Origin        uint64 `protobuf:"fixed64,12,opt,name=origin,proto3" json:"origin,omitempty"`  // as in wire.Span
-	Labeled       bool   `protobuf:"varint,13,opt,name=labeled,proto3" json:"labeled,omitempty"` // it is a scratch span whose blocks were written with labels
+	Damaged       []uint64 `protobuf:"fixed64,8,rep,packed,name=damaged,proto3" json:"damaged,omitempty"` // ids of its blocks that are known to be missing or corrupt
+	Deliberate    bool     `protobuf:"varint,9,opt,name=deliberate,proto3" json:"deliberate,omitempty"`   // a directory's policy chose its parity, so it is not provisional
+	Risks         uint32   `protobuf:"varint,10,opt,name=risks,proto3" json:"risks,omitempty"`            // the bits of safety.Risks under which it is counted
+	Shape         uint32   `protobuf:"varint,11,opt,name=shape,proto3" json:"shape,omitempty"`            // the safety.Shape under which it is indexed. Since protocol version 10
+	Origin        uint64   `protobuf:"fixed64,12,opt,name=origin,proto3" json:"origin,omitempty"`         // as in wire.Span; of a scratch span: as in its blocks' labels. Since protocol version 13
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -907,13 +905,6 @@ func (x *SpanRecord) GetOrigin() uint64 {
 		return x.Origin
 	}
 	return 0
-}
-
-func (x *SpanRecord) GetLabeled() bool {
-	if x != nil {
-		return x.Labeled
-	}
-	return false
 }
 
 // RiskRecord counts the spans of a file that have each risk. Since protocol version 7.
@@ -1424,7 +1415,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\vmtime_given\x18\x06 \x01(\bR\n" +
 	"mtimeGiven\x12\x12\n" +
 	"\x04life\x18\a \x01(\x10R\x04life\x12\x1a\n" +
-	"\bcomplete\x18\b \x01(\bR\bcomplete\"\xc4\x02\n" +
+	"\bcomplete\x18\b \x01(\bR\bcomplete\"\xaa\x02\n" +
 	"\n" +
 	"SpanRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x10\n" +
@@ -1441,8 +1432,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05risks\x18\n" +
 	" \x01(\rR\x05risks\x12\x14\n" +
 	"\x05shape\x18\v \x01(\rR\x05shape\x12\x16\n" +
-	"\x06origin\x18\f \x01(\x06R\x06origin\x12\x18\n" +
-	"\alabeled\x18\r \x01(\bR\alabeled\"<\n" +
+	"\x06origin\x18\f \x01(\x06R\x06origin\"<\n" +
 	"\n" +
 	"RiskRecord\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\x04R\x05spans\x12\x18\n" +

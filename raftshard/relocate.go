@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,11 +16,24 @@ import (
 // relocator has the verbs of that search.
 type relocator struct{ *apply }
 
+// origin returns the id that the first block of a linked file's span had when it was written.
+func (s *span) origin() uint64 { return cmp.Or(s.SpanRecord.Origin, s.locations[0].Blocks[0].Id) }
+
 // keepOrigin must be called before a block of a linked file's span is replaced.
 func (a relocator) keepOrigin(s *span) {
-	if a.version() >= wire.LabelVersion && s.SpanRecord.Origin == 0 {
-		s.SpanRecord.Origin = s.locations[0].Blocks[0].Id
+	if a.version() >= wire.LabelVersion {
+		s.SpanRecord.Origin = s.origin()
 	}
+}
+
+// checkOrigin is keepOrigin for the blocks of a scratch span. It fails if their labels name another span.
+func (a relocator) checkOrigin(file eggs.InodeID, s, scratch *span) error {
+	if labeled := scratch.SpanRecord.Origin; labeled != 0 && labeled != s.origin() {
+		return fail(eggs.Invalid, file, "", "the new blocks are labeled for another span with the same checksums, "+
+			"so a restore would not find them: use a current 'eggs'")
+	}
+	a.keepOrigin(s)
+	return nil
 }
 
 // readSearch returns nil if the shard was never restored, or its search has ended.
@@ -100,7 +114,7 @@ func (a relocator) abandonAll() {
 // abandon drops the last span of a scratch file without erasing its blocks, if they were being written when the backup
 // was made. They may have been swapped into a file afterwards.
 func (a relocator) abandon(id eggs.InodeID, t *TransientRecord, s *span) bool {
-	if !s.SpanRecord.Labeled || wire.SpanState(t.State) != wire.SpanState_DIRTY ||
+	if s.SpanRecord.Origin == 0 || wire.SpanState(t.State) != wire.SpanState_DIRTY ||
 		s.lowest() >= readSearch(a.tx).GetFirstBlock() {
 		return false
 	}

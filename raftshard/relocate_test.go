@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockswap"
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -22,6 +23,14 @@ type restoredShard struct {
 	holder        uint64   // is under construction, and a linked file shares its span
 	old           []uint64 // the blocks that the backup names
 	moved         []*wire.Certificate
+}
+
+// mirrorLabels returns the labels of the two blocks of a span of bench.spanOfBlocks.
+func mirrorLabels(origin uint64) [][]byte {
+	first := blockswap.Label{Origin: origin, Parity: eggs.Parity{D: 1, P: 1}, Stripes: 1}
+	second := first
+	second.Position = 1
+	return [][]byte{first.Bytes(), second.Bytes()}
 }
 
 func newRestoredShard(t *testing.T) *restoredShard {
@@ -45,7 +54,7 @@ func newRestoredShard(t *testing.T) *restoredShard {
 		&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{Id: r.scratch, LifeNs: int64(time.Minute)}}},
 		&wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: &wire.InitiateSpan{
 			Size: 100, D: 1, P: 1, Stripes: 1, CellSize: eggs.CellAlign, BlockCrcs: []uint32{1, 1},
-			StripeCrcs: []uint32{1}, Labels: [][]byte{{1}, {2}},
+			StripeCrcs: []uint32{1}, Labels: mirrorLabels(r.old[0]),
 		}}}).Results[1].GetSpanInitiated().Certificates
 
 	backup, revived := stored{}, seeder{}

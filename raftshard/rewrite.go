@@ -51,7 +51,9 @@ func (a *apply) exchangeLayout(file eggs.InodeID, s *span, scratchID uint64) err
 	case n.narrow():
 		return fail(eggs.Conflict, file, "", "the scratch span is narrower than its policy")
 	}
-	relocator{a}.keepOrigin(s)
+	if err := (relocator{a}).checkOrigin(file, s, n); err != nil {
+		return err
+	}
 	a.countBlocks(file, s.blocks(), false)
 	a.countBlocks(scratch, n.blocks(), false)
 	s.locations, n.locations = n.locations, s.locations

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockswap"
 	"eggsfs/wire"
 )
 
@@ -155,7 +156,10 @@ func (a *apply) initiateSpan(v *wire.InitiateSpan) (*wire.Result, error) {
 	}
 	s := newSpan(v, blocks)
 	s.SpanRecord.Deliberate = choice.Deliberate
-	s.SpanRecord.Labeled = a.entry.Version >= wire.LabelVersion && len(v.Labels) > 0
+	if a.entry.Version >= wire.LabelVersion && len(v.Labels) > 0 {
+		label, _ := blockswap.ParseLabel(v.Labels[0])
+		s.SpanRecord.Origin = label.Origin
+	}
 	a.wants(s, v)
 	a.appendSpan(id, t, s)
 	t.State = uint32(wire.SpanState_DIRTY)
@@ -258,7 +262,7 @@ func initiated(s *span, v *wire.InitiateSpan) *wire.Result {
 			})
 		}
 	}
-	if s.SpanRecord.Labeled {
+	if s.SpanRecord.Origin != 0 {
 		for i, label := range v.Labels[:min(len(v.Labels), len(r.Certificates))] {
 			r.Certificates[i].Label = label
 		}

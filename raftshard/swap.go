@@ -27,7 +27,9 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 	if err := swappable(file, l, m, v); err != nil {
 		return nil, err
 	}
-	relocator{a}.keepOrigin(s)
+	if err := (relocator{a}).checkOrigin(file, s, n); err != nil {
+		return nil, err
+	}
 	a.countBlocks(file, s.blocks(), false)
 	a.countBlocks(scratch, n.blocks(), false)
 	for i, p := range v.Positions {

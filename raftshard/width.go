@@ -57,7 +57,9 @@ func (a *apply) widenSpan(v *wire.WidenSpan) (*wire.Result, error) {
 	if err := widens(file, s, n, v); err != nil {
 		return nil, err
 	}
-	relocator{a}.keepOrigin(s)
+	if err := (relocator{a}).checkOrigin(file, s, n); err != nil {
+		return nil, err
+	}
 	a.countBlocks(file, s.blocks(), false)
 	a.countBlocks(scratch, n.blocks(), false)
 	s.locations, n.locations = n.locations, s.locations

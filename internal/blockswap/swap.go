@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	// ScratchPrefix and the id of the file are the name of a scratch file, in all releases.
+	ScratchPrefix = "repair of "
 	// scratchLife is the lifetime of a scratch file that a crashed repair leaves behind. It bounds how long one span
 	// may take.
 	scratchLife = 5 * time.Minute
@@ -123,7 +125,7 @@ func (s *Swap) initiate(ctx context.Context) ([]*wire.Certificate, error) {
 	var verbs []*wire.Verb
 	if s.scratch == 0 {
 		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{
-			Mode: 0o600, Name: "repair of " + s.File.String(), LifeNs: int64(scratchLife),
+			Mode: 0o600, Name: ScratchPrefix + s.File.String(), LifeNs: int64(scratchLife),
 		}}})
 	}
 	verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: init}})
