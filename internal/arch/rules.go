@@ -68,7 +68,7 @@ var Rules = []Rule{
 		"raftshard",
 		[]string{
 			"eggs", "wire", "internal/statestore", "internal/auth", "internal/lease", "internal/safety",
-			"internal/spill",
+			"internal/spill", "internal/blockswap",
 		},
 		"knows no other shard",
 	},
@@ -140,7 +140,7 @@ var Rules = []Rule{
 		"internal/repair",
 		[]string{
 			"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety", "internal/share",
-			"internal/treewalk", "internal/placement", "internal/blockio",
+			"internal/treewalk", "internal/placement", "internal/blockio", "internal/erasure",
 		},
 		"an ordinary user, no back door",
 	},

@@ -30,7 +30,7 @@ func (s *spaceDemand) add(need spaceNeed, old *client.BlockSpan) {
 	defer s.mu.Unlock()
 	s.blocks[need.growth][need.spanShape] += need.blockSize
 	for _, b := range old.Blocks {
-		s.returned[need.growth][eggs.DiskID(b.Disk)] += old.BlockSize()
+		s.returned[need.growth][eggs.DiskID(b.Disk)] += spaceOf(b)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/erasure"
 	"eggsfs/wire"
 )
 
@@ -54,7 +55,7 @@ type spanShape struct {
 // spaceNeed is what the new blocks of one span need.
 type spaceNeed struct {
 	spanShape
-	blockSize int64
+	blockSize int64 // on a disk
 	growth    growth
 	start     *Placement
 	// accept may refuse the disks that have space. It may be nil.
@@ -63,16 +64,37 @@ type spaceNeed struct {
 
 func newSpaceNeed(start *Placement, b *client.BlockSpan, t client.SpanTarget, perDomain int) spaceNeed {
 	n := spaceNeed{spanShape: spanShape{t.Class, t.Parity.Blocks(), perDomain}, blockSize: t.BlockSize(), start: start}
+	if isHole(b.Blocks[:b.Parity.D]...) {
+		n.blockSize = n.blockSize/holeRatio + eggs.PageSize
+	}
 	returned := int64(0)
 	for _, block := range b.Blocks {
 		if d := start.table.Disk(eggs.DiskID(block.Disk)); d.GetWritable() && hasClass(d.Class, t.Class) {
-			returned += b.BlockSize()
+			returned += spaceOf(block)
 		}
 	}
 	if n.bytes() > returned {
 		n.growth = grows
 	}
 	return n
+}
+
+// holeRatio is how much less space a block of zeros takes: a disk stores only the checksums of its pages.
+const holeRatio = eggs.PageSize / 4
+
+// isHole reports whether blocks have the checksum of zeros.
+func isHole(blocks ...*wire.Certificate) bool {
+	return !slices.ContainsFunc(blocks, func(b *wire.Certificate) bool {
+		return b.Crc != erasure.ZerosCRC(0, int64(b.Size))
+	})
+}
+
+// spaceOf returns the bytes that a block takes on its disk.
+func spaceOf(b *wire.Certificate) int64 {
+	if isHole(b) {
+		return int64(b.Size)/holeRatio + eggs.PageSize
+	}
+	return int64(b.Size)
 }
 
 func (n spaceNeed) bytes() int64 { return n.blockSize * int64(n.blocks) }

@@ -65,7 +65,7 @@ func withSmallDisks(t *testing.T, files int, f func(*testing.T, *sampledDisks)) 
 		w, c := memcluster.NewWithPolicy(t, cfg, memcluster.Policy(0, 0))
 		setParity(t, c, eggs.Root, 2, 4)
 		for i := range files {
-			memcluster.Put(t, c, eggs.Root, fmt.Sprint(i), 2*smallDiskBlock)
+			putBytes(t, c, fmt.Sprint(i), 2*smallDiskBlock)
 		}
 		s := &sampledDisks{World: w}
 		s.sample(bg)
@@ -115,6 +115,17 @@ func TestRewriteWhileCollectionIsPaused(t *testing.T) {
 		require.NoError(t, err)
 		_, failed := predictedRewrite(t, s.c, "/")
 		wantFailed(t, map[string]error{"/0": failed["/0"]}, "until the restore is confirmed", "/0")
+	})
+}
+
+// TestRewriteOfSparseFile: its zeros counted as if they took space, so every file that would grow was refused.
+func TestRewriteOfSparseFile(t *testing.T) {
+	withSmallDisks(t, 1, func(t *testing.T, s *sampledDisks) {
+		memcluster.Put(t, s.c, eggs.Root, "sparse", 28*smallDiskBlock)
+		setParity(t, s.c, eggs.Root, 1, 4)
+		if stats, failed := rewrite(t, repair.RewriteConfig{Client: s.c, DryRun: true}, "/"); stats.Rewritten != 2 {
+			t.Errorf("%+v, %v", stats, failed)
+		}
 	})
 }
 

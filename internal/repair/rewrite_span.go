@@ -119,7 +119,7 @@ func (w *rewriteWalk) rewrite(ctx context.Context, b *client.BlockSpan, t spanPl
 		w.demand.add(need, b)
 	}
 	w.totals.add(RewriteStats{
-		Spans: 1, Bytes: uint64(need.bytes()), Changes: map[ParityChange]uint64{{b.Parity, t.Parity}: 1},
+		Spans: 1, Bytes: uint64(t.size()), Changes: map[ParityChange]uint64{{b.Parity, t.Parity}: 1},
 	})
 	return true, nil
 }
@@ -141,7 +141,7 @@ func (w *rewriteWalk) upload(ctx context.Context, b *client.BlockSpan, t spanPla
 	}
 	var written []eggs.DiskID
 	defer func() { w.space.release(need, written) }()
-	return w.m.reencode(ctx, b, need.blocks, need.bytes(), func() error {
+	return w.m.reencode(ctx, b, need.blocks, t.size(), func() error {
 		if !addsParity(b, t.SpanTarget) {
 			if err := t.holder.checkUnchanged(ctx, w.c); err != nil {
 				return err
@@ -153,3 +153,6 @@ func (w *rewriteWalk) upload(ctx context.Context, b *client.BlockSpan, t spanPla
 		})
 	})
 }
+
+// size returns the bytes of all new blocks, including zeros.
+func (t spanPlan) size() int64 { return t.BlockSize() * int64(t.Parity.Blocks()) }
