@@ -12,6 +12,10 @@ import (
 func (e *diagnosis) restoreHold() {
 	if note := HoldNote(e.facts, e.Now); note != "" {
 		e.Notes = append(e.Notes, note)
+		if e.Safety.GetLost().GetFiles() > 0 {
+			e.Notes = append(e.Notes, "files count as lost until the disks that their blocks have moved to are back, "+
+				"including those added after the backup: delete none before all disks are attached")
+		}
 	}
 }
 

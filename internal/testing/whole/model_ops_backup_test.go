@@ -48,7 +48,7 @@ func (m *model) backUp() {
 // has been destroyed since.
 func (m *model) restore() {
 	m.must(m.client.Close())
-	m.must(m.Stop(m.Servers))
+	m.must(m.Kill(m.Servers))
 	for _, s := range m.Servers {
 		m.must(os.RemoveAll(s.data))
 	}
