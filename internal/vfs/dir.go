@@ -190,6 +190,7 @@ func (fs *FS) Rename(
 	}
 	if from != to {
 		fs.inodes.renamed(from, to, locked)
+		locked.moveRegistrations(from, to)
 	}
 	return nil
 }
@@ -278,17 +279,16 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 // lockedFiles are files whose io is held.
 type lockedFiles []*file
 
-// lockFiles keeps files from being published while this mount changes their names: the changeable ones of these names,
-// and those in also that are not nil. Files that another mount has renamed get their new names. unlock must be called.
+// lockFiles keeps files from being published while this mount changes their names: all of these names, also if the
+// caller does not see them, and those in also that are not nil. Files that another mount has renamed get their new
+// names. unlock must be called.
 func (fs *FS) lockFiles(names []dentry, also ...*file) (list lockedFiles, err error) {
 	if err := fs.unsettled.settle(fs.ctx, names...); err != nil {
 		return nil, err
 	}
 	list = slices.DeleteFunc(also, func(f *file) bool { return f == nil })
 	for _, at := range names {
-		for _, c := range changeableOf(fs.inodes.filesAt(at)) {
-			list = append(list, c.file)
-		}
+		list = append(list, fs.inodes.filesAt(at)...)
 	}
 	list = lockInOrder(list)
 	for _, f := range list {
@@ -307,6 +307,20 @@ func lockInOrder(list []*file) lockedFiles {
 		f.io.Lock()
 	}
 	return list
+}
+
+// moveRegistrations follows the rename of a published file into another directory, for the files that will replace it.
+// If that fails, or a file must not replace another one, only the published name keeps the new directory.
+func (list lockedFiles) moveRegistrations(from, to dentry) {
+	for _, f := range list {
+		if s := f.info(); from.dir == to.dir || !s.linked || s.at != to || s.id != 0 || f.writer == nil {
+			continue
+		}
+		if exclusive := f.exclusive; exclusive || f.retarget(f.fs.ctx, to, false) != nil {
+			f.unreserve()
+			f.exclusive = exclusive
+		}
+	}
 }
 
 // unlock ends a change of names. Files that have lost theirs release their reservations.

@@ -146,10 +146,11 @@ func (u *unsettled) settle(ctx context.Context, names ...dentry) error {
 // conclude applies a change to the open files, or forgets it once it cannot be applied any more.
 func (u *unsettled) conclude(c *nameChange, applied bool) {
 	t := u.fs.inodes
-	var locked lockedFiles
+	var locked, renamed lockedFiles
 	if applied {
 		locked = lockInOrder(append(t.filesAt(c.from), t.filesAt(c.to)...))
 		defer locked.unlock()
+		defer func() { renamed.moveRegistrations(c.from, c.to) }() // without mu, since it waits for the cluster
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -178,6 +179,7 @@ func (u *unsettled) conclude(c *nameChange, applied bool) {
 		t.exchanged(c.from, c.to)
 	default:
 		t.renamed(c.from, c.to, locked)
+		renamed = locked
 	}
 }
 
