@@ -145,7 +145,7 @@ func (m *model) collectNow() {
 	report, err := gc.NewCollector(gc.Config{Client: m.client}).CollectNow(m.ctx, eggs.Root, path.Base(dir))
 	held := m.all(func(v version) bool { return v.held && !v.current && v.within(dir) })
 	switch {
-	case m.disturbed && report.Left > 0 && err != nil: // it says that disks could not erase
+	case m.disturbed && report.Left+report.Failed > 0 && err != nil: // it says that blocks are not erased yet
 	case len(held) == 0:
 		m.must(err)
 	case !errors.Is(err, eggs.Permission):

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 
@@ -148,6 +149,9 @@ func (m *model) damage(some func(version) bool) error {
 			}
 			for _, b := range s.Blocks {
 				err := m.client.CheckBlock(m.ctx, b)
+				if errors.Is(err, net.ErrClosed) { // the client has just learned that the node was restarted
+					err = m.client.CheckBlock(m.ctx, b)
+				}
 				if err != nil && slices.Contains(m.spansOf(v)[i].BlockIDs(), b.Block) { // else it has just moved
 					return fmt.Errorf("%s (%v): %w", v.path, v.id, err)
 				}
