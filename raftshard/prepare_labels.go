@@ -16,7 +16,7 @@ import (
 
 // inferLabels adds labels to a request for the blocks of such a scratch file.
 func (p *preparation) inferLabels(v *wire.InitiateSpan) {
-	if p.guarded || p.entry.Version < wire.LabelVersion || len(v.GetLabels()) > 0 || v == nil || checkSpan(0, v) != nil {
+	if p.guarded || p.entry.Version < wire.LabelVersion || v == nil || len(v.Labels) > 0 || checkSpan(0, v) != nil {
 		return
 	}
 	name := p.constructedName
