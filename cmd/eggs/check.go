@@ -95,7 +95,8 @@ func countShards(ctx context.Context, o *options, c *client.Client) error {
 			"directories": sum.Directories, "files": sum.Files, "edges": sum.Edges, "blocks": sum.Blocks,
 		})
 	}
-	fmt.Fprintf(stdout, "%s, %s, %s, %s\n", display.Count(sum.Directories, "directory"),
-		display.Count(sum.Files, "file"), display.Count(sum.Edges, "edge"), display.Count(sum.Blocks, "block"))
+	// Scripts compare this line, so its nouns are plural for every count.
+	fmt.Fprintf(stdout, "%d directories, %d files, %d edges, %d blocks\n", sum.Directories, sum.Files, sum.Edges,
+		sum.Blocks)
 	return nil
 }
