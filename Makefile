@@ -143,7 +143,7 @@ sim-mounts-mutants: ## plant known bugs in close, rename, write conflicts, locks
 sim-whole: ## simulate RUNS (20) in-process clusters with a fake clock and seeded faults; SEED=n replays one
 	EGGS_WHOLE_RUNS=$(or $(RUNS),20) EGGS_WHOLE_ONLY=$(SEED) $(GO) test ./internal/testing/whole -count=1 -v -timeout 24h
 
-sim-features: ## check random operations of all features against a model, for RUNS (200) seeds; SEED=n repeats one (20 minutes)
+sim-features: ## check random operations of all features against a model, for RUNS (200) seeds; SEED=n repeats one (25 minutes)
 	EGGS_MODEL_RUNS=$(if $(SEED),1,$(or $(RUNS),200)) EGGS_MODEL_FROM=$(or $(SEED),$(FROM)) EGGS_MODEL_OPS=$(OPS) \
 	  $(GO) test ./internal/testing/whole -run '^TestModel$$' -count=1 -v -timeout 24h
 

@@ -8,7 +8,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// TestAppendsAfterRestartOfLog: one mount starts a log anew and keeps it open, and then another one appends to it. The
+// TestAppendsAfterRestartOfLog: one mount restarts a log and keeps it open, and then another one appends to it. The
 // first mount's next publish discarded those lines, because the truncation or the rename took effect only then.
 func TestAppendsAfterRestartOfLog(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -25,8 +25,8 @@ const (
 	modelOpsEnv  = "EGGS_MODEL_OPS"  // these operations, separated by commas, instead of the seed's choice
 )
 
-// modelSeeds are the seeds of `make test-full`.
-var modelSeeds = []uint64{1, 2, 3}[:seed.Sample(2, 3)]
+// modelSeeds are the seeds of `make test-full`. Each has copies, rewrites and a restore.
+var modelSeeds = []uint64{154, 51, 93, 138}[:seed.Sample(2, 4)]
 
 const (
 	modelSteps = 30 // of one run
