@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
 	"eggsfs/internal/diskqueue"
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
 	"eggsfs/internal/disk"
+	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 

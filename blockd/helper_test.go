@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"

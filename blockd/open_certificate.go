@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 

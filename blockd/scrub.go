@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/disk"
 	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/scrub"
 	"eggsfs/internal/segment"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
 	"eggsfs/internal/disk"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )

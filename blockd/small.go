@@ -2,7 +2,7 @@ package blockd
 
 import (
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

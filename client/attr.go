@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -28,15 +28,15 @@ func attrOf(a *wire.Attr) Attr {
 		ID: eggs.InodeID(a.Id), Mode: a.Mode, UID: a.Uid, GID: a.Gid, Size: int64(a.Size),
 		Mtime: eggs.Time(a.Mtime), Atime: eggs.Time(a.Atime), Ctime: eggs.Time(a.Ctime),
 		Owner: eggs.InodeID(a.Owner), Symlink: string(a.Symlink), Xattrs: visibleXattrs(a.Xattrs),
-		Holes: hidden.HolesOf[Hole](a), First: hidden.FirstOf(a), Lineage: lineageOf(a),
-		Special: hidden.SpecialOf(a), HardLink: hidden.LinkOf(a), Links: a.Links, Linking: a.Linking,
+		Holes: fileattr.HolesOf[Hole](a), First: fileattr.FirstOf(a), Lineage: lineageOf(a),
+		Special: fileattr.SpecialOf(a), HardLink: fileattr.LinkOf(a), Links: a.Links, Linking: a.Linking,
 		Policies: a.Policies, Transient: a.Transient, Removed: a.Removed,
 		Usage: eggs.Usage{
 			Files: int64(a.Usage.GetFiles()), Directories: int64(a.Usage.GetDirectories()),
 			Bytes: int64(a.Usage.GetBytes()),
 		},
 		LastOwner: eggs.InodeID(a.LastOwner), LastTime: eggs.Time(a.LastTime), Released: a.Released,
-		Unfinished: hidden.Read[uint64](a, hidden.Unfinished),
+		Unfinished: fileattr.Read[uint64](a, fileattr.Unfinished),
 	}
 }
 
@@ -135,7 +135,7 @@ func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, val
 	err := c.apply(ctx, id, set)
 	if eggs.KindOf(err) == eggs.TooLarge && id.Kind() == eggs.KindFile {
 		// The user's attributes take priority over holes and lineage. The shard applies all verbs or none.
-		holes, lineage := removeXattrVerb(id, hidden.Holes), removeXattrVerb(id, hidden.Lineage)
+		holes, lineage := removeXattrVerb(id, fileattr.Holes), removeXattrVerb(id, fileattr.Lineage)
 		for _, verbs := range [][]*wire.Verb{{holes, set}, {lineage, set}, {holes, lineage, set}} {
 			again := c.apply(ctx, id, verbs...)
 			if k := eggs.KindOf(again); k != eggs.NotExist && k != eggs.TooLarge {

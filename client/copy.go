@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/fileattr"
+	"eggsfs/internal/model/share"
 	"eggsfs/wire"
 )
 
@@ -85,5 +85,5 @@ func (c *Client) Retain(ctx context.Context, id eggs.InodeID) (Writer, error) {
 
 // SetHardLink changes Attr.HardLink, to something other than the zero value.
 func (c *Client) SetHardLink(ctx context.Context, id eggs.InodeID, l eggs.HardLink) error {
-	return c.SetXattr(ctx, id, hidden.Link, hidden.LinkValue(id, l), false, false)
+	return c.SetXattr(ctx, id, fileattr.Link, fileattr.LinkValue(id, l), false, false)
 }

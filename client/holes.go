@@ -6,7 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 )
 
 // Hole is a long run of zeros in a file that uses no disk space.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
 

@@ -2,7 +2,7 @@ package client
 
 import (
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 )
 
 // LeaseTenure identifies this client's lease on a directory, and returns 0 if it has none. If two calls return the same

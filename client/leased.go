@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/registration"
 	"eggsfs/wire"
 )

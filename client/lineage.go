@@ -2,7 +2,7 @@ package client
 
 import (
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -32,19 +32,19 @@ func (s Succession) Lineage(id eggs.InodeID) Lineage {
 // defaultLineage is all that is known of a version without the attribute.
 func defaultLineage(id, first eggs.InodeID) Lineage { return Succession{First: first}.Lineage(id) }
 
-// lineageValue returns the value of hidden.Lineage, or nil if the file needs none. mu is held.
+// lineageValue returns the value of fileattr.Lineage, or nil if the file needs none. mu is held.
 func (w *writer) lineageValue() []byte {
 	l := w.succession.Lineage(w.id)
 	if l == defaultLineage(w.id, w.succession.First) {
 		return nil
 	}
-	return hidden.Value(w.id, l.Emptied, l.Rewritten, l.LocalLocks)
+	return fileattr.Value(w.id, l.Emptied, l.Rewritten, l.LocalLocks)
 }
 
 func lineageOf(a *wire.Attr) (l Lineage) {
 	id := eggs.InodeID(a.Id)
-	if id.Kind() == eggs.KindFile && !hidden.Read(a, hidden.Lineage, &l.Emptied, &l.Rewritten, &l.LocalLocks) {
-		return defaultLineage(id, hidden.FirstOf(a))
+	if id.Kind() == eggs.KindFile && !fileattr.Read(a, fileattr.Lineage, &l.Emptied, &l.Rewritten, &l.LocalLocks) {
+		return defaultLineage(id, fileattr.FirstOf(a))
 	}
 	return l
 }

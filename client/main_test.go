@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 )
 
 func TestMain(m *testing.M) {

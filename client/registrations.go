@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/registration"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"

@@ -8,8 +8,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
-	"eggsfs/internal/blockswap"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/blockswap"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/registration"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/blocklease"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

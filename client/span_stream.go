@@ -4,8 +4,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backlog"
 	"eggsfs/internal/blockio"
-	"eggsfs/internal/erasure"
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/share"
 	"eggsfs/wire"
 )
 

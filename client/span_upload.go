@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

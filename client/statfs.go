@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 )
 
 // StatFS returns the capacity and the free space. A span needs distinct disks, so free space on one disk does not count

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/delta"
 	"eggsfs/internal/health"
+	"eggsfs/internal/model/delta"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )

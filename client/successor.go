@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -102,13 +102,13 @@ func (w *writer) succeed(v *wire.LinkFile) {
 	}
 }
 
-// firstValue returns the value of hidden.First, or nil for a first version. mu is held.
+// firstValue returns the value of fileattr.First, or nil for a first version. mu is held.
 func (w *writer) firstValue() []byte {
 	first := w.succession.First
 	if first == 0 || first == w.id {
 		return nil
 	}
-	return hidden.Value(w.id, first)
+	return fileattr.Value(w.id, first)
 }
 
 // identityVerb returns a verb that gives a version of a changeable file its own inode number when it is restored under
@@ -139,7 +139,7 @@ func (c *Client) identityVerb(ctx context.Context, dir eggs.InodeID, v Version, 
 		return nil, err
 	}
 	return xattrVerb(&wire.SetXattr{
-		Id: uint64(v.Target), Name: hidden.First, Value: hidden.Value(v.Target, spent.Constructed.Id),
+		Id: uint64(v.Target), Name: fileattr.First, Value: fileattr.Value(v.Target, spent.Constructed.Id),
 	}), nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -296,7 +296,7 @@ func (c *Client) Undelete(ctx context.Context, dir eggs.InodeID, v Version, as s
 			Dir: uint64(dir), Name: v.Name, Time: int64(v.From), Target: uint64(v.Target), To: as, Replace: replace,
 		}}}}
 		if v.Unfinished() {
-			verbs = append(verbs, removeXattrVerb(v.Target, hidden.Unfinished))
+			verbs = append(verbs, removeXattrVerb(v.Target, fileattr.Unfinished))
 		}
 		if own != nil {
 			verbs = append(verbs, own)

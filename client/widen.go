@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockswap"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/blockswap"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backlog"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backlog"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backlog"
 	"eggsfs/internal/blockio"
-	"eggsfs/internal/erasure"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )

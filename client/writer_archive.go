@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
@@ -153,7 +153,7 @@ func (w *writer) archiveByRelink(ctx context.Context) error {
 func (w *writer) unfinishedVerbs(link *wire.LinkFile) []*wire.Verb {
 	link.File, link.Cookie, link.Dir, link.Name = w.fileRef(), w.cookie, uint64(w.dir), w.name
 	verbs := []*wire.Verb{xattrVerb(&wire.SetXattr{
-		Id: link.File, Cookie: w.cookie, Name: hidden.Unfinished, Value: hidden.Value[uint64](w.id),
+		Id: link.File, Cookie: w.cookie, Name: fileattr.Unfinished, Value: fileattr.Value[uint64](w.id),
 	})}
 	for _, v := range w.linkVerbs() {
 		if v.GetLinkFile() == nil {

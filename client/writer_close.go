@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

@@ -1,7 +1,7 @@
 package client
 
 import (
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/share"
 )
 
 var (

@@ -1,6 +1,6 @@
 package client
 
-import "eggsfs/internal/erasure"
+import "eggsfs/internal/model/erasure"
 
 // WriteShared is Write without a copy, for the first bytes of a file. It reports false, and does nothing, unless they
 // are more than fit inline and less than a span. The capacity of b beyond its bytes may be overwritten.

@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
+	"eggsfs/internal/model/fileattr"
 )
 
 // MaxChangeableXattrBytes is eggs.MaxXattrBytes for a changeable file. The rest is set aside for the attribute by which
 // each version keeps the file's identity.
-const MaxChangeableXattrBytes = eggs.MaxXattrBytes - hidden.FirstBytes
+const MaxChangeableXattrBytes = eggs.MaxXattrBytes - fileattr.FirstBytes
 
 // XattrBytes returns the size of extended attributes, as the limits count it.
 func XattrBytes(xattrs map[string][]byte) (n int) {
@@ -42,17 +42,17 @@ func (w *writer) storedXattrs() map[string][]byte {
 			all[name] = value
 		}
 	}
-	add(hidden.First, w.firstValue())
-	add(hidden.Special, hidden.SpecialValue(w.id, w.attrs.Special))
-	add(hidden.Link, hidden.LinkValue(w.id, w.attrs.HardLink))
-	add(hidden.Lineage, w.lineageValue()) // a file is complete without these two
-	add(hidden.Holes, hidden.HolesValue(w.id, w.spans.holes))
+	add(fileattr.First, w.firstValue())
+	add(fileattr.Special, fileattr.SpecialValue(w.id, w.attrs.Special))
+	add(fileattr.Link, fileattr.LinkValue(w.id, w.attrs.HardLink))
+	add(fileattr.Lineage, w.lineageValue()) // a file is complete without these two
+	add(fileattr.Holes, fileattr.HolesValue(w.id, w.spans.holes))
 	return all
 }
 
 // visibleXattrs removes the hidden attributes, except for the one that Join needs.
 func visibleXattrs(all map[string][]byte) map[string][]byte {
-	own := func(name string, _ []byte) bool { return strings.HasPrefix(name, hidden.Prefix) && name != joinXattr }
+	own := func(name string, _ []byte) bool { return strings.HasPrefix(name, fileattr.Prefix) && name != joinXattr }
 	for name := range all {
 		if own(name, nil) {
 			shown := maps.Clone(all)

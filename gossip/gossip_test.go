@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/ondisk"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"

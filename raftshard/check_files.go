@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/statestore"
 )
 

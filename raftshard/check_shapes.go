@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 )
 
 // shapeChecker checks the index by shape, in memory that does not grow with the spans.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
 

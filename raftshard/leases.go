@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )

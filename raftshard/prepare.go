@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/auth"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockswap"
+	"eggsfs/internal/model/blockswap"
 	"eggsfs/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockswap"
+	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

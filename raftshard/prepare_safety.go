@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )

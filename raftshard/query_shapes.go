@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

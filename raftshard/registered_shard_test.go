@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"

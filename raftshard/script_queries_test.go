@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"

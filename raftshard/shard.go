@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/auth"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockswap"
+	"eggsfs/internal/model/blockswap"
 	"eggsfs/wire"
 )
 

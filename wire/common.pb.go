@@ -1117,7 +1117,7 @@ func (x *Tally) GetBytes() uint64 {
 }
 
 // Safety counts the files with reduced redundancy, including deleted files that snapshots retain. Package
-// internal/safety defines the classes; a file can be in several.
+// internal/model/safety defines the classes; a file can be in several.
 type Safety struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lost          *Tally                 `protobuf:"bytes,1,opt,name=lost,proto3" json:"lost,omitempty"`
@@ -1513,7 +1513,7 @@ func (x *Block) GetCrc() uint32 {
 	return 0
 }
 
-// Certificate authorizes one operation on one block; see internal/auth. It covers BlockRef and size.
+// Certificate authorizes one operation on one block; see internal/model/auth. It covers BlockRef and size.
 type Certificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Disk  uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`

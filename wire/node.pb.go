@@ -299,7 +299,7 @@ type Routes struct {
 	Key           string      `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`                                        // id of the cluster key, "" while some nodes may lack it; keys signed by others need renewal
 	DefaultSpans  *SpanPolicy `protobuf:"bytes,10,opt,name=default_spans,json=defaultSpans,proto3" json:"default_spans,omitempty"` // the default policy, fitted to the disks of each failure domain; since version 7
 	Protocol      uint32      `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"`                            // the cluster's version; since version 8
-	// Only in the frames of a subscription with deltas; see package internal/delta. Since version 10.
+	// Only in the frames of a subscription with deltas; see package internal/model/delta. Since version 10.
 	Layout        []byte       `protobuf:"bytes,12,opt,name=layout,proto3" json:"layout,omitempty"` // digest of nodes and disks, without alive and free
 	Delta         *RoutesDelta `protobuf:"bytes,13,opt,name=delta,proto3" json:"delta,omitempty"`   // nodes, disks, leaders and terms have only the entries that it refers to
 	unknownFields protoimpl.UnknownFields

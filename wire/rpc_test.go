@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 )

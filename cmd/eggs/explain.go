@@ -12,8 +12,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/repair"
-	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/repair"
-	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 

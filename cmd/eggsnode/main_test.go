@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
 )
 

@@ -45,16 +45,16 @@ var (
 		s, _ = a.neighbour(p, 1<<62, true)
 		ok = s != nil
 	}`)
-	grantChanging = cut("internal/lease/table.go", "x != nil && (x.changing > 0 ||",
+	grantChanging = cut("internal/model/lease/table.go", "x != nil && (x.changing > 0 ||",
 		"x != nil && (x.changing > 0 && !OFF ||")
-	awaitRecalls = cut("internal/lease/change.go", "for _, r := range c.waits {",
+	awaitRecalls = cut("internal/model/lease/change.go", "for _, r := range c.waits {",
 		"for _, r := range c.waits {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}")
-	awaitReady = cut("internal/lease/change.go", "if err := c.t.Ready(ctx, c.Answered); err != nil {",
+	awaitReady = cut("internal/model/lease/change.go", "if err := c.t.Ready(ctx, c.Answered); err != nil {",
 		"if OFF {\n\t} else if err := c.t.Ready(ctx, c.Answered); err != nil {")
-	doubtOwn   = off("internal/lease/local_change.go", "c.invalidate(t)")
-	trustClock = cut("internal/lease/cache.go", "left := g.until - now; left > 0 {",
+	doubtOwn   = off("internal/model/lease/local_change.go", "c.invalidate(t)")
+	trustClock = cut("internal/model/lease/cache.go", "left := g.until - now; left > 0 {",
 		"left := g.until - now; left > 0 || OFF {")
-	leaseIsOlder = cut("internal/lease/local_change.go", "n != nil && n.dir.since < o.event {",
+	leaseIsOlder = cut("internal/model/lease/local_change.go", "n != nil && n.dir.since < o.event {",
 		"n != nil && (OFF || n.dir.since < o.event) {")
 )
 
@@ -364,9 +364,9 @@ func (a *apply) choice() *wire.Choice {
 				"\t\treturn &eggs.Error{Op: \"blockd.Disk\", Err: err,"),
 	},
 	{
-		"too few domains to place a span", "internal/placement", "TestChooseInTooFewDomains",
+		"too few domains to place a span", "internal/model/placement", "TestChooseInTooFewDomains",
 		"spread.add keeps the other disks of a block's domain, at a higher rank",
-		cut("internal/placement/spread.go", "lo < hi && s.pool.weight(e) > 0 {",
+		cut("internal/model/placement/spread.go", "lo < hi && s.pool.weight(e) > 0 {",
 			"lo < hi && s.pool.weight(e) > 0 && !(OFF && r.domain > 1) {"),
 	},
 }, registrationRaces, leaseRaces, lockRaces, readRaces, outageRaces, blockLeaseRaces, segmentRaces,

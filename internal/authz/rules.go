@@ -2,7 +2,7 @@ package authz
 
 import (
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
 

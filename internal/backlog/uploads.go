@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/rpc"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 )
 
 // Limits of batches.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 )
 
 // knownHoles are the holes of a file that is being read. They are fetched when one of its spans looks like a hole.

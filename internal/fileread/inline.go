@@ -8,7 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 )
 
 // inlineMemory bounds the cache of small files that this client has written, in bytes. Copy tools, compilers and git

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 

@@ -16,9 +16,9 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/node"
 	"eggsfs/internal/repair"
-	"eggsfs/internal/safety"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 )
 
 // domains returns the failure domain of each node. A node without one is a domain of its own.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/placement"
+	"eggsfs/internal/model/placement"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 )
 
 // openDataDir locks the data directory and reads or makes the node's identity.

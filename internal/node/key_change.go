@@ -7,7 +7,7 @@ import (
 	"net"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 

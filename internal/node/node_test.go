@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/delta"
+	"eggsfs/internal/model/delta"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

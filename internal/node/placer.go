@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/placement"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
 	"eggsfs/internal/backup"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/raftgroup"
 	"eggsfs/internal/spill"
 	"eggsfs/raftshard"

@@ -12,9 +12,9 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/disk"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"

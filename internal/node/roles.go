@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"eggsfs/internal/placement"
+	"eggsfs/internal/model/placement"
 )
 
 // Roles of a node, as bits.

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"eggsfs/internal/delta"
-	"eggsfs/internal/placement"
+	"eggsfs/internal/model/delta"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 

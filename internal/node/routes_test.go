@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
-	"eggsfs/internal/delta"
+	"eggsfs/internal/model/delta"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"

@@ -5,8 +5,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/repair"
-	"eggsfs/internal/safety"
 	"eggsfs/internal/usage"
 	"eggsfs/wire"
 )

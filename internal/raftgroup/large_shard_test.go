@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bigshard"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockswap"
+	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )

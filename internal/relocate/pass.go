@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockswap"
+	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )

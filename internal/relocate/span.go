@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

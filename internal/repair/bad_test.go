@@ -7,8 +7,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/repair"
-	"eggsfs/internal/safety"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"

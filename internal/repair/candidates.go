@@ -12,7 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

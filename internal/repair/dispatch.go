@@ -10,7 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/placement"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 

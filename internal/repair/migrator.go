@@ -16,7 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/clusterfacts"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

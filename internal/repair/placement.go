@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/placement"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/placement"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 )
 
 // RewriteConfig says what a Rewriter does.

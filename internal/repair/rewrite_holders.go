@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/share"
 	"eggsfs/wire"
 )
 

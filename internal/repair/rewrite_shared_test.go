@@ -12,8 +12,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/share"
 	"eggsfs/internal/repair"
-	"eggsfs/internal/share"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"

@@ -12,7 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

@@ -12,8 +12,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/clusterfacts"
-	"eggsfs/internal/placement"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/placement"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

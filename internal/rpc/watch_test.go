@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/delta"
+	"eggsfs/internal/model/delta"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"

@@ -1,6 +1,6 @@
 package spool
 
-import "eggsfs/internal/erasure"
+import "eggsfs/internal/model/erasure"
 
 // sharer is a Writer that can take the first bytes of a file without copying them.
 type sharer interface {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"eggsfs/client"
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/share"
 )
 
 var zeros [64 << 10]byte

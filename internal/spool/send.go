@@ -1,6 +1,6 @@
 package spool
 
-import "eggsfs/internal/share"
+import "eggsfs/internal/model/share"
 
 // maxCheckpoints limits the spans that checkpoints may split a file into. Each span costs readers a request, so a file
 // with more is sent again as a whole.

@@ -4,7 +4,7 @@ import (
 	"io"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/share"
 )
 
 // origin returns the field with the version or stream whose bytes the overlay has at their own offsets, if unchanged.

@@ -3,7 +3,7 @@ package spool
 import (
 	"testing"
 
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/share"
 	"eggsfs/internal/testing/require"
 )
 

@@ -138,7 +138,7 @@
 //
 // By default the kernel caches directories for 1 s, and files and absent names not at all. The attributes in the answer
 // to a lookup are valid for one tick of the kernel's clock, so that one stat(2) asks once. A repeated lookup costs no
-// request while the client leases the directory (internal/lease).
+// request while the client leases the directory (internal/model/lease).
 //
 // A change by name, and an open for writing, first check that the names by which the kernel knows the directory and its
 // ancestors still lead to them. Otherwise they answer ESTALE, and the kernel walks the path again (paths.go). Lookups,

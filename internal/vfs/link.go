@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
+	"eggsfs/internal/model/fileattr"
 )
 
 // link(2) creates a second file that shares the spans of the first, and shows its inode number. One file with two names
@@ -104,7 +104,7 @@ func (fs linker) linkSource(node eggs.InodeID) (client.Attr, error) {
 		return a, err
 	case a.Transient:
 		return a, eggs.NotExist
-	case client.XattrBytes(a.Xattrs) > client.MaxChangeableXattrBytes-hidden.LinkBytes:
+	case client.XattrBytes(a.Xattrs) > client.MaxChangeableXattrBytes-fileattr.LinkBytes:
 		return a, ErrNoLink
 	}
 	return a, nil

@@ -6,7 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/filecache"
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/share"
 )
 
 // lazyReader opens a finished file when it is first read.

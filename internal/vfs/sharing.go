@@ -6,7 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/share"
 	"eggsfs/internal/spool"
 )
 

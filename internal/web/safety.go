@@ -5,7 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
-	"eggsfs/internal/safety"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 

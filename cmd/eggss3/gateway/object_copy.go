@@ -13,7 +13,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/client"
-	"eggsfs/internal/share"
+	"eggsfs/internal/model/share"
 )
 
 // CopyObject copies an object, or gives it other attributes when it is copied to itself.

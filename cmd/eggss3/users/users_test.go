@@ -12,7 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/auth"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
 

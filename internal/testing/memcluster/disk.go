@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 )
 
 // Disk is one block service.

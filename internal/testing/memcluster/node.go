@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"

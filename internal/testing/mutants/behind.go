@@ -15,7 +15,7 @@ var (
 	}
 	lostLease = patch.Patch{
 		Name: "lost-lease", // changes are shown under a lease that was lost
-		Cuts: patch.Replace("internal/lease/writebehind.go",
+		Cuts: patch.Replace("internal/model/lease/writebehind.go",
 			"\tif state, _ := c.trusted(d, g); state != Hit {\n\t\treturn nil, state\n\t}\n\tp := plan",
 			"\tif state, _ := c.trusted(d, g); state != Hit && !OFF {\n\t\treturn nil, state\n\t}\n\tp := plan"),
 	}

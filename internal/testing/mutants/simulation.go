@@ -92,13 +92,13 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "one-domain", // disks are chosen without regard to failure domains
-		Cuts: patch.Replace("internal/placement/spread.go", "if g.hi <= d.domain.lo || g.lo >= d.domain.hi {",
+		Cuts: patch.Replace("internal/model/placement/spread.go", "if g.hi <= d.domain.lo || g.lo >= d.domain.hi {",
 			"if OFF {\n\t\t\ts.keep(g.lo, min(i, g.hi), g.rank)\n\t\t\ts.keep(max(i+1, g.lo), g.hi, g.rank)\n"+
 				"\t\t\tcontinue\n\t\t}\n\t\tif g.hi <= d.domain.lo || g.lo >= d.domain.hi {"),
 	},
 	{
 		Name: "hot-disks", // all shards write to the same disks of each failure domain
-		Cuts: patch.Replace("internal/placement/disks.go", "noise := p.rnd.Float64() * p.bytes / 4",
+		Cuts: patch.Replace("internal/model/placement/disks.go", "noise := p.rnd.Float64() * p.bytes / 4",
 			"noise := p.rnd.Float64() * p.bytes / 4\n\t\tif OFF {\n\t\t\tnoise = 0\n\t\t}"),
 	},
 	{
@@ -114,12 +114,12 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "lease-in-change", // a directory is leased while it changes
-		Cuts: patch.Replace("internal/lease/table.go", "x.changing > 0 || now.Before(x.hotUntil)",
+		Cuts: patch.Replace("internal/model/lease/table.go", "x.changing > 0 || now.Before(x.hotUntil)",
 			"x.changing > 0 && !OFF || now.Before(x.hotUntil)"),
 	},
 	{
 		Name: "lease-for-ever", // a client that was stopped or cut off trusts its leases
-		Cuts: patch.Replace("internal/lease/cache.go", "if left := g.until - now; left > 0 {",
+		Cuts: patch.Replace("internal/model/lease/cache.go", "if left := g.until - now; left > 0 {",
 			"if left := g.until - now; left > 0 || OFF {"),
 	},
 	{
@@ -129,12 +129,12 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "hasty-change", // a change does not wait until its recalls are answered
-		Cuts: patch.Replace("internal/lease/change.go", "\tfor _, r := range c.waits {\n",
+		Cuts: patch.Replace("internal/model/lease/change.go", "\tfor _, r := range c.waits {\n",
 			"\tif OFF {\n\t\tc.waits = nil\n\t}\n\tfor _, r := range c.waits {\n"),
 	},
 	{
 		Name: "own-picture", // a client goes on answering by itself while its own change is in flight
-		Cuts: patch.Skip("internal/lease/local_change.go", "c.invalidate(t)"),
+		Cuts: patch.Skip("internal/model/lease/local_change.go", "c.invalidate(t)"),
 	},
 	hastyAnswer, lostLease, overtakingChange, foldedChange,
 	{

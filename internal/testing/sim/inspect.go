@@ -3,7 +3,7 @@ package sim
 import (
 	"eggsfs/cdc"
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/model/auth"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"

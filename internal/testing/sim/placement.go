@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/placement"
+	"eggsfs/internal/model/placement"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/repair"
-	"eggsfs/internal/safety"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

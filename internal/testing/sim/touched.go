@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/lease"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

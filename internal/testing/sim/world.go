@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
-	"eggsfs/internal/lease"
+	"eggsfs/internal/model/auth"
+	"eggsfs/internal/model/lease"
 	"eggsfs/jepsen/history"
 	"eggsfs/wire"
 )

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/model/erasure"
 )
 
 const labelBytes = 16

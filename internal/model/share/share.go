@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/hidden"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -77,7 +77,7 @@ func Find(ctx context.Context, query Query, src *Source, ranges []Range, want fu
 	}
 	got := ans.GetGetExtents()
 	if src.Cookie == nil {
-		src.Holes = hidden.HolesOf[Range](got.GetAttr())
+		src.Holes = fileattr.HolesOf[Range](got.GetAttr())
 	}
 	worse := func(l *wire.SpanClass) bool {
 		k := want(int64(l.MaxSize))

@@ -1,4 +1,4 @@
-// Package hidden encodes the extended attributes in which clients store their own metadata about a file. No mount shows
+// Package fileattr encodes the extended attributes in which clients store their own metadata about a file. No mount shows
 // or accepts their names, and shards don't interpret them.
 //
 // Each value begins with a version byte, which is 1, and the file's id. Mounts of the first release copy all attributes
@@ -10,7 +10,7 @@
 //	holes       of each hole, as uvarints: the bytes since the end of the one before, and its own
 //	special     type(4) device(4)
 //	link        number(8) shared(8) partner(8), as in eggs.HardLink
-package hidden
+package fileattr
 
 import (
 	"cmp"
