@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // memory is a statestore.Tx, Reader and View over a map.

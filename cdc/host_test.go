@@ -3,7 +3,7 @@ package cdc
 import (
 	"testing"
 
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

@@ -1,7 +1,7 @@
 package cdc
 
 import (
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sort"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/spill"
-	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"iter"
 
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // tableCursor reads a table whose keys begin with an id.

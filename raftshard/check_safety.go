@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // safetyInvariant is the number of the invariant that the safety index agrees with the spans.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // edgeGap is a cache: one name has no snapshot edge with a time in [from, to).

@@ -6,7 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/lease"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

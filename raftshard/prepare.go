@@ -9,7 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

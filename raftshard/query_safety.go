@@ -5,7 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

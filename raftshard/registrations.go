@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

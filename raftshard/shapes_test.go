@@ -8,7 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // stepKey identifies a step. Steps sort by it as their keys in the table of answers do.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // soloGroup is a group of one, without a log.

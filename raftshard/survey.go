@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/spill"
-	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )
 

@@ -35,7 +35,7 @@ var Rules = []Rule{
 	{"internal/testing/whole", []string{"*"}, "a whole cluster on a fake clock, for tests"},
 	{
 		"internal/testing/bigshard",
-		[]string{"eggs", "wire", "raftshard", "internal/statestore"},
+		[]string{"eggs", "wire", "raftshard", "internal/raft/statestore"},
 		"the state of a large shard, for tests",
 	},
 	{"internal/testing/mounts", nil, "only tests: several mounts against a reference model"},
@@ -53,28 +53,28 @@ var Rules = []Rule{
 	{"internal/testing/released/record", nil, "reads what the compiler wrote"},
 	{"wire", []string{"eggs"}, "what crosses a socket or enters a log"},
 	{"internal/model/erasure", []string{"eggs"}, "arithmetic only"},
-	{"internal/raftlog", []string{"eggs"}, "entries, terms and votes on disk; it knows no state"},
-	{"internal/logarchive", []string{"eggs"}, "truncated entries on disk; it does not know who needs them"},
-	{"internal/statestore", []string{"eggs"}, "state machines on disk; it knows no log file"},
+	{"internal/raft/raftlog", []string{"eggs"}, "entries, terms and votes on disk; it knows no state"},
+	{"internal/raft/logarchive", []string{"eggs"}, "truncated entries on disk; it does not know who needs them"},
+	{"internal/raft/statestore", []string{"eggs"}, "state machines on disk; it knows no log file"},
 	{
-		"internal/raftgroup",
-		[]string{"eggs", "wire", "internal/raftlog", "internal/logarchive", "internal/statestore", "internal/disk"},
+		"internal/raft/raftgroup",
+		[]string{"eggs", "wire", "internal/raft/raftlog", "internal/raft/logarchive", "internal/raft/statestore", "internal/disk"},
 		"a group does not know what it replicates",
 	},
 	{"internal/model/safety", []string{"eggs", "wire", "internal/backoff"}, "definitions and counts; it repairs nothing"},
-	{"internal/mesh", []string{"eggs", "wire"}, "decides which nodes talk to each other; does no I/O"},
+	{"internal/raft/mesh", []string{"eggs", "wire"}, "decides which nodes talk to each other; does no I/O"},
 	{"gossip", []string{"eggs", "wire"}, "spreads hints; it owns no fact"},
 	{
 		"raftshard",
 		[]string{
-			"eggs", "wire", "internal/statestore", "internal/model/auth", "internal/model/lease", "internal/model/safety",
+			"eggs", "wire", "internal/raft/statestore", "internal/model/auth", "internal/model/lease", "internal/model/safety",
 			"internal/spill", "internal/model/blockswap",
 		},
 		"knows no other shard",
 	},
 	{
 		"cdc",
-		[]string{"eggs", "wire", "internal/statestore"},
+		[]string{"eggs", "wire", "internal/raft/statestore"},
 		"talks to shards through its own interface",
 	},
 	{
@@ -171,7 +171,7 @@ var Rules = []Rule{
 	},
 	{
 		"internal/salvage",
-		[]string{"eggs", "wire", "cdc", "raftshard", "internal/statestore", "internal/backup", "internal/fsck"},
+		[]string{"eggs", "wire", "cdc", "raftshard", "internal/raft/statestore", "internal/backup", "internal/fsck"},
 		"a backup from a stopped node's replicas; it knows no network and no log file",
 	},
 	{"internal/metrics", []string{"eggs"}, "names and counts; it knows nothing that is counted"},
@@ -281,8 +281,8 @@ type Ceiling struct {
 // LargeTypes has the ceilings of structs that exceed MaxFields. A ceiling may be lowered but not raised, and must be
 // removed once the struct is within the limit.
 var LargeTypes = map[string]Ceiling{
-	"fuse.Config":              {35, "a field per option of a mount"},
-	"internal/node.Node":       {58, "connects all parts of a server; not split yet"},
-	"internal/raftgroup.Group": {35, "the state of one replica; not split yet"},
-	"internal/raftgroup.peer":  {33, "connection and failure detector share a lock"},
+	"fuse.Config":                   {35, "a field per option of a mount"},
+	"internal/node.Node":            {58, "connects all parts of a server; not split yet"},
+	"internal/raft/raftgroup.Group": {35, "the state of one replica; not split yet"},
+	"internal/raft/raftgroup.peer":  {33, "connection and failure detector share a lock"},
 }

@@ -11,8 +11,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/spill"
-	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/bigshard"
 	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/mesh"
+	"eggsfs/internal/raft/mesh"
 	"eggsfs/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"eggsfs/cdc"
 	"eggsfs/eggs"
 	"eggsfs/gossip"
-	"eggsfs/internal/raftgroup"
+	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"

@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
-	"eggsfs/internal/raftgroup"
+	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/salvage"
 	"eggsfs/wire"
 )

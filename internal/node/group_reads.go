@@ -9,8 +9,8 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/spill"
-	"eggsfs/internal/statestore"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

@@ -11,8 +11,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
-	"eggsfs/internal/mesh"
-	"eggsfs/internal/raftgroup"
+	"eggsfs/internal/raft/mesh"
+	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/wire"
 )
 

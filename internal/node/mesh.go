@@ -3,8 +3,8 @@ package node
 import (
 	"eggsfs/eggs"
 	"eggsfs/gossip"
-	"eggsfs/internal/mesh"
-	"eggsfs/internal/raftgroup"
+	"eggsfs/internal/raft/mesh"
+	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/wire"
 )
 

@@ -20,7 +20,7 @@ import (
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/lease"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/raftgroup"
+	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/relocate"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/usage"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/raftgroup"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/raftgroup"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 

@@ -16,7 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/raftgroup"
+	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/spill"
 	"eggsfs/raftshard"
 	"eggsfs/wire"

@@ -10,7 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/fsck"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

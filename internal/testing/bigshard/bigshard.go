@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

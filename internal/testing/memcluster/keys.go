@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

@@ -11,10 +11,10 @@ var Harness = []patch.Patch{
 	{
 		Name: "ack-early", // a change is acknowledged before it is committed
 		Cuts: slices.Concat(
-			patch.Replace("internal/raftgroup/pipeline.go",
+			patch.Replace("internal/raft/raftgroup/pipeline.go",
 				"\tif l.takeEarly(a, done) {\n",
 				"\tif OFF && len(a.Entries) > 0 {\n\t\treturn f, l.presume(f)\n\t}\n\tif l.takeEarly(a, done) {\n"),
-			patch.Replace("internal/raftgroup/pipeline.go",
+			patch.Replace("internal/raft/raftgroup/pipeline.go",
 				"func (l *pipeline) reserve(f *pipelinedAppend) error {\n",
 				presume+"func (l *pipeline) reserve(f *pipelinedAppend) error {\n"),
 		),
@@ -22,15 +22,15 @@ var Harness = []patch.Patch{
 	{
 		Name: "stale-read", // a leader answers reads without asking whether it still is one
 		Cuts: slices.Concat(
-			patch.Replace("internal/raftgroup/leadership.go", "if g.noQuorum.Load() {",
+			patch.Replace("internal/raft/raftgroup/leadership.go", "if g.noQuorum.Load() {",
 				"if g.noQuorum.Load() && !(op == opRead && OFF) {"),
-			patch.Replace("internal/raftgroup/read.go", "if len(m.voters) > 1 || !m.votes {",
+			patch.Replace("internal/raft/raftgroup/read.go", "if len(m.voters) > 1 || !m.votes {",
 				"if (len(m.voters) > 1 || !m.votes) && !OFF {"),
 		),
 	},
 	{
 		Name: "skip-sync", // the log is not synced before an entry counts as stored
-		Cuts: patch.Replace("internal/raftlog/journal.go", "if j.noSync {\n\t\treturn nil\n\t}\n\tfor {",
+		Cuts: patch.Replace("internal/raft/raftlog/journal.go", "if j.noSync {\n\t\treturn nil\n\t}\n\tfor {",
 			"if j.noSync || OFF {\n\t\treturn nil\n\t}\n\tfor {"),
 	},
 	forgetReply,

@@ -24,10 +24,10 @@ var (
 	forgetReply = patch.Patch{
 		Name: "forget-reply", // a repeated request is executed again
 		Cuts: slices.Concat(
-			patch.Replace("internal/statestore/sessions.go",
+			patch.Replace("internal/raft/statestore/sessions.go",
 				"if answer, ok = tx.Get(s.key('a', session, sequence)); ok {",
 				"if answer, ok = tx.Get(s.key('a', session, sequence)); ok && !OFF {"),
-			patch.Replace("internal/statestore/sessions.go",
+			patch.Replace("internal/raft/statestore/sessions.go",
 				"\treturn r.Get(s.key('a', session, sequence))\n",
 				"\tif OFF {\n\t\treturn nil, false\n\t}\n\treturn r.Get(s.key('a', session, sequence))\n"),
 		),

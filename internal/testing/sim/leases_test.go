@@ -11,7 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/lease"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
 	"eggsfs/wire"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // store has the keys of one replica: a statestore.Tx on a sorted list. A view is the list itself, which is copied

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"eggsfs/client"
-	"eggsfs/internal/mesh"
 	"eggsfs/internal/node"
+	"eggsfs/internal/raft/mesh"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )

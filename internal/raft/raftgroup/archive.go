@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
-	"eggsfs/internal/raftlog"
+	"eggsfs/internal/raft/raftlog"
 )
 
 // Limits of the log archive.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/raftlog"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/raftlog"
+	"eggsfs/internal/raft/statestore"
 )
 
 // TruncateLimits says when to truncate the log, and how far. A zero field means the default.

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // Offline opens a node's replicas without Raft. It applies entries that may never have been committed, so it must only

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/raftlog"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/raftlog"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )

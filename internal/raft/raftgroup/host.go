@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // Host holds this node's replicas of all groups and its connections to other nodes.

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/raftlog"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/raftlog"
+	"eggsfs/internal/raft/statestore"
 )
 
 // Seed makes the log and the state of a node whose groups begin with given states: the first node of a

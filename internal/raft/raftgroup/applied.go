@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // waiter is a read that waits until an entry is applied.

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/logarchive"
-	"eggsfs/internal/raftlog"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/logarchive"
+	"eggsfs/internal/raft/raftlog"
+	"eggsfs/internal/raft/statestore"
 )
 
 // store is what a node keeps on its disk for all groups.

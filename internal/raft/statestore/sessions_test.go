@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // sessionTx is a Tx over a map, without rollback.

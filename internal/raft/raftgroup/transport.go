@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/raftlog"
+	"eggsfs/internal/raft/raftlog"
 )
 
 // transport is one group's raft.Transport over the connections of all groups.

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/raftlog"
+	"eggsfs/internal/raft/raftlog"
 )
 
 // stallRounds is for how many checks a group that we lead may apply nothing of what is committed: as long as

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // A snapshot travels on a connection of its own, so that it delays nothing:

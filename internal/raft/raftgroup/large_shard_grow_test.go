@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"testing"
 
-	"eggsfs/internal/raftlog"
+	"eggsfs/internal/raft/raftlog"
 )
 
 // TestScaleLargeShard is TestLargeShard with the log's real limits, and SHARD_FILES files: 8 million by default, which

@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/raftlog"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/raftlog"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // applier is the raft.FSM: it applies entries to the state, and wakes their waiters.
