@@ -194,7 +194,7 @@ measure-grow: ## measure disk fill (FILL_MIB=20480), replica moves (FILES=100000
 	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s
 
 small-blocks: ## put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)
-	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/segment -run TestScale -count=1 -v -timeout 3600s
+	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/blockstore/segment -run TestScale -count=1 -v -timeout 3600s
 
 measure-leases: ## measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
 	$(GO) test -tags grow ./jepsen -run TestMeasureHolders -count=1 -v -timeout 600s

@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 const (

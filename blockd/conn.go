@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
-	"eggsfs/internal/diskqueue"
-	"eggsfs/internal/scrub"
-	"eggsfs/internal/segment"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/blockstore/diskqueue"
+	"eggsfs/internal/blockstore/scrub"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/wire"
 )
 

@@ -78,9 +78,9 @@
 //
 // # Files of a disk directory
 //
-//	identity tmp/   of package internal/disk
+//	identity tmp/   of package internal/blockstore/disk
 //	erased          the journal of marks and tombstones
-//	segments/ index/  of package internal/segment
+//	segments/ index/  of package internal/blockstore/segment
 //	blocks/SS/ID    a block; SS is its shard, ID its id, in hexadecimal
 //	scrub           the state of package scrub, from cluster version 10 on
 //	counts          of a disk with many block files, from cluster version 10 on

@@ -5,7 +5,7 @@ import (
 	"maps"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 const (

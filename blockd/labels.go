@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
-	"eggsfs/internal/segment"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/segment"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

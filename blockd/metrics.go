@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/blockstore/scrub"
 	"eggsfs/internal/metrics"
-	"eggsfs/internal/scrub"
 	"eggsfs/wire"
 )
 

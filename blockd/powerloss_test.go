@@ -19,7 +19,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/segment"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )

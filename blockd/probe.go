@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // probeTimeout is how long a status request waits for a disk: a healthy one

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

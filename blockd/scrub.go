@@ -7,11 +7,11 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/disk"
-	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/blockstore/diskqueue"
+	"eggsfs/internal/blockstore/scrub"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/scrub"
-	"eggsfs/internal/segment"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )
 

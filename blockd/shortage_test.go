@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )

@@ -2,8 +2,8 @@ package blockd
 
 import (
 	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
-	"eggsfs/internal/segment"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/internal/testing/require"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // volume is one file system, which several disk directories may share: ten

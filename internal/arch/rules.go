@@ -10,12 +10,12 @@ type Rule struct {
 // Rules is the import table. A new import of a package is a one-line diff here, with its reason.
 var Rules = []Rule{
 	{"eggs", nil, "ids, kinds and limits; standard library only"},
-	{"internal/disk", []string{"eggs"}, "one disk's folder; eggs, the standard library and x/sys"},
-	{"internal/segment", []string{"eggs", "internal/disk"}, "small blocks of one disk; it knows no protocol"},
-	{"internal/diskqueue", []string{"eggs"}, "decides when a request begins; it does no I/O"},
+	{"internal/blockstore/disk", []string{"eggs"}, "one disk's folder; eggs, the standard library and x/sys"},
+	{"internal/blockstore/segment", []string{"eggs", "internal/blockstore/disk"}, "small blocks of one disk; it knows no protocol"},
+	{"internal/blockstore/diskqueue", []string{"eggs"}, "decides when a request begins; it does no I/O"},
 	{
-		"internal/scrub",
-		[]string{"eggs", "wire", "internal/diskqueue", "internal/backoff"},
+		"internal/blockstore/scrub",
+		[]string{"eggs", "wire", "internal/blockstore/diskqueue", "internal/backoff"},
 		"one disk verifies itself; it knows no format of blocks, and repairs nothing",
 	},
 	{"internal/model/auth", []string{"eggs"}, "keys know no protocol"},
@@ -58,7 +58,7 @@ var Rules = []Rule{
 	{"internal/raft/statestore", []string{"eggs"}, "state machines on disk; it knows no log file"},
 	{
 		"internal/raft/raftgroup",
-		[]string{"eggs", "wire", "internal/raft/raftlog", "internal/raft/logarchive", "internal/raft/statestore", "internal/disk"},
+		[]string{"eggs", "wire", "internal/raft/raftlog", "internal/raft/logarchive", "internal/raft/statestore", "internal/blockstore/disk"},
 		"a group does not know what it replicates",
 	},
 	{"internal/model/safety", []string{"eggs", "wire", "internal/backoff"}, "definitions and counts; it repairs nothing"},
@@ -80,8 +80,8 @@ var Rules = []Rule{
 	{
 		"blockd",
 		[]string{
-			"eggs", "wire", "internal/model/auth", "internal/disk", "internal/segment", "internal/metrics",
-			"internal/diskqueue", "internal/scrub", "internal/backoff",
+			"eggs", "wire", "internal/model/auth", "internal/blockstore/disk", "internal/blockstore/segment", "internal/metrics",
+			"internal/blockstore/diskqueue", "internal/blockstore/scrub", "internal/backoff",
 		},
 		"knows no metadata",
 	},
@@ -186,7 +186,7 @@ var Rules = []Rule{
 		"an ordinary client of the cluster",
 	},
 	{".", []string{"eggs", "client"}, "what programs import: the client by names of io/fs"},
-	{"internal/filecache", []string{"eggs", "internal/disk"}, "copies by a key; it knows no kernel and no network"},
+	{"internal/filecache", []string{"eggs", "internal/blockstore/disk"}, "copies by a key; it knows no kernel and no network"},
 	{"internal/procfs", nil, "reads /proc; it knows neither FUSE nor the cluster"},
 	{
 		"internal/spool",

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // adopter decides which disks of other clusters a node of a restored cluster takes over.

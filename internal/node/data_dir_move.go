@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // relocate makes the paths that were inside the data directory refer to its present location. node.json has absolute

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 )

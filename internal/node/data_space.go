@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/wire"
 )
 

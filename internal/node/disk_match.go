@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // readDiskIDs returns the ids of the disks at some paths, by path. It leaves out directories without a readable

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // checkDiskPath fails if a new disk can't be at path. A missing directory is created, but not its parent: that is a

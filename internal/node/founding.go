@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // foundsCluster reports whether a node with a new data directory and seeds creates a cluster instead of joining one. It

@@ -16,7 +16,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 const identityFormat = 1

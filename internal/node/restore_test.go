@@ -13,7 +13,7 @@ import (
 	"eggsfs/cdc"
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"

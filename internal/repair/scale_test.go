@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/blockstore/diskqueue"
 )
 
 // loss is the loss of disks of one node, in a cluster of 100 storage nodes with 36 disks each and 5 metadata nodes.

@@ -14,7 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
-	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/placement"
 	"eggsfs/internal/repair"

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/raft/raftlog"
 )
 

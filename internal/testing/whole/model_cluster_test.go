@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/clusterfacts"
-	"eggsfs/internal/disk"
 	"eggsfs/internal/node"
 	"eggsfs/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/wire"
 )
 

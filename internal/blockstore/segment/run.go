@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 const (

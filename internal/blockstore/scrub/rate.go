@@ -3,7 +3,7 @@ package scrub
 import (
 	"time"
 
-	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/blockstore/diskqueue"
 )
 
 const (

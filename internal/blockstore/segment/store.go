@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // loadPatience is how long a request waits for an index that is being rebuilt. Clients wait 4 s for an answer.

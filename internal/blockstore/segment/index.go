@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 const (

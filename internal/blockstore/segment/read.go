@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/disk"
+	"eggsfs/internal/blockstore/disk"
 )
 
 // maxSkip is how many unwanted bytes between header and data are read to save a second call.
