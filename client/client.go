@@ -16,16 +16,16 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
-	"eggsfs/internal/blocklease"
-	"eggsfs/internal/fileread"
+	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/blocklease"
+	"eggsfs/internal/client/fileread"
+	"eggsfs/internal/client/quota"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/delta"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/lease"
-	"eggsfs/internal/quota"
-	"eggsfs/internal/registration"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

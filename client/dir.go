@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/quota"
+	"eggsfs/internal/client/quota"
 	"eggsfs/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 

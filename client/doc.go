@@ -26,7 +26,7 @@
 //
 // A Router has the latest cluster map: the nodes, the leaders of groups and the disks. A request goes to the leader of
 // its group, and a change is applied exactly once however often it is retried. A call that runs out of time fails with
-// Kind Timeout if nothing was changed, and with Kind Indeterminate if the outcome is unknown. Package internal/rpc has
+// Kind Timeout if nothing was changed, and with Kind Indeterminate if the outcome is unknown. Package internal/client/rpc has
 // the protocol.
 //
 // # Writing
@@ -43,13 +43,13 @@
 // # Reading
 //
 // A Reader verifies the checksum of every page. It reconstructs missing or corrupt data from any D good blocks of the
-// span, and fails if there are fewer; it never returns a byte whose checksum is wrong (internal/blockio).
-// Sequential reads get read-ahead. Random reads fetch only the pages that they touch (internal/fileread).
+// span, and fails if there are fewer; it never returns a byte whose checksum is wrong (internal/client/blockio).
+// Sequential reads get read-ahead. Random reads fetch only the pages that they touch (internal/client/fileread).
 // With Config.Lease the spans of small files are cached, and files that are read in order are prefetched.
 //
 // # Overloaded block services
 //
-// A block request that is answered with Busy is retried with backoff (internal/blockio). Busy never marks a block
+// A block request that is answered with Busy is retried with backoff (internal/client/blockio). Busy never marks a block
 // as bad or a disk as failed, and never makes a span narrower. A read or write that finds no capacity in time fails
 // with Kind Timeout.
 package client

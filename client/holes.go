@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/erasure"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

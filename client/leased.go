@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/lease"
-	"eggsfs/internal/registration"
 	"eggsfs/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/quota"
+	"eggsfs/internal/client/quota"
 	"eggsfs/wire"
 )
 

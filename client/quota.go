@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/quota"
+	"eggsfs/internal/client/quota"
 )
 
 // Quota is the limit and the usage of a directory's subtree.

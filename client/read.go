@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/fileread"
+	"eggsfs/internal/client/fileread"
 	"eggsfs/wire"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/registration"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

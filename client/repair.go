@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/lease"
-	"eggsfs/internal/registration"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/cut"
+	"eggsfs/internal/client/cut"
 	"eggsfs/wire"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
-	"eggsfs/internal/blocklease"
+	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/blocklease"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )

@@ -2,8 +2,8 @@ package client
 
 import (
 	"eggsfs/eggs"
-	"eggsfs/internal/backlog"
-	"eggsfs/internal/blockio"
+	"eggsfs/internal/client/backlog"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
 	"eggsfs/wire"

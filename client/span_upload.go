@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/health"
+	"eggsfs/internal/client/health"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/delta"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

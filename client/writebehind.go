@@ -13,9 +13,9 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/backlog"
+	"eggsfs/internal/client/backlog"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/lease"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/backlog"
+	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )

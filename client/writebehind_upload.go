@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/backlog"
-	"eggsfs/internal/blockio"
+	"eggsfs/internal/client/backlog"
+	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/lease"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

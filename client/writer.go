@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/registration"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/fileattr"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/registration"
+	"eggsfs/internal/client/registration"
 	"eggsfs/wire"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/lease"
-	"eggsfs/internal/registration"
 	"eggsfs/wire"
 )
 

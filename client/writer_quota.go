@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/quota"
+	"eggsfs/internal/client/quota"
 )
 
 // Charge is what a file that is being written counts in its quotas, beyond the file that it replaces. It is for callers

@@ -4,7 +4,7 @@ import (
 	"io"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/fileread"
+	"eggsfs/internal/client/fileread"
 )
 
 // ReadAt reads back what was appended, from memory or from blocks.

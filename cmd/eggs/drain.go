@@ -14,7 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/health"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )

@@ -11,8 +11,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
-	"eggsfs/internal/health"
 )
 
 func eventsCommand(o *options) *cobra.Command {

@@ -90,7 +90,7 @@ var Races = slices.Concat([]Race{
 	{
 		"reply lost, seen by its client", "client", "TestLostReplies",
 		"deliver asks again under the same sequence number when the outcome is unknown",
-		cut("internal/rpc/retry.go", "sent = sent || kind == eggs.Indeterminate",
+		cut("internal/client/rpc/retry.go", "sent = sent || kind == eggs.Indeterminate",
 			"if sent = sent || kind == eggs.Indeterminate; sent && OFF {\n\t\t\treturn nil, true, err\n\t\t}"),
 	},
 	{
@@ -256,7 +256,7 @@ var Races = slices.Concat([]Race{
 	{
 		"retry from an expired session, seen by its client", "client", "TestSessionEnds",
 		"deliver answers Indeterminate when the request may have been done in the session that is over",
-		cut("internal/rpc/retry.go",
+		cut("internal/client/rpc/retry.go",
 			"\t\t\tif sent && (!ch.WriteBehind", "\t\t\tif sent && !OFF && (!ch.WriteBehind"),
 	},
 	{
@@ -323,7 +323,7 @@ func (a *apply) choice() *wire.Choice {
 	{
 		"reader holding block addresses that migration has erased", "client", "TestReaderOfMovedBlocks",
 		"Reader.readSpan asks where a span's blocks are now, and reads on there",
-		cut("internal/fileread/reader.go", "if ferr == nil && !sameCerts(s, next) && moved < maxRefetches {",
+		cut("internal/client/fileread/reader.go", "if ferr == nil && !sameCerts(s, next) && moved < maxRefetches {",
 			"if ferr == nil && !sameCerts(s, next) && moved < maxRefetches && !OFF {"),
 	},
 	{
@@ -348,7 +348,7 @@ func (a *apply) choice() *wire.Choice {
 	{
 		"block service restarting elsewhere with the same disk", "client", "TestDisksServedElsewhere",
 		"Reader.readSpan tries again while disks are out of reach, by the newest cluster map",
-		cut("internal/fileread/reader.go", "if eggs.KindOf(err) != eggs.Unavailable {",
+		cut("internal/client/fileread/reader.go", "if eggs.KindOf(err) != eggs.Unavailable {",
 			"if eggs.KindOf(err) != eggs.Unavailable || OFF {"),
 	},
 	{

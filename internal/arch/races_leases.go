@@ -278,7 +278,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"two clients reserve a name, and the first one's lease has lapsed", "client", "TestExclusiveOutlivesLease",
 		"Claim.obtain returns when the shard has the reservation or the delegation",
-		cut("internal/registration/claim.go", "if c.Session != nil {\n\t\treturn c.reserveInSession",
+		cut("internal/client/registration/claim.go", "if c.Session != nil {\n\t\treturn c.reserveInSession",
 			"if OFF {\n\t\treturn nil\n\t}\n\tif c.Session != nil {\n\t\treturn c.reserveInSession"),
 	},
 	{
@@ -294,7 +294,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"name reserved again while its release is on its way", "client", "TestReserveAfterAbort",
 		"Claim.note waits for the release of a name in a session",
-		cut("internal/registration/claim.go", "&& !other.ended", "&& (!other.ended || OFF)"),
+		cut("internal/client/registration/claim.go", "&& !other.ended", "&& (!other.ended || OFF)"),
 	},
 	{
 		"released client cut off with a name that it reserved without asking", "client", "TestLinkOfReleasedClient",

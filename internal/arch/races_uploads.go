@@ -20,12 +20,12 @@ var uploadRaces = []Race{
 	{
 		"removal between the failure of an upload and its report", "client", "TestRemovalAfterFailedUpload",
 		"End keeps the failure until Sync takes it",
-		cut("internal/backlog/links.go", "case q.failed == nil:", "case q.failed == nil && !OFF:"),
+		cut("internal/client/backlog/links.go", "case q.failed == nil:", "case q.failed == nil && !OFF:"),
 	},
 	{
 		"recall while more uploads are pending than the cluster stores in time", "client", "TestRecallWithSlowDisks",
 		"Admit waits for room in the window",
-		cut("internal/backlog/uploads.go", "q.used+cost > q.window:", "q.used+cost > q.window && !OFF:"),
+		cut("internal/client/backlog/uploads.go", "q.used+cost > q.window:", "q.used+cost > q.window && !OFF:"),
 	},
 	{
 		"recall while a disk hangs", "client", "TestRecallWithHungDisk",
@@ -45,7 +45,7 @@ var uploadRaces = []Race{
 	{
 		"recall of a removal while another shard is down", "client", "TestRemovalWaitsForLink",
 		"a removal is not deferred behind a link in another group",
-		cut("internal/backlog/links.go", "return l.group != g &&", "return l.group != g && !OFF &&"),
+		cut("internal/client/backlog/links.go", "return l.group != g &&", "return l.group != g && !OFF &&"),
 	},
 	{
 		"unlock between the loss of a file and a removal", "internal/vfs", "TestUnlockKeepsBanOnRemovals",

@@ -8,7 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/cut"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"

@@ -10,7 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/cut"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"

@@ -6,7 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/cut"
+	"eggsfs/internal/client/cut"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )

@@ -6,7 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/blocklease"
+	"eggsfs/internal/client/blocklease"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"

@@ -13,8 +13,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
 	"eggsfs/internal/blockstore/diskqueue"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/placement"
 	"eggsfs/internal/repair"

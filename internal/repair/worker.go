@@ -9,7 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/blockio"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/wire"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
-	"eggsfs/internal/health"
 	"eggsfs/wire"
 )
 

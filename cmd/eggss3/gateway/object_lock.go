@@ -15,7 +15,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/history"
+	"eggsfs/internal/client/history"
 )
 
 // lockSuffix is lifecycleSuffix for a bucket's object lock configuration. Object lock is enabled if the file exists.

@@ -16,7 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/history"
+	"eggsfs/internal/client/history"
 )
 
 // version is the state of a key since some time: an object, or nothing after one was deleted.

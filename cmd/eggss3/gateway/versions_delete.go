@@ -14,7 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/history"
+	"eggsfs/internal/client/history"
 )
 
 // versionTries is how often a change of a key's versions is tried while other requests change them. One of these

@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/history"
+	"eggsfs/internal/client/history"
 )
 
 // Limits on reading a directory's snapshots.

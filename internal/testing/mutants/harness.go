@@ -39,9 +39,9 @@ var Harness = []patch.Patch{
 	{
 		Name: "no-block-crc", // a client takes a block's bytes without checking them
 		Cuts: slices.Concat(
-			patch.Replace("internal/blockio/block.go", "erasure.CheckPages(table, part); bad >= 0 {",
+			patch.Replace("internal/client/blockio/block.go", "erasure.CheckPages(table, part); bad >= 0 {",
 				"erasure.CheckPages(table, part); bad >= 0 && !OFF {"),
-			patch.Replace("internal/blockio/span_read.go", "sr.checksum() != sr.span.CRC {",
+			patch.Replace("internal/client/blockio/span_read.go", "sr.checksum() != sr.span.CRC {",
 				"sr.checksum() != sr.span.CRC && !OFF {"),
 		),
 	},

@@ -16,11 +16,11 @@ func sharingBug(name, workload, property string, cuts []patch.Cut) SharingBug {
 // Sharing has at least one bug for each property.
 var Sharing = []SharingBug{
 	// A delegate that gives its delegation up does not reserve the names that it has decided.
-	sharingBug("return-forgets-names", "exclusive", "one winner", patch.Replace("internal/registration/send.go",
+	sharingBug("return-forgets-names", "exclusive", "one winner", patch.Replace("internal/client/registration/send.go",
 		"if c.Exclusive && c.held() && !c.recorded {", "if c.Exclusive && c.held() && !c.recorded && !OFF {")),
 	// Nor does it record its locks.
 	sharingBug("return-forgets-locks", "locks", "one lock holder",
-		patch.Skip("internal/registration/send.go", "v.Locks = append(v.Locks, key.wire(ranges))")),
+		patch.Skip("internal/client/registration/send.go", "v.Locks = append(v.Locks, key.wire(ranges))")),
 	// A process that is refused a name does not find it until the winner has published its file.
 	sharingBug("refusal-is-forgotten", "exclusive", "a taken name exists",
 		patch.Skip("internal/vfs/refusals.go", "t.add(c, at, mode, false)")),
@@ -36,7 +36,7 @@ var Sharing = []SharingBug{
 		"range g.a.req.Registrations {\n", "range g.a.req.Registrations {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n")),
 	// A client that is asked whether it writes in a directory unregisters, and does not register again.
 	sharingBug("removal-drops-draft", "rmdir", "a writer's directory stays", patch.Replace(
-		"internal/registration/send.go", "defer func() { r.removal = false }()\n",
+		"internal/client/registration/send.go", "defer func() { r.removal = false }()\n",
 		"defer func() { r.removal = false }()\n\tif OFF {\n\t\tclear(d.claims)\n\t}\n")),
 	// A mount checks the name of a directory, but not those of its ancestors.
 	sharingBug("path-check-skips-ancestors", "paths", "changes follow the path", patch.Replace("internal/vfs/paths.go",
@@ -59,12 +59,12 @@ var Sharing = []SharingBug{
 			"\tif err != nil {\n\t\treturn true")),
 	// A client keeps a registration that it no longer uses.
 	sharingBug("idle-client-stays", "rmdir", "no registration is left", patch.Replace(
-		"internal/registration/heartbeat.go", "case d.unused() && !d.sending &&",
+		"internal/client/registration/heartbeat.go", "case d.unused() && !d.sending &&",
 		"case !OFF && d.unused() && !d.sending &&")),
 	// A leader keeps the registration of a dead client for as long as it is in nobody's way.
 	sharingBug("dead-client-stays", "exclusive", "no registration is left", patch.Replace("raftshard/liveness.go",
 		"w.waited(l.seconds) > abandonedSeconds;", "w.waited(l.seconds) > abandonedSeconds && !OFF;")),
 	// A delegate has the shard reserve each exclusive name.
-	sharingBug("delegate-reserves", "tar", "commits of tar", patch.Replace("internal/registration/claim.go",
+	sharingBug("delegate-reserves", "tar", "commits of tar", patch.Replace("internal/client/registration/claim.go",
 		"g := t.deciding(d, 1)\n\tif g == nil {", "g := t.deciding(d, 1)\n\tif g == nil || OFF {")),
 }

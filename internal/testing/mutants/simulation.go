@@ -63,7 +63,7 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "guess-outcome", // a client whose answer was lost reports that nothing was done
-		Cuts: patch.Replace("internal/rpc/retry.go", "\t\tsent = sent || kind == eggs.Indeterminate\n",
+		Cuts: patch.Replace("internal/client/rpc/retry.go", "\t\tsent = sent || kind == eggs.Indeterminate\n",
 			"\t\tif sent = sent || kind == eggs.Indeterminate; sent && OFF {\n\t\t\treturn nil, true, err\n\t\t}\n"),
 	},
 	{

@@ -15,9 +15,9 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/share"
-	"eggsfs/internal/registration"
 	"eggsfs/wire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/history"
+	"eggsfs/internal/client/history"
 )
 
 // Object locks and the deletion of single versions, as the S3 gateway does them.

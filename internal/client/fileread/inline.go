@@ -7,7 +7,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/erasure"
 )
 

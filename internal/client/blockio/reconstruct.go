@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/erasure"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/erasure"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 

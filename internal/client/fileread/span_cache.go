@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/wire"
 )
 

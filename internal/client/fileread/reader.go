@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/wire"
 )

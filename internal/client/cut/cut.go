@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 

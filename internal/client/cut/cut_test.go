@@ -9,7 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 

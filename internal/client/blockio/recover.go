@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/erasure"
-	"eggsfs/internal/rpc"
 )
 
 // Recovered is the result of Recover.

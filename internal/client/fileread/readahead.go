@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/erasure"
-	"eggsfs/internal/rpc"
 )
 
 // Limits of read-ahead.

@@ -12,8 +12,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 

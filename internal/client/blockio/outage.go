@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
 
