@@ -130,7 +130,7 @@ sim-mutants: ## plant known bugs in the metadata, one by one, and check that the
 models: needs ## run the model tests of the client, leases, spool files and FUSE with more seeds than make test (minutes)
 	$(GO) test ./client -run TestModel -count=1 -timeout 2h -rapid.checks=200
 	$(GO) test ./internal/model/lease -run TestModel -count=1 -timeout 2h -seeds 500
-	$(GO) test ./internal/spool -run Model -count=1 -timeout 2h -runs 100
+	$(GO) test ./internal/mount/spool -run Model -count=1 -timeout 2h -runs 100
 	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
 
 sim-mounts: ## check several mounts for RUNS (300) seeds of single calls and SHARING_RUNS (50) of concurrent ones; SEED=n repeats one (5 minutes)

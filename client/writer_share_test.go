@@ -8,7 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/erasure"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/memcluster"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // Values of st_blksize: what cp and cat read and write at once, and the size of Python's buffer for a file.

@@ -9,8 +9,8 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/filecache"
-	"eggsfs/internal/mountctl"
+	"eggsfs/internal/mount/filecache"
+	"eggsfs/internal/mount/mountctl"
 )
 
 // warmStep is how long a request to warm a file waits before it says how far that is.

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/mountctl"
+	"eggsfs/internal/mount/mountctl"
 	"eggsfs/internal/testing/fstest"
 )
 

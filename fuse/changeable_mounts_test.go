@@ -16,7 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
 )
 

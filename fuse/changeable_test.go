@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"

@@ -7,8 +7,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/spool"
+	"eggsfs/internal/mount/vfs"
 )
 
 // Config says what to mount where. Zero values mean the defaults.

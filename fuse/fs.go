@@ -10,10 +10,10 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/filecache"
-	"eggsfs/internal/procfs"
-	"eggsfs/internal/spool"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/filecache"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/spool"
+	"eggsfs/internal/mount/vfs"
 )
 
 // fileSystem answers the kernel.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"eggsfs/internal/procfs"
+	"eggsfs/internal/mount/procfs"
 )
 
 // interruptibles are the requests in progress that may be given up. A process that was killed waits in the kernel for

@@ -8,7 +8,7 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 func lockOf(in *gofuse.LkIn) vfs.Lock {

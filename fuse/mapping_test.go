@@ -12,9 +12,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/fstest"
-	"eggsfs/internal/vfs"
 )
 
 // mapPrelude gives a Python program mmap(2) without the duplicate descriptor that its own module keeps, and pause.

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // FSType is the type in /proc/mounts.

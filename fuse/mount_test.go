@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/fstest"
-	"eggsfs/internal/vfs"
 )
 
 // What people type must work, and the other mount must see it as soon as the command

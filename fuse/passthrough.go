@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // passthrough lets the kernel read cached copies on the local disk directly.

@@ -16,9 +16,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/fstest"
-	"eggsfs/internal/vfs"
 )
 
 // The FUSE library's own tests of POSIX behaviour must hold, apart from those that ask for what EggsFS refuses on

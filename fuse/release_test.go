@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // grantingLocks is a cluster that shares locks between mounts, and grants all of them.

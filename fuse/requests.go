@@ -15,7 +15,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"eggsfs/internal/procfs"
+	"eggsfs/internal/mount/procfs"
 )
 
 // Limits of abandoning requests.

@@ -14,8 +14,8 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"eggsfs/client"
+	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/fstest"
-	"eggsfs/internal/vfs"
 )
 
 // stalling is a client that reports a stall when the test says so.

@@ -12,8 +12,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/fstest"
-	"eggsfs/internal/vfs"
 )
 
 // openWith opens a file of the first mount, writes to it, and leaves it open.

@@ -9,7 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // snapshotDirName is a directory that every directory has and none lists. A name in it is a time, and is the directory

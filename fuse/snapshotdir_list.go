@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // suggestedTimes are the names that a listing of a .snapshot directory shows, as far as the policy reaches back.

@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // traced logs every request to the cluster, for --debug. It does not log reads and writes of content, but publishes.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // What becomes of a finished file, of its name and of what the kernel knows of both, while its next version is made.

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"eggsfs/internal/mountctl"
+	"eggsfs/internal/mount/mountctl"
 )
 
 // warmAtOnce is how many files a mount is asked for at a time: as many as it fetches.

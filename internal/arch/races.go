@@ -329,7 +329,7 @@ func (a *apply) choice() *wire.Choice {
 	{
 		"fork/exec duplicating an open file", "fuse", "TestChildEndsWhileParentWrites",
 		"writeOnce.onClose publishes nothing while a process holds the file",
-		cut("internal/vfs/write_once.go", "if c.Held != procfs.Nobody {",
+		cut("internal/mount/vfs/write_once.go", "if c.Held != procfs.Nobody {",
 			"if c.Held != procfs.Nobody && !OFF {"),
 	},
 	{

@@ -5,17 +5,17 @@ var outageRaces = []Race{
 	{
 		"a stale path uses up the one ESTALE that O_TRUNC needs", "fuse", "TestStalePathsAreWalkedAgain",
 		"pathCheck.checkOpen counts that ESTALE as the first OPEN",
-		cut("internal/vfs/paths.go", "if lastTry && err == nil {", "if lastTry && err == nil && !OFF {"),
+		cut("internal/mount/vfs/paths.go", "if lastTry && err == nil {", "if lastTry && err == nil && !OFF {"),
 	},
 	{
-		"a lookup of the new path overtakes a change by the old one", "internal/vfs", "TestFormerNameIsChecked",
+		"a lookup of the new path overtakes a change by the old one", "internal/mount/vfs", "TestFormerNameIsChecked",
 		"pathCheck.show has other threads' changes refused once",
-		cut("internal/vfs/paths.go", "if known && s.at != at {", "if known && s.at != at && !OFF {"),
+		cut("internal/mount/vfs/paths.go", "if known && s.at != at {", "if known && s.at != at && !OFF {"),
 	},
 	{
 		"a killed writer leaves /proc before its close is inspected", "fuse", "TestKilledWriterIsRemembered",
 		"Inspector.Inspect uses what was remembered when the request was abandoned",
-		cut("internal/procfs/close.go", "in.departed.find(c.PID); d != nil {",
+		cut("internal/mount/procfs/close.go", "in.departed.find(c.PID); d != nil {",
 			"in.departed.find(c.PID); d != nil && !OFF {"),
 	},
 	{

@@ -23,7 +23,7 @@ var sharingRaces = []Race{
 	{
 		"a source is collected between copy_file_range and close", "fuse", "TestCopyOutlivesSourceBeforeClose",
 		"File.Share sends the extents at once",
-		cut("internal/spool/share.go", "\treturn f.end - off, s.Flush()",
+		cut("internal/mount/spool/share.go", "\treturn f.end - off, s.Flush()",
 			"\tif OFF {\n\t\treturn f.end - off, nil\n\t}\n\treturn f.end - off, s.Flush()"),
 	},
 	{
@@ -33,16 +33,16 @@ var sharingRaces = []Race{
 	},
 	{
 		"the next version of a link's source misses the mark, and commits first", "fuse", "TestLinkDuringChange",
-		"linker.checkSource", cut("internal/vfs/link.go", "if !named || source", "if OFF || !named || source"),
+		"linker.checkSource", cut("internal/mount/vfs/link.go", "if !named || source", "if OFF || !named || source"),
 	},
 	{
 		"the next version of a link's source misses the mark, and commits last", "fuse", "TestLinkDuringChange",
-		"checkReplaced", cut("internal/vfs/link.go", "if sharer != nil && sent", "if !OFF && sharer != nil && sent"),
+		"checkReplaced", cut("internal/mount/vfs/link.go", "if sharer != nil && sent", "if !OFF && sharer != nil && sent"),
 	},
 	{
 		"a version is collected while a mount changes it", "fuse", "TestChangeOutlivesItsBase",
 		"poll retains the base",
-		off("internal/vfs/poll.go", "f.retainBase(f.fs.ctx)"),
+		off("internal/mount/vfs/poll.go", "f.retainBase(f.fs.ctx)"),
 	},
 	{
 		"a name is refused after the file has become a linked one", "internal/gc", "TestRefusedCopy",

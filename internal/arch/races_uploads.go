@@ -48,7 +48,7 @@ var uploadRaces = []Race{
 		cut("internal/client/backlog/links.go", "return l.group != g &&", "return l.group != g && !OFF &&"),
 	},
 	{
-		"unlock between the loss of a file and a removal", "internal/vfs", "TestUnlockKeepsBanOnRemovals",
+		"unlock between the loss of a file and a removal", "internal/mount/vfs", "TestUnlockKeepsBanOnRemovals",
 		"an unlock calls Flush, which leaves the failure to Sync",
 		cut("client/client.go", "b.awaitAll(ctx, false)", "b.awaitAll(ctx, OFF)"),
 	},

@@ -186,18 +186,18 @@ var Rules = []Rule{
 		"an ordinary client of the cluster",
 	},
 	{".", []string{"eggs", "client"}, "what programs import: the client by names of io/fs"},
-	{"internal/filecache", []string{"eggs", "internal/blockstore/disk"}, "copies by a key; it knows no kernel and no network"},
-	{"internal/procfs", nil, "reads /proc; it knows neither FUSE nor the cluster"},
+	{"internal/mount/filecache", []string{"eggs", "internal/blockstore/disk"}, "copies by a key; it knows no kernel and no network"},
+	{"internal/mount/procfs", nil, "reads /proc; it knows neither FUSE nor the cluster"},
 	{
-		"internal/spool",
+		"internal/mount/spool",
 		[]string{"eggs", "client", "internal/model/erasure", "internal/model/share"},
 		"the bytes of an open file, in pooled buffers; it knows neither FUSE nor names",
 	},
-	{"internal/mountctl", nil, "what the command line asks a mount; standard library and x/sys"},
+	{"internal/mount/mountctl", nil, "what the command line asks a mount; standard library and x/sys"},
 	{
-		"internal/vfs",
+		"internal/mount/vfs",
 		[]string{
-			"eggs", "client", "internal/filecache", "internal/procfs", "internal/spool", "internal/model/share",
+			"eggs", "client", "internal/mount/filecache", "internal/mount/procfs", "internal/mount/spool", "internal/model/share",
 			"internal/model/fileattr",
 		},
 		"the semantics of a mount; it knows no FUSE library",
@@ -205,8 +205,8 @@ var Rules = []Rule{
 	{
 		"fuse",
 		[]string{
-			"eggs", "client", "internal/filecache", "internal/mountctl", "internal/metrics", "internal/procfs",
-			"internal/spool", "internal/vfs",
+			"eggs", "client", "internal/mount/filecache", "internal/mount/mountctl", "internal/metrics", "internal/mount/procfs",
+			"internal/mount/spool", "internal/mount/vfs",
 		},
 		"uses client, and never wire",
 	},
@@ -229,7 +229,7 @@ var Rules = []Rule{
 		"cmd/eggs",
 		[]string{
 			".", "client", "internal/gc", "internal/repair", "internal/clusterfacts", "internal/fsck",
-			"internal/model/safety", "internal/backup", "internal/procs", "internal/mountctl", "internal/metrics", "eggs",
+			"internal/model/safety", "internal/backup", "internal/procs", "internal/mount/mountctl", "internal/metrics", "eggs",
 			"wire", "internal/display", "internal/backoff", "internal/client/health", "internal/treewalk",
 		},
 		"one file a verb",

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // kernel turns system calls into the requests that Linux sends to a mount. It caches file sizes and pages, and no

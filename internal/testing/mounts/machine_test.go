@@ -13,8 +13,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
-	"eggsfs/internal/vfs"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/vfs"
 )
 
 // machine is a mount under a kernel that serves concurrent processes. It has the caches and locks of Linux that decide

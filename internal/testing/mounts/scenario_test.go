@@ -18,12 +18,12 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/spool"
+	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/seed"
-	"eggsfs/internal/vfs"
 	"eggsfs/wire"
 )
 

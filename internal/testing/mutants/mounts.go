@@ -6,17 +6,17 @@ import "eggsfs/internal/testing/patch"
 var (
 	publishFlush = patch.Patch{
 		Name: "publish-flush", // a file is published at its first flush, while others still write
-		Cuts: patch.Replace("internal/vfs/write_once.go", "if c.Held != procfs.Nobody {",
+		Cuts: patch.Replace("internal/mount/vfs/write_once.go", "if c.Held != procfs.Nobody {",
 			"if c.Held != procfs.Nobody && !OFF {"),
 	}
 	stalePages = patch.Patch{
 		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
-		Cuts: patch.Replace("internal/vfs/pages.go", "if n.pages.stale.Swap(false) {",
+		Cuts: patch.Replace("internal/mount/vfs/pages.go", "if n.pages.stale.Swap(false) {",
 			"if n.pages.stale.Swap(false) && !OFF {"),
 	}
 	lostAppend = patch.Patch{
 		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile
-		Cuts: patch.Replace("internal/vfs/conflict.go", "\tif whole {\n", "\tif whole || OFF {\n"),
+		Cuts: patch.Replace("internal/mount/vfs/conflict.go", "\tif whole {\n", "\tif whole || OFF {\n"),
 	}
 )
 
@@ -24,36 +24,36 @@ var (
 var Mounts = []patch.Patch{
 	{
 		Name: "close-publishes-torn", // a killed writer's write-once file is published
-		Cuts: patch.Skip("internal/vfs/write_once.go", "f.on(onCrash)"),
+		Cuts: patch.Skip("internal/mount/vfs/write_once.go", "f.on(onCrash)"),
 	},
 	{
 		Name: "close-forgets-acknowledged", // acknowledged content is lost when another writer is killed
-		Cuts: patch.Skip("internal/vfs/write_once.go", "f.on(onClose)"),
+		Cuts: patch.Skip("internal/mount/vfs/write_once.go", "f.on(onClose)"),
 	},
 	publishFlush,
 	{
 		Name: "rename-leaves-open-file", // an open file is published under its old name
-		Cuts: patch.Skip("internal/vfs/names.go", "t.move(f, to)"),
+		Cuts: patch.Skip("internal/mount/vfs/names.go", "t.move(f, to)"),
 	},
 	{
 		Name: "rename-spares-replaced-file", // an open file replaces the file that was renamed over it
-		Cuts: patch.Replace("internal/vfs/names.go",
+		Cuts: patch.Replace("internal/mount/vfs/names.go",
 			"if !f.pending && (!f.isChangeable() ||", "if !OFF && !f.pending && (!f.isChangeable() ||"),
 	},
 	{
 		Name: "rename-reserves-nothing", // RENAME_NOREPLACE of an unpublished file does not reserve the name
-		Cuts: patch.Skip("internal/vfs/writer.go", "move = f.writer.Reserve"),
+		Cuts: patch.Skip("internal/mount/vfs/writer.go", "move = f.writer.Reserve"),
 	},
 	lostAppend,
 	{
 		Name: "conflict-merges-overwrite", // two copies to one name are mixed
-		Cuts: patch.Replace("internal/vfs/conflict.go", "case !f.changes.BeganEmpty():",
+		Cuts: patch.Replace("internal/mount/vfs/conflict.go", "case !f.changes.BeganEmpty():",
 			"case OFF || !f.changes.BeganEmpty():"),
 	},
 	stalePages,
 	{
 		Name: "conflict-appends-twice", // an append whose outcome was unknown is repeated although it took effect
-		Cuts: patch.Replace("internal/vfs/conflict.go",
+		Cuts: patch.Replace("internal/mount/vfs/conflict.go",
 			"range f.indeterminate {\n", "range f.indeterminate {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n"),
 	},
 }

@@ -7,8 +7,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/spool"
 )
 
 // changeable is the mode of a file that may be changed in place. Each publish creates a version of the same file, which

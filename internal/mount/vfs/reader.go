@@ -5,8 +5,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/filecache"
 	"eggsfs/internal/model/share"
+	"eggsfs/internal/mount/filecache"
 )
 
 // lazyReader opens a finished file when it is first read.

@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/spool"
 )
 
 // maxWriters is how many processes that wrote to a file are remembered. The others are found as relatives of these.

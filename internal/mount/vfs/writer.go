@@ -5,7 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/spool"
 )
 
 // writeBody writes to the content. A stream starts in another writer if the last one was published, is stale, or was

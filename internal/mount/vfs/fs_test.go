@@ -12,8 +12,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/wire"
 )

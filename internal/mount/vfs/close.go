@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"eggsfs/internal/procfs"
+	"eggsfs/internal/mount/procfs"
 )
 
 // Bounds of the wait for processes that are just starting a program.

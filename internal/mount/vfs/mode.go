@@ -6,7 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
+	"eggsfs/internal/mount/procfs"
 )
 
 // mode is what differs between write-once files (write_once.go) and changeable ones (changeable.go).

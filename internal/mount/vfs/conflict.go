@@ -9,7 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/spool"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
+	"eggsfs/internal/mount/procfs"
 )
 
 // writeOnce is the mode of a file that is published when its last writer closes it. Each publish creates a new file,

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/procfs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/filecache"
+	"eggsfs/internal/mount/filecache"
 )
 
 // ErrNotWritable is the error of a write through a handle that was not opened for writing.

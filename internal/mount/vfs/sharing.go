@@ -7,7 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/share"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/spool"
 )
 
 // Sharer is a Backend whose files can share spans. A *client.Client is one, and a snapshot is not.

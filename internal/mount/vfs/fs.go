@@ -8,9 +8,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/filecache"
-	"eggsfs/internal/procfs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/mount/filecache"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/spool"
 )
 
 // Backend is what a mount needs of its client. A *client.Client is one, and so are its snapshots. Its writers must
