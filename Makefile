@@ -184,7 +184,7 @@ bench-s3: build ## compare eggss3 with versitygw over a folder and SeaweedFS's g
 grow: build scale ## scale, and long tests of growing, shrinking, repair and a million files (about an hour, as root)
 	$(GO) test -tags grow ./client -run ListWhileChanging -count=1 -v -timeout 600s
 	$(GO) test -tags grow ./jepsen -run 'Grow|Repair' -count=1 -v -timeout 3600s
-	$(GO) test -tags grow ./internal/fsck -run Million -count=1 -v -timeout 3600s
+	$(GO) test -tags grow ./internal/maintenance/fsck -run Million -count=1 -v -timeout 3600s
 
 scale: ## count the work of large clusters and shards, with made-up disks, nodes and clients (half an hour, 15 GB in TMPDIR)
 	$(GO) test -tags grow -p 1 -run '^TestScale.' -count=1 -v -timeout 3600s ./gossip \

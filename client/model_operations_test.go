@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"

@@ -8,9 +8,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
-	"eggsfs/internal/usage"
 	"eggsfs/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )

@@ -12,7 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"

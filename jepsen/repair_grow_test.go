@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"

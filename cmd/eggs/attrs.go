@@ -10,7 +10,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/treewalk"
+	"eggsfs/internal/maintenance/treewalk"
 )
 
 // change returns the new attributes of a file or directory.

@@ -15,7 +15,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/backup"
+	"eggsfs/internal/maintenance/backup"
 )
 
 func backupCommand(o *options) *cobra.Command {

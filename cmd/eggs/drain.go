@@ -15,7 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/health"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/clusterfacts"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
 

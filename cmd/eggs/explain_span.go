@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )

@@ -12,7 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/display"
-	"eggsfs/internal/fsck"
+	"eggsfs/internal/maintenance/fsck"
 )
 
 // Exit codes of fsck, which are those of fsck(8).

@@ -18,8 +18,8 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
-	"eggsfs/internal/gc"
-	"eggsfs/internal/treewalk"
+	"eggsfs/internal/maintenance/gc"
+	"eggsfs/internal/maintenance/treewalk"
 )
 
 func gcCommand(o *options) *cobra.Command {

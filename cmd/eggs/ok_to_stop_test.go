@@ -6,7 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
 

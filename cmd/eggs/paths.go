@@ -10,7 +10,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/treewalk"
+	"eggsfs/internal/maintenance/treewalk"
 )
 
 // cleanPath fails unless p is absolute. It returns p without empty parts and "." but with "..": after a symlink this is

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/backup"
+	"eggsfs/internal/maintenance/backup"
 )
 
 func restoreCommand(o *options) *cobra.Command {

@@ -15,7 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/repair"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
 

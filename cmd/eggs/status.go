@@ -13,9 +13,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/clusterfacts"
 	"eggsfs/internal/display"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
 

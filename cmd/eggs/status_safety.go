@@ -9,8 +9,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
 

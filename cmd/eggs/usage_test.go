@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/backup"
+	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )

@@ -157,7 +157,7 @@ var Races = slices.Concat([]Race{
 		saysRemovedAt, removedAt,
 	},
 	{
-		"collection of a removed directory against its resurrection", "internal/gc", "TestReleasedComesBack",
+		"collection of a removed directory against its resurrection", "internal/maintenance/gc", "TestReleasedComesBack",
 		saysRemovedAt, removedAt,
 	},
 	{

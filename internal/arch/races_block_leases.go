@@ -35,7 +35,7 @@ var blockLeaseRaces = []Race{
 		off("raftshard/block_lease.go", "a.tx.Set(key1(tableBlockLease, v.Lease), l.encode())"),
 	},
 	{
-		"a slot is linked after the backup that is restored", "internal/fsck", "TestRestoreWithBlockLease",
+		"a slot is linked after the backup that is restored", "internal/maintenance/fsck", "TestRestoreWithBlockLease",
 		"a restore drops block leases",
 		cut("raftshard/revive.go", "k[0] == tableBlockLease ||", "k[0] == tableBlockLease && !OFF ||"),
 	},

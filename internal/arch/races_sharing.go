@@ -3,7 +3,7 @@ package arch
 // sharingRaces are those of shared spans with garbage collection and joins.
 var sharingRaces = []Race{
 	{
-		"a source is deleted after it was copied", "internal/gc", "TestCopyOutlivesSource",
+		"a source is deleted after it was copied", "internal/maintenance/gc", "TestCopyOutlivesSource",
 		"makeOrphan and retire keep a file that has references",
 		append(cut("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
 			cut("raftshard/share.go", "t.File); t.File.References == 0 {",
@@ -16,7 +16,7 @@ var sharingRaces = []Race{
 			"f != nil && (!f.Nameless || OFF) {\n\t\treturn f, f.Size"),
 	},
 	{
-		"a source is joined after it was copied", "internal/gc", "TestJoinOfSharedFiles",
+		"a source is joined after it was copied", "internal/maintenance/gc", "TestJoinOfSharedFiles",
 		"joinFile leaves shared spans where they are",
 		cut("raftshard/join.go", "if f.isShared() {", "if f.isShared() && !OFF {"),
 	},
@@ -27,7 +27,7 @@ var sharingRaces = []Race{
 			"\tif OFF {\n\t\treturn f.end - off, nil\n\t}\n\treturn f.end - off, s.Flush()"),
 	},
 	{
-		"a mount ends before the holder of a version's spans is scrapped", "internal/gc", "TestAbortOfHolder",
+		"a mount ends before the holder of a version's spans is scrapped", "internal/maintenance/gc", "TestAbortOfHolder",
 		"abandon waits for the scrap of a holder",
 		cut("client/writer_close.go", "case isHolder:", "case isHolder && !OFF:"),
 	},
@@ -45,7 +45,7 @@ var sharingRaces = []Race{
 		off("internal/mount/vfs/poll.go", "f.retainBase(f.fs.ctx)"),
 	},
 	{
-		"a name is refused after the file has become a linked one", "internal/gc", "TestRefusedCopy",
+		"a name is refused after the file has become a linked one", "internal/maintenance/gc", "TestRefusedCopy",
 		"endLink puts the file back under construction",
 		cut("raftshard/share.go", "v.Refused {", "v.Refused && !OFF {"),
 	},

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"eggsfs/internal/backup"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/metrics"
 	"eggsfs/wire"
 )

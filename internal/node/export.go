@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/backup"
+	"eggsfs/internal/maintenance/backup"
+	"eggsfs/internal/maintenance/salvage"
 	"eggsfs/internal/raft/raftgroup"
-	"eggsfs/internal/salvage"
 	"eggsfs/wire"
 )
 

@@ -15,8 +15,8 @@ import (
 	"syscall"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/backup"
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/maintenance/backup"
 )
 
 const identityFormat = 1

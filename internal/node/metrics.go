@@ -1,8 +1,8 @@
 package node
 
 import (
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/metrics"
-	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
 

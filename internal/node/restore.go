@@ -14,7 +14,7 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
-	"eggsfs/internal/backup"
+	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/spill"

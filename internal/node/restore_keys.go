@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"eggsfs/internal/backup"
+	"eggsfs/internal/maintenance/backup"
 	"eggsfs/wire"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/relocate"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/relocate"
 	"eggsfs/wire"
 )
 

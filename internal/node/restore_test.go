@@ -12,8 +12,8 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
-	"eggsfs/internal/backup"
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"

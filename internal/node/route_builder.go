@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
-	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 

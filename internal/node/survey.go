@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/web"
 )
 

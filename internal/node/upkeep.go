@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
+	"eggsfs/internal/maintenance/gc"
+	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/repair"
-	"eggsfs/internal/usage"
 	"eggsfs/wire"
 )
 

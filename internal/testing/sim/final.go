@@ -7,7 +7,7 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
-	"eggsfs/internal/fsck"
+	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/raftshard"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
-	"eggsfs/internal/repair"
-	"eggsfs/internal/usage"
+	"eggsfs/internal/maintenance/gc"
+	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/maintenance/usage"
 	"eggsfs/wire"
 )
 

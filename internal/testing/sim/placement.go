@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/placement"
 	"eggsfs/internal/model/safety"
-	"eggsfs/internal/repair"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

@@ -8,8 +8,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/fsck"
-	"eggsfs/internal/gc"
+	"eggsfs/internal/maintenance/fsck"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/jepsen/history"
 )
 

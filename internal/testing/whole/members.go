@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/fsck"
+	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/wire"
 )
 

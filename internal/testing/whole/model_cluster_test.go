@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
-	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/node"
 	"eggsfs/wire"
 )

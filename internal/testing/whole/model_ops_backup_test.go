@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"eggsfs/internal/backup"
-	"eggsfs/internal/gc"
+	"eggsfs/internal/maintenance/backup"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/node"
 	"eggsfs/wire"
 )

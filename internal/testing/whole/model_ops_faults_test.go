@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/wire"
 )

@@ -9,7 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
+	"eggsfs/internal/maintenance/gc"
 )
 
 // Writing, copying, renaming and removing files, and their retained versions.

@@ -9,7 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
 

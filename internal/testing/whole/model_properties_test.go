@@ -11,9 +11,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/fsck"
-	"eggsfs/internal/gc"
-	"eggsfs/internal/repair"
+	"eggsfs/internal/maintenance/fsck"
+	"eggsfs/internal/maintenance/gc"
+	"eggsfs/internal/maintenance/repair"
 )
 
 // The properties of all features:

@@ -1,0 +1,182 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/model/safety"
+	"eggsfs/wire"
+)
+
+// candidate is what a shard's indexes say about a file. They don't say which of its spans are affected.
+type candidate struct {
+	file              eggs.InodeID
+	retired, draining []uint64 // disks on which it has blocks
+	damaged           bool
+}
+
+// mayHave reports whether the file can have spans of a pass.
+func (c candidate) mayHave(p pass) bool {
+	switch p {
+	case drain:
+		return len(c.draining) > 0
+	case oneDead:
+		return c.damaged || len(c.retired) > 0
+	}
+	return c.damaged || len(c.retired) > 1
+}
+
+// lastPass returns the pass after which the file is done.
+func (c candidate) lastPass() pass {
+	if len(c.draining) > 0 {
+		return drain
+	}
+	return oneDead
+}
+
+// filter returns the arguments of spansOn for a pass.
+func (c candidate) filter(p pass) (disks []uint64, least uint32) {
+	switch {
+	case p == drain:
+		return c.draining, 1
+	case c.damaged: // its shard may not have marked the blocks
+		return nil, 0
+	case p == oneDead:
+		return c.retired, 1
+	}
+	return c.retired, 2
+}
+
+// index is a cursor in a sorted list of files: those on a disk, or those with damaged blocks.
+type index struct {
+	disk  eggs.DiskID
+	why   clusterfacts.Leaving // of the disk; Stays in an index of damaged files
+	fetch func(after uint64) (files []uint64, end bool, err error)
+	files []uint64 // fetched, and not merged yet
+	after uint64
+	end   bool
+}
+
+// indexes returns the indexes of a shard that a pass reads.
+func (r *round) indexes(ctx context.Context, p pass, shard eggs.ShardID) []*index {
+	m := r.m
+	confirmed := &index{end: true}
+	for _, id := range m.reported(true) {
+		if id.Shard() == shard {
+			confirmed.files = append(confirmed.files, uint64(id))
+		}
+	}
+	all := []*index{confirmed}
+	if p == newDamage {
+		return all
+	}
+	if m.cfg.Risks(shard)&safety.HasDamage != 0 {
+		all = append(all, &index{fetch: func(after uint64) ([]uint64, bool, error) {
+			got, err := m.unsafePage(ctx, shard, wire.ListUnsafe_DAMAGED, after)
+			return got.GetIds(), got.GetEnd(), err
+		}})
+	}
+	leaving := *r.leaving.Load()
+	for _, d := range slices.Sorted(maps.Keys(leaving)) {
+		on := onDisk{shard, d}
+		if m.empty.Pauses(on) {
+			continue
+		}
+		all = append(all, &index{disk: d, why: leaving[d], fetch: func(after uint64) ([]uint64, bool, error) {
+			got, err := on.page(ctx, m.c, after, page)
+			switch {
+			case err != nil || p != survey || after > 0:
+			case len(got.GetFiles()) > 0:
+				m.empty.Forget(on)
+			default:
+				m.empty.Failed(on)
+			}
+			return got.GetFiles(), got.GetEnd(), err
+		}})
+	}
+	return all
+}
+
+// candidates merges the indexes of a shard, and iterates over their files by id. An error is the last element.
+func (r *round) candidates(ctx context.Context, p pass, shard eggs.ShardID) iter.Seq2[candidate, error] {
+	return func(yield func(candidate, error) bool) {
+		for all := r.indexes(ctx, p, shard); ; {
+			if err := refill(all, min(1+r.m.window()/8, parallelCounts)); err != nil {
+				yield(candidate{}, err)
+				return
+			}
+			merged := merge(all)
+			if len(merged) == 0 {
+				return
+			}
+			for _, c := range merged {
+				if !yield(c, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// refill fetches the next page of each index that has no files left.
+func refill(all []*index, parallel int) error {
+	var group errgroup.Group
+	group.SetLimit(parallel)
+	for _, x := range all {
+		if len(x.files) > 0 || x.end {
+			continue
+		}
+		group.Go(func() (err error) {
+			if x.files, x.end, err = x.fetch(x.after); len(x.files) == 0 {
+				x.end = true
+			} else {
+				x.after = x.files[len(x.files)-1]
+			}
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+// merge removes the files up to which all indexes have been fetched, and returns them.
+func merge(all []*index) (merged []candidate) {
+	upTo := uint64(math.MaxUint64)
+	for _, x := range all {
+		if !x.end {
+			upTo = min(upTo, x.after)
+		}
+	}
+	type entry struct {
+		file uint64
+		in   *index
+	}
+	var entries []entry
+	for _, x := range all {
+		for ; len(x.files) > 0 && x.files[0] <= upTo; x.files = x.files[1:] {
+			entries = append(entries, entry{x.files[0], x})
+		}
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.file, b.file) })
+	for i, e := range entries {
+		if i == 0 || e.file != entries[i-1].file {
+			merged = append(merged, candidate{file: eggs.InodeID(e.file)})
+		}
+		switch c := &merged[len(merged)-1]; e.in.why {
+		case clusterfacts.Retired:
+			c.retired = append(c.retired, uint64(e.in.disk))
+		case clusterfacts.Draining:
+			c.draining = append(c.draining, uint64(e.in.disk))
+		default:
+			c.damaged = true
+		}
+	}
+	return merged
+}

@@ -1,0 +1,264 @@
+package repair
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/wire"
+)
+
+// fileInPass identifies the work on one file in one pass.
+type fileInPass struct {
+	file eggs.InodeID
+	pass pass
+}
+
+// fileRepair is that work. It ends when the file is listed and all its spans of the pass are done.
+type fileRepair struct {
+	fileInPass
+	r         *round
+	confirmed reports
+	queued    bool // it ends the file's time in the round's queue
+
+	mu      sync.Mutex
+	running int   // spans, and 1 for the listing
+	started bool  // it had a span of the pass
+	err     error // why the last span that failed did
+	stopped bool  // the next span would fail in the same way
+}
+
+// list starts the repair of the file's spans that belong to the pass. They run concurrently, also after it returns.
+func (f *fileRepair) list(ctx context.Context, c candidate) {
+	r, m := f.r, f.r.m
+	defer f.end(ctx)
+	disks, least := c.filter(f.pass)
+	unseen := maps.Clone(f.confirmed)
+	for s, err := range spansOn(ctx, m.c, f.file, disks, least) {
+		if err != nil {
+			f.fail(err)
+			return
+		}
+		for _, b := range s.Blocks {
+			delete(unseen, b.Block)
+		}
+		if !f.belongs(c, s) {
+			continue
+		}
+		if !r.takes(f.file.Shard()) {
+			r.postpone(f.pass, f.file.Shard())
+			return
+		}
+		if !r.gate.enter(ctx, f.pass) {
+			return
+		}
+		if !f.begin() {
+			r.gate.leave()
+			return
+		}
+		r.tasks.Go(func() {
+			defer r.gate.leave()
+			defer f.end(ctx)
+			f.fail(f.span(ctx, s))
+		})
+	}
+	if disks == nil { // the file has these blocks no more
+		maps.DeleteFunc(unseen, func(_ uint64, confirmed bool) bool { return !confirmed })
+		m.forgetBlocks(f.file, slices.Collect(maps.Keys(unseen)))
+	}
+}
+
+// belongs reports whether a span is to be repaired in this pass. It schedules the passes that only the survey can know
+// to be necessary. A span can be more urgent than the indexes suggest, as when that of damaged files is not read. Its
+// own pass does not list the file then, so this one takes it.
+func (f *fileRepair) belongs(c candidate, s *client.BlockSpan) bool {
+	suspects := 0
+	need := f.r.needs(s, func(i int) bool {
+		bad := f.suspect(s, s.Blocks[i].Block)
+		if bad {
+			suspects++
+		}
+		return bad
+	})
+	if len(need.at) == 0 {
+		return false
+	}
+	p := passOf(s.Parity, need.dead)
+	if f.pass == survey && (p == oneParityLeft || p == severalDead) {
+		f.r.schedule(p, f.file.Shard())
+	}
+	return p == f.pass || p < f.pass && !c.mayHave(p) || f.pass == newDamage && suspects > 0
+}
+
+func (f *fileRepair) suspect(s *client.BlockSpan, block uint64) bool {
+	return f.confirmed[block] || slices.Contains(s.Damaged, block)
+}
+
+// needs returns which blocks of a span are on leaving disks, or bad.
+func (r *round) needs(s *client.BlockSpan, isBad func(position int) bool) replacement {
+	need, leaving := replacement{repair: true}, *r.leaving.Load()
+	for i, b := range s.Blocks {
+		why, bad := leaving[eggs.DiskID(b.Disk)], isBad(i)
+		if why == clusterfacts.Stays && !bad {
+			continue
+		}
+		need.at = append(need.at, i)
+		if why == clusterfacts.Retired || bad {
+			need.dead++
+		}
+	}
+	return need
+}
+
+// span repairs one span.
+func (f *fileRepair) span(ctx context.Context, s *client.BlockSpan) error {
+	m := f.r.m
+	// A block may be back, as from a copy of its disk.
+	found := m.check(ctx, s, func(block uint64) bool { return f.suspect(s, block) }, nil)
+	m.tryRecord(ctx, s, found)
+	need := f.r.needs(s, func(i int) bool { return found[i] == damaged || found[i] == noAnswer })
+	if len(need.at) > 0 {
+		if err := m.replace(ctx, s, need); err != nil {
+			return err
+		}
+		f.r.update(func() { f.r.done++ })
+	}
+	m.forgetBlocks(f.file, slices.DeleteFunc(s.BlockIDs(), func(block uint64) bool { return !f.confirmed[block] }))
+	return nil
+}
+
+// begin counts a span as running, unless the file has been given up.
+func (f *fileRepair) begin() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.stopped {
+		f.running++
+		f.started = true
+	}
+	return !f.stopped
+}
+
+// fail notes the error of a span or of the listing, which may be nil.
+func (f *fileRepair) fail(err error) {
+	if err == nil || eggs.KindOf(err) == eggs.Conflict { // another migrator was faster
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.stopped {
+		f.err, f.stopped = err, !lost(err)
+	}
+}
+
+// end notes that a span or the listing has ended. After the last one it decides when the file is tried again.
+func (f *fileRepair) end(ctx context.Context) {
+	f.mu.Lock()
+	f.running--
+	last := f.running == 0
+	f.mu.Unlock()
+	if !last {
+		return
+	}
+	r, m := f.r, f.r.m
+	defer r.fileEnded(f)
+	if f.err != nil {
+		r.postpone(f.pass, f.file.Shard())
+	}
+	switch kind := eggs.KindOf(f.err); {
+	case ctx.Err() != nil:
+	case f.err == nil && !f.started && f.pausesElsewhere():
+		m.left.Failed(f.fileInPass) // it stays in the index, and would be listed in every round
+	case f.err == nil:
+		m.left.Forget(f.fileInPass)
+	case kind == eggs.NotExist:
+		m.forget(f.file)
+	case kind == eggs.Permission: // the file is under construction, or being destroyed
+		m.transient.Failed(f.file)
+	default:
+		m.count.failed.Add(1)
+		m.left.Failed(f.fileInPass)
+		m.notify(f.err)
+		r.update(func() { r.failed = f.err })
+	}
+}
+
+// pausesElsewhere reports whether the file has failed in another pass.
+func (f *fileRepair) pausesElsewhere() bool {
+	for p := range passes {
+		if p != f.pass && f.r.m.left.Pauses(fileInPass{f.file, p}) {
+			return true
+		}
+	}
+	return false
+}
+
+// tryRecord is record for a repair, which goes on if that fails.
+func (m *Migrator) tryRecord(ctx context.Context, s *client.BlockSpan, found []finding) {
+	if err := m.record(ctx, s, found); err != nil {
+		m.log.Debug("damage was not recorded", "file", s.File, "offset", s.Offset, "err", err)
+	}
+}
+
+// reencode calls write, which gives a span n new blocks of size bytes in all. It yields to repair and keeps its limits.
+func (m *Migrator) reencode(ctx context.Context, b *client.BlockSpan, n int, size int64, write func() error) error {
+	if err := m.awaitRepair(ctx); err != nil {
+		return err
+	}
+	release, err := m.reserve(ctx, size, b.Size+size)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err = write(); err == nil {
+		m.countSpan(n, size)
+	}
+	return err
+}
+
+// countSpan counts a span that got new blocks.
+func (m *Migrator) countSpan(blocks int, bytes int64) {
+	m.count.spans.Add(1)
+	m.count.blocks.Add(uint64(blocks))
+	m.count.bytes.Add(uint64(bytes))
+}
+
+// lost reports whether an error says that too few good blocks of a span are reachable.
+func lost(err error) bool {
+	k := eggs.KindOf(err)
+	return k == eggs.Corrupt || k == eggs.IO || k == eggs.Unavailable
+}
+
+// eachSpan calls f for the spans of a file that begin from first to last. A file that is gone, under construction or
+// being destroyed is no error.
+func (m *Migrator) eachSpan(
+	ctx context.Context, id eggs.InodeID, first, last int64, f func(*client.BlockSpan) error,
+) error {
+	for s, err := range spansBetween(ctx, m.c, id, first, last) {
+		if err == nil {
+			err = f(s)
+		}
+		if fileGone(err) {
+			return nil
+		}
+		if err != nil {
+			if ctx.Err() == nil {
+				m.count.failed.Add(1)
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// reread returns a span as it is now, nil when there is none at that offset any more.
+func (m *Migrator) reread(ctx context.Context, b *client.BlockSpan) (*client.BlockSpan, error) {
+	_, now, err := getSpans(ctx, m.c, &wire.GetSpans{File: uint64(b.File), Offset: uint64(b.Offset), Length: 1})
+	if err != nil || len(now) == 0 || now[0].Offset != b.Offset {
+		return nil, err
+	}
+	return now[0], nil
+}

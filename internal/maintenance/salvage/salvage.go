@@ -1,0 +1,180 @@
+package salvage
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"eggsfs/cdc"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/backup"
+	"eggsfs/internal/maintenance/fsck"
+	"eggsfs/internal/raft/statestore"
+	"eggsfs/raftshard"
+	"eggsfs/wire"
+)
+
+// drainTimeout bounds the completion of unfinished transactions. Without a network they take milliseconds.
+const drainTimeout = time.Minute
+
+// Replay returns a group's state with its whole log applied by m. raftgroup.Offline.Replay is one.
+type Replay func(id eggs.GroupID, m statestore.Machine) (*statestore.Group, error)
+
+// State is the metadata of all groups, with no transaction unfinished.
+type State struct {
+	Facts  *wire.Facts
+	Keys   []*wire.KeyFact
+	Time   eggs.Time     // of the last change in any shard
+	Faults []*wire.Fault // where shards disagree
+
+	groups [eggs.Groups]*statestore.Group
+}
+
+// Open replays all groups and reconciles the coordinator with the shards.
+func Open(replay Replay) (*State, error) {
+	s, machine := &State{}, &coordinator{Machine: cdc.NewMachine()}
+	var err error
+	if s.groups[eggs.CDCGroup], err = replay(eggs.CDCGroup, machine); err != nil {
+		return nil, err
+	}
+	s.Facts, s.Keys = machine.Facts(), machine.Keys()
+	var oldest, last uint64
+	for i := range eggs.Shards {
+		shard := eggs.ShardID(i)
+		if s.groups[i], err = replay(shard.Group(), raftshard.NewMachine(shard, nil)); err != nil {
+			return nil, err
+		}
+		view := s.groups[i].View()
+		p := raftshard.ProgressOf(view)
+		view.Close()
+		s.Time, oldest, last = max(s.Time, p.Time), max(oldest, p.OldestTransaction), max(last, p.LastTransaction)
+	}
+	s.edit(machine, func(tx statestore.Tx) { cdc.DropFinished(tx, oldest) })
+	if err := s.drain(machine.Machine); err != nil {
+		return nil, err
+	}
+	shards, owners := s.surveyShards()
+	s.edit(machine, func(tx statestore.Tx) { cdc.Realign(tx, owners, last) })
+	var parents []*wire.Survey
+	view := s.groups[eggs.CDCGroup].View()
+	defer view.Close()
+	_ = cdc.Survey(view, collect(&parents)) // fails only if collect does
+	s.Faults = fsck.Between(shards, parents)
+	return s, nil
+}
+
+// coordinator is the coordinator's machine, whose state can also be edited directly.
+type coordinator struct {
+	*cdc.Machine
+	edit func(statestore.Tx) // if set, it replaces the next entry
+}
+
+// Apply implements statestore.Machine.
+func (c *coordinator) Apply(tx statestore.Tx, e statestore.Entry) any {
+	if c.edit == nil {
+		return c.Machine.Apply(tx, e)
+	}
+	c.edit(tx)
+	c.edit = nil
+	c.Restored(tx)
+	return nil
+}
+
+func (s *State) edit(c *coordinator, f func(statestore.Tx)) {
+	c.edit = f
+	s.groups[eggs.CDCGroup].Append(nil)
+}
+
+// drain runs the coordinator's engine until all transactions have ended.
+func (s *State) drain(machine *cdc.Machine) error {
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	l := &local{ctx: ctx, groups: &s.groups, version: wire.Writes(s.Facts.Protocol), now: s.Time}
+	defer l.engine.Wait()
+	defer cancel()
+	return cdc.New(cdc.Config{Group: l, Machine: machine, Shards: l, Clock: l.clock}).Drain(ctx)
+}
+
+// local implements cdc.Group and cdc.Shards by applying entries directly.
+type local struct {
+	ctx     context.Context
+	version uint32
+	now     eggs.Time
+	engine  sync.WaitGroup
+
+	mu     sync.Mutex // held while an entry is applied
+	groups *[eggs.Groups]*statestore.Group
+}
+
+func (l *local) clock() eggs.Time { return l.now }
+
+func (l *local) apply(g eggs.GroupID, data []byte) any {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.groups[g].Append(data)
+}
+
+// Propose implements cdc.Group.
+func (l *local) Propose(_ context.Context, data []byte) (any, error) {
+	return l.apply(eggs.CDCGroup, data), nil
+}
+
+// Read implements cdc.Group.
+func (l *local) Read(context.Context) (statestore.View, error) { return l.Local(), nil }
+
+// Local implements cdc.Group.
+func (l *local) Local() statestore.View { return l.groups[eggs.CDCGroup].View() }
+
+// Leads implements cdc.Group.
+func (l *local) Leads() bool { return true }
+
+// OnLead implements cdc.Group.
+func (l *local) OnLead(f func(context.Context)) { l.engine.Go(func() { f(l.ctx) }) }
+
+// Do implements cdc.Shards. A step needs nothing from a leader but the time, as no client holds a lease.
+func (l *local) Do(_ context.Context, r *wire.ShardRequest) (*wire.ShardReply, error) {
+	data, err := (&wire.ShardEntry{Clock: int64(l.now), Version: l.version, Request: r}).MarshalVT()
+	if err != nil {
+		return nil, err
+	}
+	return l.apply(eggs.GroupID(r.Shard), data).(*wire.ShardReply), nil
+}
+
+// surveyShards returns what the shards say about each other, and the owner of each directory.
+func (s *State) surveyShards() (surveys []*wire.Survey, owners map[uint64]uint64) {
+	for shard := range uint32(eggs.Shards) {
+		view := s.groups[shard].View()
+		query := &wire.SurveyGroup{Group: shard, Parts: raftshard.SurveyTree}
+		_ = raftshard.Survey(view, query, collect(&surveys)) // fails only if collect does
+		view.Close()
+	}
+	owners = map[uint64]uint64{}
+	for _, survey := range surveys {
+		for i, dir := range survey.Dirs {
+			owners[dir] = survey.Owners[i]
+		}
+	}
+	return surveys, owners
+}
+
+func collect(to *[]*wire.Survey) func(*wire.Survey) error {
+	return func(s *wire.Survey) error {
+		*to = append(*to, s)
+		return nil
+	}
+}
+
+// Write writes the state as a backup that is dated at the last change.
+func (s *State) Write(to io.Writer) (backup.Header, backup.Totals, error) {
+	h := backup.NewHeader(s.Facts, s.Keys, s.Time.Std())
+	totals, err := backup.WriteGroups(to, h, func(g eggs.GroupID, put func(k, v []byte) error) (err error) {
+		view := s.groups[g].View()
+		defer view.Close()
+		view.Scan(nil, nil, false, func(k, v []byte) bool {
+			err = put(k, v)
+			return err == nil
+		})
+		return err
+	})
+	return h, totals, err
+}
