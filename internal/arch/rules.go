@@ -178,7 +178,7 @@ var Rules = []Rule{
 	{"internal/metrics/expose", []string{"internal/metrics"}, "Prometheus' format"},
 	{"internal/metrics/alerts", []string{"internal/metrics", "eggs"}, "what Prometheus and Grafana make of metrics"},
 	{
-		"internal/web",
+		"internal/node/web",
 		[]string{
 			"eggs", "wire", "client", "internal/metrics/...", "internal/model/safety",
 			"internal/display", "internal/client/health", "docs/runbook",
@@ -210,7 +210,7 @@ var Rules = []Rule{
 		},
 		"uses client, and never wire",
 	},
-	{"internal/authz", []string{"eggs", "wire", "internal/model/auth"}, "checks requests against roles; it executes none"},
+	{"internal/node/authz", []string{"eggs", "wire", "internal/model/auth"}, "checks requests against roles; it executes none"},
 	{"internal/model/placement", []string{"eggs", "wire"}, "decides where replicas and blocks go; does no I/O"},
 	{"internal/node", []string{"*"}, "the only package that knows all others"},
 	{"internal/coredump", nil, "one system call, for the programs that hold a key"},

@@ -18,8 +18,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/authz"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/node/authz"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"

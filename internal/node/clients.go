@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"eggsfs/internal/authz"
+	"eggsfs/internal/node/authz"
 	"eggsfs/wire"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/authz"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/node/authz"
 	"eggsfs/wire"
 )
 

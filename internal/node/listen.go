@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/authz"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/node/authz"
 	"eggsfs/wire"
 )
 

@@ -23,8 +23,8 @@ import (
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/lease"
 	"eggsfs/internal/model/safety"
+	"eggsfs/internal/node/web"
 	"eggsfs/internal/raft/raftgroup"
-	"eggsfs/internal/web"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

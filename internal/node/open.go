@@ -11,9 +11,9 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/node/web"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/raft/statestore"
-	"eggsfs/internal/web"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )

@@ -5,7 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
-	"eggsfs/internal/web"
+	"eggsfs/internal/node/web"
 )
 
 // Usage returns how much is in the file system. With Left it implements web.Surveyor.
