@@ -156,10 +156,10 @@ mutants: ## plant known bugs in the binaries, one by one, and check that the fau
 	@$(BIN)/mutants/eggsjepsen mutants $(JEPSEN)
 
 guards: ## remove each guard against a race in turn, and check that its test fails (3 minutes)
-	$(GO) test -tags guards ./internal/arch -run Guards -count=1 -v -timeout 3600s
+	$(GO) test -tags guards ./internal/testing/arch -run Guards -count=1 -v -timeout 3600s
 
 golden: ## rewrite the golden files of the script tests, docs/reference.md and the example configuration files; review the diff
-	$(GO) test ./eggs ./wire ./raftshard ./cdc ./internal/arch ./internal/metrics/alerts ./cmd/eggsnode -run 'Golden|Script|Help' -update
+	$(GO) test ./eggs ./wire ./raftshard ./cdc ./internal/testing/arch ./internal/metrics/alerts ./cmd/eggsnode -run 'Golden|Script|Help' -update
 	$(GO) test -C $(S3) . -run Golden -update
 
 fuzz: ## fuzz the network decoders, a minute each

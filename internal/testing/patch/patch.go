@@ -6,7 +6,7 @@
 // until one is asked for.
 //
 // A patch does not follow its file: change it together with its line. Check finds forgotten ones, as part of
-// go test ./internal/arch.
+// go test ./internal/testing/arch.
 package patch
 
 import (

@@ -21,7 +21,7 @@ var Rules = []Rule{
 	{"internal/model/auth", []string{"eggs"}, "keys know no protocol"},
 	{"docs/runbook", nil, "the pages, for the status page"},
 	{"internal/display", []string{"eggs"}, "text for people; it knows no protocol"},
-	{"internal/arch", []string{"internal/testing/patch"}, "knows the source as text only"},
+	{"internal/testing/arch", []string{"internal/testing/patch"}, "knows the source as text only"},
 	{"internal/procs", nil, "starts programs; it knows nothing inside them"},
 	{"internal/testing/patch", nil, "knows the source as text only"},
 	{"internal/testing/seed", nil, "randomness for the tests of every package"},

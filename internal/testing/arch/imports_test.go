@@ -42,7 +42,7 @@ func TestImports(t *testing.T) {
 		dir := filepath.ToSlash(filepath.Dir(rel))
 		r, ok := ruleFor(dir)
 		if !ok {
-			t.Errorf("%s: package %s has no rule in internal/arch/rules.go", rel, dir)
+			t.Errorf("%s: package %s has no rule in internal/testing/arch/rules.go", rel, dir)
 			return
 		}
 		for _, imp := range file.Imports {

@@ -12,7 +12,7 @@ import (
 // see that a test still notices.
 func TestPatches(t *testing.T) {
 	for where, patches := range map[string][]patch.Patch{
-		"internal/arch/races.go": guards(), "internal/testing/mutants": mutants.All(),
+		"internal/testing/arch/races.go": guards(), "internal/testing/mutants": mutants.All(),
 	} {
 		if err := patch.Check(root(t), patches); err != nil {
 			t.Errorf("patches of %s do not fit the source:\n%v", where, err)
