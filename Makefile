@@ -188,7 +188,8 @@ grow: build scale ## scale, and long tests of growing, shrinking, repair and a m
 
 scale: ## count the work of large clusters and shards, with made-up disks, nodes and clients (half an hour, 15 GB in TMPDIR)
 	$(GO) test -tags grow -p 1 -run '^TestScale.' -count=1 -v -timeout 3600s ./gossip \
-	  $(addprefix ./internal/,backup fsck node placement raftgroup repair scrub testing/whole)
+	  $(addprefix ./internal/,maintenance/backup maintenance/fsck maintenance/repair node model/placement raft/raftgroup \
+	    blockstore/scrub testing/whole)
 
 measure-grow: ## measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
 	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s

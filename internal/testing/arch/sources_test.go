@@ -16,7 +16,7 @@ const module = "eggsfs"
 
 func root(t *testing.T) string {
 	t.Helper()
-	dir, err := filepath.Abs("../..")
+	dir, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	if _, err := os.Stat(filepath.Join(dir, "go.mod")); err != nil {
 		t.Fatal(err)
