@@ -83,7 +83,7 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	if e := validate(r); e != nil {
 		return applied{reply: &wire.CdcReply{Error: e}}
 	}
-	if _, ok := r.Op.(*wire.CdcRequest_PutKey); ok && a.version < keysVersion { // nodes before know no such request
+	if _, ok := r.Op.(*wire.CdcRequest_PutKey); ok && a.version < wire.KeyRolesVersion { // nodes before know no such request
 		return applied{reply: refused("cdc.PutKey", eggs.Version, 0, "",
 			"some nodes don't know keys with less power yet: upgrade them first")}
 	}
@@ -183,7 +183,7 @@ func (a *applier) add(rec *wire.CdcTransaction) *transaction {
 // nextDirectory returns a new id. About maxTogether directories that are made one after the other are in one shard, so
 // that few commits make their inodes, and what a program puts into them. The numbers skipped for that are never used.
 func (a *applier) nextDirectory() eggs.InodeID {
-	if a.version < togetherVersion {
+	if a.version < wire.DirGroupsVersion {
 		return a.nextOfEntry()
 	}
 	for {
@@ -199,7 +199,7 @@ func (a *applier) nextDirectory() eggs.InodeID {
 // nextOfEntry is nextDirectory of earlier versions: only directories that one entry begins are together.
 func (a *applier) nextOfEntry() eggs.InodeID {
 	together := 16
-	if a.version < 2 {
+	if a.version < wire.PreallocationVersion {
 		together = 8
 	}
 	for {

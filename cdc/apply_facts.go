@@ -120,7 +120,7 @@ func (a *applier) putNode(op *wire.PutNode) *wire.Error {
 	if want.Domain != "" {
 		have.Domain = want.Domain
 	}
-	if want.Host != "" && a.version >= hostVersion {
+	if want.Host != "" && a.version >= wire.HostNamesVersion {
 		have.Host = want.Host
 	}
 	if want.Roles != 0 {
@@ -317,7 +317,7 @@ func (a *applier) putCluster(op *wire.PutCluster) *wire.Error {
 	if op.RetireAfterNs != 0 {
 		have.RetireAfterNs = op.RetireAfterNs
 	}
-	if op.Policies != 0 && a.version >= 2 {
+	if op.Policies != 0 && a.version >= wire.IdleCollectorVersion {
 		have.Policies = op.Policies
 	}
 	if op.Rebalance != wire.PutCluster_UNSET && a.version >= wire.LargeClusterVersion {

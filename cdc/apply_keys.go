@@ -15,7 +15,7 @@ func (a *applier) putKey(op *wire.PutKey) *wire.Error {
 	found := load(a.tx, keyKey(op.Key.Id), have)
 	list := slices.Clone(a.m.Keys())
 	signer := ""
-	if a.version >= signerVersion && !op.Revoke {
+	if a.version >= wire.KeySignersVersion && !op.Revoke {
 		signer = op.Key.Signer
 	}
 	switch {

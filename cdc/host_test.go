@@ -15,7 +15,7 @@ func TestHostName(t *testing.T) {
 	for i, step := range []struct {
 		version    uint32
 		host, want string
-	}{{hostVersion - 1, "a", ""}, {hostVersion, "a", "a"}, {hostVersion, "", "a"}, {hostVersion, "b", "b"}} {
+	}{{wire.HostNamesVersion - 1, "a", ""}, {wire.HostNamesVersion, "a", "a"}, {wire.HostNamesVersion, "", "a"}, {wire.HostNamesVersion, "b", "b"}} {
 		l.clock++
 		l.m.Apply(l.state, statestore.Entry{Data: encode(&wire.CdcEntry{
 			Version: step.version, Clock: l.clock, Begin: []*wire.CdcRequest{{

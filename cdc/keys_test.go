@@ -76,7 +76,7 @@ func TestKeysBeforeTheirVersion(t *testing.T) {
 	r := putKey(7, "ci")
 	r.Session, r.Sequence, r.Lowest = l.open(), 1, 1
 	got := l.m.Apply(l.state, statestore.Entry{Data: encode(&wire.CdcEntry{
-		Version: keysVersion - 1, Clock: 5000, Begin: []*wire.CdcRequest{r},
+		Version: wire.KeyRolesVersion - 1, Clock: 5000, Begin: []*wire.CdcRequest{r},
 	})})
 	l.state.commit()
 	if a := got.([]applied)[0]; kind(a.reply) != eggs.Version || len(l.m.Keys()) != 0 {
@@ -109,12 +109,12 @@ func TestKeySigner(t *testing.T) {
 		revoke  bool
 		want    string
 	}{
-		{signerVersion - 1, "a", false, ""},
-		{signerVersion - 1, "a", false, ""},
-		{signerVersion, "b", false, "b"},
-		{signerVersion, "", false, "b"},
-		{signerVersion, "a", true, "b"},
-		{signerVersion, "c", false, "c"},
+		{wire.KeySignersVersion - 1, "a", false, ""},
+		{wire.KeySignersVersion - 1, "a", false, ""},
+		{wire.KeySignersVersion, "b", false, "b"},
+		{wire.KeySignersVersion, "", false, "b"},
+		{wire.KeySignersVersion, "a", true, "b"},
+		{wire.KeySignersVersion, "c", false, "c"},
 	} {
 		if got := put(step.version, step.signer, step.revoke); got.Signer != step.want {
 			t.Errorf("step %d: signer %q, want %q", i, got.Signer, step.want)

@@ -20,8 +20,6 @@ const (
 	// maxTogether directories get their ids in one shard. More would hardly save commits, and give one shard the load
 	// of what several clients do in their new directories.
 	maxTogether = 32
-	// togetherVersion is the first version of entries that does so over several entries.
-	togetherVersion = 4
 	// maxPreallocated inodes are made in one entry: as many as requests begin in one, at some bytes each.
 	maxPreallocated = maxBegin
 	// fullBatch requests or steps are not delayed: they fill a batch, and a longer wait would leave processors idle.
@@ -36,12 +34,6 @@ const (
 	maxFactText = 255
 	// maxKeys restricted keys: some 100 bytes each, in memory everywhere.
 	maxKeys = 1000
-	// keysVersion is the first version of entries that may list a key.
-	keysVersion = 4
-	// hostVersion is the first version of entries that record the host name of a node.
-	hostVersion = 7
-	// signerVersion is the first version of entries that record which cluster key signed a listed key.
-	signerVersion = 7
 	// maxAbove directories are visited on the way from a directory's future parent to the root. Each takes some
 	// microseconds, in apply, while the log's next entries wait.
 	maxAbove = 1 << 16

@@ -13,10 +13,8 @@ import (
 )
 
 const (
-	rotateVersion = 4                // protocol version of the first nodes whose key can be replaced while they run
-	signerVersion = 7                // protocol version in which the signers of keys are recorded
-	keyTimeout    = 10 * time.Second // in total for nodes that do not respond; a restart takes less
-	keyPause      = 100 * time.Millisecond
+	keyTimeout = 10 * time.Second // in total for nodes that do not respond; a restart takes less
+	keyPause   = 100 * time.Millisecond
 )
 
 // KeyRotation is the progress of a rotation of the cluster's key.
@@ -113,7 +111,7 @@ func (r *keyRotation) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.save(next); err != nil || r.version < signerVersion {
+	if err := r.save(next); err != nil || r.version < wire.KeySignersVersion {
 		return err
 	}
 	keys, err := r.c.listKeys(ctx)
@@ -166,9 +164,9 @@ func (r *keyRotation) listMembers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.version = facts.GetProtocol(); r.version < rotateVersion {
+	if r.version = facts.GetProtocol(); r.version < wire.KeyRolesVersion {
 		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and its key can be replaced "+
-			"from %d on: upgrade all nodes first", r.version, rotateVersion))
+			"from %d on: upgrade all nodes first", r.version, wire.KeyRolesVersion))
 	}
 	for _, n := range facts.Nodes {
 		if !n.Removed && !n.Lost {

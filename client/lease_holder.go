@@ -12,9 +12,6 @@ import (
 	"eggsfs/wire"
 )
 
-// leaseVersion is the first protocol version in which nodes lease directories.
-const leaseVersion = 4
-
 // holder is this client's identity as a lease holder, with the leases that were granted to that identity.
 type holder struct {
 	c        *Client

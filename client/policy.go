@@ -31,9 +31,6 @@ const (
 	tagsAll = tagSnapshot | tagSpan | tagStripe | tagInline | tagFiles | tagVersions
 )
 
-// filesVersion is the first protocol version in which a policy says whether files may change.
-const filesVersion = 6
-
 // policyCache caches each directory's own tags and parent, and the effective policies that follow from them.
 type policyCache struct {
 	own       *lru.Cache[eggs.InodeID, ownTags]
@@ -238,9 +235,9 @@ func (c *Client) checkFilesVersion(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if v := facts.GetProtocol(); v < filesVersion {
+	if v := facts.GetProtocol(); v < wire.ChangeableVersion {
 		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and files can be made changeable "+
-			"from %d on: upgrade all nodes first", v, filesVersion))
+			"from %d on: upgrade all nodes first", v, wire.ChangeableVersion))
 	}
 	return nil
 }

@@ -29,10 +29,10 @@ func (c *Client) CountSafety(ctx context.Context, down, gone []eggs.DiskID) (*wi
 	if err != nil {
 		return nil, nil, fail(op, 0, "", err)
 	}
-	if v := facts.GetProtocol(); v < safety.Version {
+	if v := facts.GetProtocol(); v < wire.SafetyVersion {
 		return nil, nil, fail(op, 0, "", eggs.E("", eggs.Version, fmt.Sprintf(
 			"the cluster uses protocol %d, and files are counted from %d on: upgrade all nodes first",
-			v, safety.Version)))
+			v, wire.SafetyVersion)))
 	}
 	var mu sync.Mutex
 	var unreadable []eggs.InodeID

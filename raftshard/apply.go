@@ -205,7 +205,7 @@ func (a *apply) start() {
 	}
 	if v := a.version(); v > a.m.version.Load() {
 		a.tx.Set([]byte{tableVersion}, binary.BigEndian.AppendUint32(nil, v))
-		if v >= shapeVersion && a.m.version.Load() < shapeVersion && a.state.blocks > 0 {
+		if v >= wire.LargeClusterVersion && a.m.version.Load() < wire.LargeClusterVersion && a.state.blocks > 0 {
 			a.tx.Delete([]byte{tableAssessed}) // its spans have no shapes yet
 		}
 	}
@@ -374,15 +374,15 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 			return blockLeaser{a}.do(v)
 		}
 	case *wire.Verb_AdoptSpan:
-		if a.entry.Version >= leaseVersion { // before, it is unknown
+		if a.entry.Version >= wire.LeaseVersion { // before, it is unknown
 			return verb("AdoptSpan", x.AdoptSpan, a.adoptSpan)
 		}
 	case *wire.Verb_JoinFile:
-		if a.entry.Version >= orderVersion {
+		if a.entry.Version >= wire.NameOrderVersion {
 			return verb("JoinFile", x.JoinFile, a.joinFile)
 		}
 	case *wire.Verb_OrderNames:
-		if a.entry.Version >= orderVersion {
+		if a.entry.Version >= wire.NameOrderVersion {
 			return verb("OrderNames", x.OrderNames, a.orderNames)
 		}
 	case *wire.Verb_LinkFile:

@@ -15,7 +15,7 @@ const maxAssess = 512
 
 // countsSafety reports whether the safety index is kept. The state's version decides and not the entry's, because a
 // leader that has not learned of an upgrade yet still writes entries of the previous version.
-func (a *apply) countsSafety() bool { return a.version() >= safety.Version }
+func (a *apply) countsSafety() bool { return a.version() >= wire.SafetyVersion }
 
 // storeSpan writes a span's record and classifies it. Every write of a span goes through it.
 func (a *apply) storeSpan(id eggs.InodeID, offset uint64, s *span) {
@@ -82,7 +82,7 @@ func (a *apply) classify(s *span) (safety.Risks, safety.Shape) {
 		places = append(places, p)
 		return p.Node
 	})
-	if a.version() < shapeVersion {
+	if a.version() < wire.LargeClusterVersion {
 		return risks, 0
 	}
 	return risks, s.shape(places)
@@ -97,7 +97,7 @@ func (a *apply) recordNodes() {
 	for i, disk := range a.entry.Disks[:min(len(a.entry.Disks), len(a.entry.Nodes))] {
 		was, _ := recordedPlace(a.tx, disk)
 		is := safety.Place{Node: eggs.NodeID(a.entry.Nodes[i])}
-		if a.entry.Version < shapeVersion {
+		if a.entry.Version < wire.LargeClusterVersion {
 			is.Domain = was.Domain
 		} else if i < len(a.entry.Domains) {
 			is.Domain = a.entry.Domains[i]

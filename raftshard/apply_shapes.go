@@ -6,11 +6,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/raft/statestore"
-	"eggsfs/wire"
 )
-
-// shapeVersion is the first version of a state that indexes spans by their safety.Shape.
-const shapeVersion = wire.LargeClusterVersion
 
 func shapeTotalKey(shape safety.Shape) []byte {
 	return binary.BigEndian.AppendUint32([]byte{tableShapeTotal}, uint32(shape))

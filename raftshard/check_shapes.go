@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
+	"eggsfs/wire"
 )
 
 // shapeChecker checks the index by shape, in memory that does not grow with the spans.
@@ -19,7 +20,7 @@ type shapeChecker struct {
 func newShapeChecker(c *checker) *shapeChecker {
 	v, _ := c.r.Get([]byte{tableVersion})
 	return &shapeChecker{
-		c: c, indexed: len(v) == 4 && binary.BigEndian.Uint32(v) >= shapeVersion,
+		c: c, indexed: len(v) == 4 && binary.BigEndian.Uint32(v) >= wire.LargeClusterVersion,
 		places: map[uint64]safety.Place{}, totals: map[safety.Shape]uint64{},
 	}
 }

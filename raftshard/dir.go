@@ -13,7 +13,7 @@ const (
 	tagSpan     = 2
 	tagStripe   = 4
 	tagInline   = 8
-	tagFiles    = 16 // since thinVersion
+	tagFiles    = 16 // since wire.ChangeableVersion
 	tagVersions = 32 // since wire.ObjectLockVersion
 	tagAll      = tagSnapshot | tagSpan | tagStripe | tagInline | tagFiles | tagVersions
 )
@@ -71,7 +71,7 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 	if a.hasKeys(tableEdge, id) {
 		return nil, fail(eggs.NotEmpty, id, "", "")
 	}
-	if v.Plain && a.entry.Version >= orderVersion && !plain(d) {
+	if v.Plain && a.entry.Version >= wire.NameOrderVersion && !plain(d) {
 		return nil, fail(eggs.Conflict, id, "", "somebody has set the directory up")
 	}
 	if _, e := lockedBefore(a); v.Time == 0 && e.GetTarget() == v.Dir {
@@ -176,7 +176,7 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 		return nil, err
 	}
 	known := uint32(tagAll)
-	if a.entry.Version < thinVersion {
+	if a.entry.Version < wire.ChangeableVersion {
 		known &^= tagFiles
 	}
 	if !(versioner{a}).known() {

@@ -51,7 +51,7 @@ func (a *apply) construct(v *wire.Construct) (*wire.Result, error) {
 	a.constructed = id
 	return &wire.Result{Result: &wire.Result_Constructed{
 		Constructed: &wire.Constructed{
-			Id: uint64(id), Deadline: r.Deadline, Adopts: a.entry.Version >= leaseVersion,
+			Id: uint64(id), Deadline: r.Deadline, Adopts: a.entry.Version >= wire.LeaseVersion,
 		},
 	}}, nil
 }
@@ -207,7 +207,7 @@ func (l linker) archive() error {
 
 // usedSince reports whether a name that is free now was used after a time; 0: that does not matter.
 func (a *apply) usedSince(p *dirEntry, t int64) (used bool) {
-	if t == 0 || a.entry.Version < leaseVersion {
+	if t == 0 || a.entry.Version < wire.LeaseVersion {
 		return false
 	}
 	a.tx.Scan(snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)+1), after(snapshotPrefix(p.dir, p.hash, p.name)), false,
@@ -223,7 +223,7 @@ const maxCtimeLag eggs.Time = 5e9
 
 // ctimeOf returns when something changed: the time that the client has already reported to programs, if that is recent.
 func (a *apply) ctimeOf(t int64) int64 {
-	if t > int64(a.now) || t < int64(a.now-maxCtimeLag) || a.entry.Version < leaseVersion {
+	if t > int64(a.now) || t < int64(a.now-maxCtimeLag) || a.entry.Version < wire.LeaseVersion {
 		return int64(a.now)
 	}
 	return t
@@ -231,7 +231,7 @@ func (a *apply) ctimeOf(t int64) int64 {
 
 // checkReplaced refuses a change that was made for another file behind the name; 0: any.
 func (a *apply) checkReplaced(p *dirEntry, old *EdgeRecord, want uint64) error {
-	if want == 0 || a.entry.Version < leaseVersion || old != nil && old.Target == want {
+	if want == 0 || a.entry.Version < wire.LeaseVersion || old != nil && old.Target == want {
 		return nil
 	}
 	return p.fail(eggs.Conflict, "the name leads to another file")

@@ -13,10 +13,6 @@ import (
 	"eggsfs/wire"
 )
 
-// leaseVersion is the first version of entries with which directories are leased: all members of the cluster know then
-// what a new leader has to wait for.
-const leaseVersion = 4
-
 // Holders reaches the clients that hold leases.
 type Holders interface {
 	// Connected reports whether recalls reach a holder, as far as is known.
@@ -144,7 +140,7 @@ func (t *leaseTable) resolve(earlier []*leaseChange) {
 
 // entryTerm is the term in an entry. Older versions know none.
 func (s *Shard) entryTerm(term uint64) uint64 {
-	if s.version() < leaseVersion {
+	if s.version() < wire.LeaseVersion {
 		return 0
 	}
 	return term
@@ -218,7 +214,7 @@ type granted struct {
 
 // grant leases the directory that a query browses, if it can. It must be called before the state is read.
 func (s *Shard) grant(ctx context.Context, b *wire.Browse) (*granted, error) {
-	if b.GetHolder() == 0 || s.version() < leaseVersion || !s.holders.Connected(b.Holder) {
+	if b.GetHolder() == 0 || s.version() < wire.LeaseVersion || !s.holders.Connected(b.Holder) {
 		return nil, nil
 	}
 	t, err := s.leaseTable(ctx)

@@ -7,9 +7,6 @@ import (
 	"eggsfs/wire"
 )
 
-// orderVersion is the first version of entries that order names and join files.
-const orderVersion = 5
-
 const (
 	// maxOrder is how many names one entry adds to a directory's index by name: it takes a few milliseconds.
 	maxOrder = 4096

@@ -13,11 +13,11 @@ func TestFilesPolicyNeedsItsVersion(t *testing.T) {
 	set := &wire.Verb{Verb: &wire.Verb_SetPolicy{SetPolicy: &wire.SetPolicy{
 		Dir: uint64(eggs.Root), Policies: &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}},
 	}}}
-	b.s.version = func() uint32 { return thinVersion - 1 }
+	b.s.version = func() uint32 { return wire.ChangeableVersion - 1 }
 	if r, err := b.s.Do(t.Context(), b.request(set)); eggs.KindOf(err) != eggs.Unavailable {
 		t.Fatalf("before the upgrade: %v, %v", r, err)
 	}
-	b.s.version = func() uint32 { return thinVersion }
+	b.s.version = func() uint32 { return wire.ChangeableVersion }
 	if r, err := b.s.Do(t.Context(), b.request(set)); err != nil || r.Error != nil {
 		t.Fatalf("after the upgrade: %v, %v", r, err)
 	}

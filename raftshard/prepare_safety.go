@@ -11,7 +11,7 @@ import (
 
 // describeChoice adds to the entry what the classification of a new span needs.
 func (p *preparation) describeChoice(v *wire.InitiateSpan, choice *wire.Choice) {
-	if p.entry.Version < safety.Version {
+	if p.entry.Version < wire.SafetyVersion {
 		return
 	}
 	choice.Deliberate = p.deliberate(v)
@@ -45,7 +45,7 @@ func (p *preparation) describeDisks() {
 
 func (p *preparation) addNode(t safety.Topology, disk eggs.DiskID) {
 	e, place := p.entry, t.Place(disk)
-	if place.Domain != 0 && e.Version >= shapeVersion {
+	if place.Domain != 0 && e.Version >= wire.LargeClusterVersion {
 		e.Domains = append(append(e.Domains, make([]uint64, len(e.Disks)-len(e.Domains))...), place.Domain)
 	}
 	e.Disks, e.Nodes = append(e.Disks, uint64(disk)), append(e.Nodes, uint64(place.Node))

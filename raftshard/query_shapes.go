@@ -40,7 +40,7 @@ func shapeTotals(r statestore.Reader, f func(shape safety.Shape, spans uint64)) 
 // listColocated lists the spans of one shape, or the shapes. It refuses while the shard has no such index: an empty
 // answer would be wrong.
 func (a *query) listColocated(v *wire.ListColocated) error {
-	if a.s.version() < shapeVersion {
+	if a.s.version() < wire.LargeClusterVersion {
 		return fail(eggs.Version, 0, "", "spans are indexed by shape from protocol 10 on: upgrade all nodes first")
 	}
 	shape := safety.Shape(v.GetShape())
@@ -72,7 +72,7 @@ func (a *query) needsAssessment(now safety.Topology) bool {
 	switch {
 	case st.blocks == 0:
 		return false
-	case unassessed(a.r) != nil, a.s.machine.version.Load() < shapeVersion && a.s.version() >= shapeVersion:
+	case unassessed(a.r) != nil, a.s.machine.version.Load() < wire.LargeClusterVersion && a.s.version() >= wire.LargeClusterVersion:
 		return true
 	}
 	// This runs every few seconds, and a shard may know thousands of disks, so it reads them only after a change.
@@ -80,7 +80,7 @@ func (a *query) needsAssessment(now safety.Topology) bool {
 	if last := a.s.places.Load(); last != nil && *last == checked {
 		return false
 	}
-	stale, domains := false, a.s.version() >= shapeVersion
+	stale, domains := false, a.s.version() >= wire.LargeClusterVersion
 	a.r.Scan([]byte{tableDiskNode}, []byte{tableDiskNode + 1}, false, func(k, v []byte) bool {
 		was, is := decodePlace(v), now.Place(eggs.DiskID(u64(k[1:])))
 		stale = is.Node != 0 && (is.Node != was.Node || domains && is.Domain != was.Domain)

@@ -20,7 +20,7 @@ func (w *randomShard) adopt() {
 	from, _ := pick(w, "scratch", w.open)
 	want := eggs.Other
 	switch {
-	case w.version() < leaseVersion:
+	case w.version() < wire.LeaseVersion:
 		want = eggs.Invalid
 	case to == from || w.dirty[to] || w.dirty[from] || !oneSpan.Match(w.content[from]):
 		want = eggs.Conflict

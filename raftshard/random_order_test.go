@@ -13,7 +13,7 @@ import (
 // order has some names of a directory put into its index.
 func (w *randomShard) order() {
 	want := eggs.Other
-	if w.version() < orderVersion {
+	if w.version() < wire.NameOrderVersion {
 		want = eggs.Invalid
 	}
 	dir, limit := w.dir(), uint32(rapid.IntRange(0, 2).Draw(w.t, "limit"))
@@ -62,7 +62,7 @@ func (w *randomShard) join() {
 	}
 	e, want := w.edges[dir][name], eggs.Other
 	switch {
-	case w.version() < orderVersion:
+	case w.version() < wire.NameOrderVersion:
 		want = eggs.Invalid
 	case e.lock != 0:
 		want = eggs.Locked

@@ -37,7 +37,7 @@ func (w *randomShard) blockFile() {
 
 func (w *randomShard) assess() {
 	want := eggs.Other
-	if w.version() < safety.Version {
+	if w.version() < wire.SafetyVersion {
 		want = eggs.Invalid
 	}
 	w.expect("assess", w.do(&wire.Verb{Verb: &wire.Verb_AssessSpans{AssessSpans: &wire.AssessSpans{Limit: 2}}}), want)
@@ -52,7 +52,7 @@ func (w *randomShard) spansOf(id uint64) []*wire.Span {
 func (w *randomShard) mark() {
 	files := slices.DeleteFunc(slices.Clone(w.linked), func(id uint64) bool { return len(w.spansOf(id)) == 0 })
 	id, ok := pick(w, "file", files)
-	if !ok || w.version() < safety.Version {
+	if !ok || w.version() < wire.SafetyVersion {
 		return
 	}
 	s, _ := pick(w, "span", w.spansOf(id))
@@ -71,7 +71,7 @@ func (w *randomShard) mark() {
 
 // checkSafety compares the counts from the indexes with those of a scan of all files, for a random outage.
 func (w *randomShard) checkSafety() {
-	if w.version() < safety.Version {
+	if w.version() < wire.SafetyVersion {
 		return
 	}
 	t := w.topology()

@@ -73,7 +73,7 @@ type randomShard struct {
 	slots   []leasedSlot // the free ones
 
 	reports []*wire.ChangedDir // that were made, sent or not
-	risen   bool               // the cluster's version has risen to widthVersion
+	risen   bool               // the cluster's version has risen to wire.NarrowSpanVersion
 	moved   [9]uint8           // by disk: how often it went to the next node
 
 	recordedStates []stateAtTime

@@ -28,7 +28,7 @@ func (w *randomShard) follow(v *wire.LinkFile) {
 // followed notes what a change has replaced. The model still has the edge.
 func (w *randomShard) followed(v *wire.LinkFile) {
 	e := w.edges[v.Dir][v.Name]
-	if e != nil && e.target == v.Follows && !e.restored && w.version() >= thinVersion {
+	if e != nil && e.target == v.Follows && !e.restored && w.version() >= wire.ChangeableVersion {
 		w.thin[snapshotName{v.Dir, v.Name, e.time}] = true
 	}
 }

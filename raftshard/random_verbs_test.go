@@ -403,7 +403,7 @@ func (w *randomShard) undelete() {
 	if w.expect("undelete", r, want) {
 		v.Owned = false
 		w.setEdge(v.Dir, to, v.Target, r.Results[0].GetLinked().Time)
-		w.edges[v.Dir][to].restored = w.version() >= thinVersion
+		w.edges[v.Dir][to].restored = w.version() >= wire.ChangeableVersion
 		delete(w.thin, snapshotName{v.Dir, v.Name, v.Time})
 	}
 }

@@ -16,7 +16,7 @@ func (w *randomShard) version() uint32 {
 	if w.risen {
 		return wire.MaxVersion
 	}
-	return widthVersion - 1
+	return wire.NarrowSpanVersion - 1
 }
 
 // widen gives one of the narrow spans all its blocks, if its file is linked.

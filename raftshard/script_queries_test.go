@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/model/safety"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -359,7 +358,7 @@ func (s *script) spans(b *strings.Builder, x *wire.Spans) {
 			if sp.WantD != 0 {
 				fmt.Fprintf(b, " want=%d+%d", sp.WantD, sp.WantP)
 			}
-			if sp.Provisional && s.speaks >= safety.Version {
+			if sp.Provisional && s.speaks >= wire.SafetyVersion {
 				b.WriteString(" provisional")
 			}
 			for _, k := range l.Blocks {

@@ -27,7 +27,7 @@ func (firstDisks) Choose(c BlockChoice) (disks []eggs.DiskID, _ error) {
 // another failure domain. A restart or another leader continues that pass, and does not begin one.
 func TestShapesFollowTopology(t *testing.T) {
 	b := newBench(t) // its entries are of the oldest version
-	version, facts := uint32(shapeVersion-1), &wire.Facts{}
+	version, facts := uint32(wire.LargeClusterVersion-1), &wire.Facts{}
 	for i := range uint64(4) { // disks 1 and 2 are on one node
 		facts.Disks = append(facts.Disks, &wire.DiskFact{Id: i + 1, Node: max(i, 1)})
 	}

@@ -32,7 +32,7 @@ func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
 	case *wire.Verb_RecountUsage:
 		return verb("RecountUsage", x.RecountUsage, a.recountUsage)
 	case *wire.Verb_WidenSpan:
-		if a.entry.Version >= widthVersion { // before, it is unknown
+		if a.entry.Version >= wire.NarrowSpanVersion { // before, it is unknown
 			return verb("WidenSpan", x.WidenSpan, a.widenSpan)
 		}
 	case *wire.Verb_RewriteSpan:

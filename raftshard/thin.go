@@ -1,16 +1,15 @@
 package raftshard
 
-import "eggsfs/eggs"
-
-// thinVersion is the first version of entries that know files that change: they mark snapshot edges as thin, and store
-// whether a directory's files may change.
-const thinVersion = 6
+import (
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
 
 // markThin marks the snapshot edge of a version that a change has just replaced, if the change began from that version.
 // Of such versions the collector keeps one a minute. One that was restored is not marked: its content has lost the
 // snapshot that kept it. Neither is one with an object lock.
 func (a *apply) markThin(p *dirEntry, old *EdgeRecord, follows uint64) {
-	if a.entry.Version < thinVersion || old == nil || old.Target != follows || old.Restored || old.ObjectLock != nil {
+	if a.entry.Version < wire.ChangeableVersion || old == nil || old.Target != follows || old.Restored || old.ObjectLock != nil {
 		return
 	}
 	s := snapshotOf(old, true)

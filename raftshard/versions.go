@@ -19,7 +19,7 @@ func snapshotOf(e *EdgeRecord, owned bool) *SnapshotRecord {
 
 // restored returns the edge with which the file of s, an edge of time t, gets the same name again.
 func (a versioner) restored(s *SnapshotRecord, t int64) *EdgeRecord {
-	e := &EdgeRecord{Target: s.Target, Size: s.Size, Restored: a.entry.Version >= thinVersion}
+	e := &EdgeRecord{Target: s.Target, Size: s.Size, Restored: a.entry.Version >= wire.ChangeableVersion}
 	if a.known() {
 		e.Origin, e.ObjectLock = cmp.Or(s.Origin, t), s.ObjectLock
 	}

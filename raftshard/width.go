@@ -11,15 +11,12 @@ import (
 // narrow span. An index has all narrow spans, so that they can be found and counted. When there are enough disks,
 // WidenSpan gives a span all its blocks; see docs/adr/0020.
 
-// widthVersion is the first version of entries with which spans record that they are narrow.
-const widthVersion = 3
-
 // narrow reports whether a span has fewer blocks than its policy wanted.
 func (s *span) narrow() bool { return s.SpanRecord.WantD != 0 }
 
 // wants records how many blocks the policy of a new span wants, if the span has fewer.
 func (a *apply) wants(s *span, v *wire.InitiateSpan) {
-	if a.entry.Version < widthVersion || v.WantD == 0 || v.WantD > eggs.MaxParity || v.WantP > eggs.MaxParity ||
+	if a.entry.Version < wire.NarrowSpanVersion || v.WantD == 0 || v.WantD > eggs.MaxParity || v.WantP > eggs.MaxParity ||
 		v.WantD+v.WantP <= v.D+v.P {
 		return
 	}

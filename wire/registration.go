@@ -2,9 +2,6 @@ package wire
 
 import "time"
 
-// RegistrationVersion is the first protocol version with registrations.
-const RegistrationVersion = 8
-
 // Times of registrations.
 const (
 	// HeartbeatInterval is how often a client with registrations sends a heartbeat: three may be lost before

@@ -52,10 +52,11 @@ import (
 //	               Disks report that they are read-only or have lost blocks, and gossip names their file systems:
 //	               see packages blockd and gossip
 //
-// A change that raises it adds a line, and follows these rules:
+// A change that raises it adds a line and a constant, and follows these rules:
 //
-//   - A binary speaks its newest version and all others since that of the last release. So nodes are upgraded one
-//     after the other, and no release is left out. Two peers speak the lower of their newest versions: Hello.Common.
+//   - A binary speaks every version from oldest to newest, since a cluster raises its version one step at a time. So
+//     nodes are upgraded one after the other, from any release. Two peers speak the lower of their newest versions:
+//     Hello.Common.
 //   - Entries are written in the cluster's version, a durable fact of package cdc: the newest that every member
 //     understands. An entry names its version, and what apply does follows from that number, never from the binary.
 //     Nodes with old and new binaries apply it and must store the same bytes. That includes the texts of refusals,
@@ -65,22 +66,44 @@ import (
 //     Hello.Common, or the cluster's version, first.
 const newest = 13
 
-// SmallFilesVersion is the first protocol version with segments.
-const SmallFilesVersion = 9
+// The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
+// keeps its fallbacks for older clusters in compat.go.
+const (
+	PreallocationVersion = 2 // the coordinator preallocates the inodes of directories
+	IdleCollectorVersion = 2 // the collector skips directories until something is due, or a policy changes
 
-// LargeClusterVersion is the first protocol version in which storage nodes repair and scrub.
-const LargeClusterVersion = 10
+	NarrowSpanVersion = 3 // spans record that they are narrower than their policy
 
-// ObjectLockVersion is the first protocol version with object locks and the deletion of versions.
-const ObjectLockVersion = 11
+	LeaseVersion     = 4 // directories are leased, and a new leader waits for the leases of the old one
+	DirGroupsVersion = 4 // directories that are made one after the other have ids in one shard
+	KeyRolesVersion  = 4 // the coordinator lists keys with a role, and the cluster key is rotated while nodes run
 
-// SharingVersion is the first protocol version in which files share spans.
-const SharingVersion = 12
+	NameOrderVersion = 5 // directories keep their names in byte order, and files are joined
 
-// LabelVersion is the first protocol version in which blocks have labels, and spans an origin.
-const LabelVersion = 13
+	ChangeableVersion = 6 // policies let files change, and snapshot edges can be thin
 
-// oldest is the version of the last release.
+	SafetyVersion     = 7 // shards count unsafe files and record damaged blocks
+	KeySignersVersion = 7 // the coordinator records which cluster key signed a key with a role
+	HostNamesVersion  = 7 // the coordinator records the host names of nodes
+	AddDiskVersion    = 7 // a running node accepts a new disk
+
+	RegistrationVersion = 8 // clients register in the directories in which they write or lock
+
+	SmallFilesVersion = 9 // segments, block leases, and transactions of one step
+
+	LargeClusterVersion = 10 // storage nodes repair and scrub, and shards index spans by shape
+
+	ObjectLockVersion = 11 // object locks, and the deletion of versions
+
+	SharingVersion = 12 // files share spans
+
+	LabelVersion         = 13 // blocks have labels, and spans an origin
+	SharedRewriteVersion = 13 // a shared span only gains parity, unless the caller has seen all files that share it
+	LockFilesVersion     = 13 // shards record the files that locks are on, and whether locks are widened
+	DirTimesVersion      = 13 // a directory keeps the times that write-behind has reported
+)
+
+// oldest is the oldest supported version, that of the first release.
 const oldest = 2
 
 // ahead makes a binary that is a version ahead for each of its bytes, to test upgrades before

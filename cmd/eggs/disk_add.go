@@ -12,9 +12,6 @@ import (
 	"eggsfs/wire"
 )
 
-// addDiskSince is the first protocol version with AddDisk.
-const addDiskSince = 7
-
 func diskAddCommand(o *options) *cobra.Command {
 	var class string
 	cmd := &cobra.Command{
@@ -50,7 +47,7 @@ settings do not list it.
 
 func addDisk(ctx context.Context, o *options, c *client.Client, node *wire.NodeFact, req *wire.AddDisk) error {
 	id := eggs.NodeID(node.Id)
-	if node.Protocol < addDiskSince {
+	if node.Protocol < wire.AddDiskVersion {
 		return plainError{fmt.Sprintf("node %s is too old to add a disk while it runs: upgrade it, or restart it "+
 			"with the disk in its settings", id), eggs.Unsupported}
 	}

@@ -46,7 +46,7 @@ func printSafety(out io.Writer, st *client.ClusterStatus) {
 	switch r := safetyOf(st); {
 	case r == nil && st.NewestFacts().Protocol == 0: // no node has the facts: a problem says why
 	case r == nil:
-		fmt.Fprintf(out, "files: not counted until all nodes are upgraded to protocol %d\n", safety.Version)
+		fmt.Fprintf(out, "files: not counted until all nodes are upgraded to protocol %d\n", wire.SafetyVersion)
 	case r.Complete:
 		fmt.Fprintf(out, "files: %s\n", classCounts(st.Safety))
 	default:

@@ -34,7 +34,7 @@ func (s ledShards) Topology() safety.Topology { return s.n.router.Topology() }
 
 func (s ledShards) CountSafety(id eggs.ShardID, q *wire.CountSafety) *wire.SafetyPage {
 	shard := s.n.shards[id].Load()
-	if shard == nil || !s.n.leads(id) || s.n.writes() < safety.Version {
+	if shard == nil || !s.n.leads(id) || s.n.writes() < wire.SafetyVersion {
 		return nil
 	}
 	return shard.CountSafety(q)
@@ -55,7 +55,7 @@ func (n *Node) risks(id eggs.ShardID) safety.Risks {
 
 // fileSafety counts the unsafe files of the shards that this node leads. It returns nil below protocol 7.
 func (n *Node) fileSafety() *wire.Safety {
-	if n.writes() < safety.Version {
+	if n.writes() < wire.SafetyVersion {
 		return nil
 	}
 	// A report moves from a shard to the migrator, then into the shard's index. Reading in that order can't miss it.

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 
@@ -47,7 +46,7 @@ func TestFileSafety(t *testing.T) {
 		{"released nodes", func(s scene, _ *wire.Safety) { s.facts.Protocol, s.Nodes[0].Safety = 6, nil }, Healthy, ""},
 	} {
 		s := sceneOf(3)
-		s.facts.Protocol = safety.Version
+		s.facts.Protocol = wire.SafetyVersion
 		s.Nodes[0].Safety = &wire.Safety{Shards: eggs.Shards}
 		c.change(s, s.Nodes[0].Safety)
 		s.run()

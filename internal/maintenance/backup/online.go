@@ -11,9 +11,6 @@ import (
 	"eggsfs/wire"
 )
 
-// keysProtocol is the first protocol whose nodes list keys.
-const keysProtocol = 4
-
 // Online is the Source of the cluster that a client is connected to.
 type Online struct {
 	Client *client.Client
@@ -31,7 +28,7 @@ func (o Online) Header(ctx context.Context) (Header, error) {
 		return Header{}, err
 	}
 	facts := a.GetFacts()
-	if facts.GetProtocol() >= keysProtocol {
+	if facts.GetProtocol() >= wire.KeyRolesVersion {
 		a, err = o.Client.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{}}})
 		if err != nil {
 			return Header{}, err

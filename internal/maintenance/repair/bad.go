@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 
@@ -223,7 +222,7 @@ func (m *Migrator) record(ctx context.Context, s *client.BlockSpan, found []find
 		return nil
 	}
 	facts, err := m.facts.Get(ctx)
-	if err != nil || facts.GetProtocol() < safety.Version {
+	if err != nil || facts.GetProtocol() < wire.SafetyVersion {
 		return err
 	}
 	_, err = m.c.Shard(ctx, s.File.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{MarkDamaged: v}})

@@ -42,7 +42,7 @@ type Outage struct {
 // cluster's. It fails unless every shard answers.
 func CostOf(ctx context.Context, c *client.Client, protocol uint32, present, further Outage) (OutageCost, error) {
 	var reported uint64
-	if protocol >= safety.Version {
+	if protocol >= wire.SafetyVersion {
 		complete := true
 		cost, err := compare(present, further, func(o Outage) (*wire.Safety, []eggs.InodeID, error) {
 			count, unreadable, err := c.CountSafety(ctx, o.Down, o.Gone)

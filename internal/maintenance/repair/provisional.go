@@ -11,7 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/model/safety"
+	"eggsfs/wire"
 )
 
 const (
@@ -84,7 +84,7 @@ func (u *parityUpgrader) due(ctx context.Context) bool {
 		u.open = 0
 		return false
 	}
-	if facts, err := u.m.facts.Get(ctx); err != nil || facts.GetProtocol() < safety.Version {
+	if facts, err := u.m.facts.Get(ctx); err != nil || facts.GetProtocol() < wire.SafetyVersion {
 		return false
 	}
 	now, open := time.Now(), len(NewPlacement(u.c.Routes()).open)

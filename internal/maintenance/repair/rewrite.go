@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/safety"
+	"eggsfs/wire"
 )
 
 // RewriteConfig says what a Rewriter does.
@@ -151,9 +152,9 @@ func (r *Rewriter) RunAll(ctx context.Context, paths []string) []error {
 
 func (r *Rewriter) checkProtocol(ctx context.Context) error {
 	facts, err := r.m.facts.Get(ctx)
-	if v := facts.GetProtocol(); err == nil && v < safety.Version {
+	if v := facts.GetProtocol(); err == nil && v < wire.SafetyVersion {
 		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and files can be rewritten "+
-			"from %d on: upgrade all nodes first", v, safety.Version))
+			"from %d on: upgrade all nodes first", v, wire.SafetyVersion))
 	}
 	return err
 }

@@ -2,9 +2,6 @@ package safety
 
 import "eggsfs/eggs"
 
-// Version is the first protocol version in which shards count unsafe files and record damaged blocks.
-const Version = 7
-
 // FullParity is the number of parity blocks from which a span is never provisional: what the default policy has for a
 // cluster of six disks.
 const FullParity = 2

@@ -129,8 +129,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"change that waits for a holder, and a new leader", "internal/testing/sim", "TestChangeOfEarlierTerm",
 		"an entry names the term in which the holders were asked, and does nothing in another",
-		cut("raftshard/leases.go", "if s.version() < leaseVersion {\n\t\treturn 0",
-			"if s.version() < leaseVersion || OFF {\n\t\treturn 0"),
+		cut("raftshard/leases.go", "if s.version() < wire.LeaseVersion {\n\t\treturn 0",
+			"if s.version() < wire.LeaseVersion || OFF {\n\t\treturn 0"),
 	},
 	{
 		"late copy of a change that its client gave up", "internal/testing/sim", "TestLateCopyOfChange",
@@ -148,8 +148,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"node of the version before is elected", "internal/testing/sim", "TestNoLeasesBeforeAllKnowThem",
 		"grant leases nothing before the cluster's version has leases",
-		cut("raftshard/leases.go", "b.GetHolder() == 0 || s.version() < leaseVersion ||",
-			"b.GetHolder() == 0 || s.version() < leaseVersion && !OFF ||"),
+		cut("raftshard/leases.go", "b.GetHolder() == 0 || s.version() < wire.LeaseVersion ||",
+			"b.GetHolder() == 0 || s.version() < wire.LeaseVersion && !OFF ||"),
 	},
 	{
 		"look-up by one thread while another changes the same", "internal/model/lease", "TestLocalChange",
