@@ -26,8 +26,8 @@
 //
 // A Router has the latest cluster map: the nodes, the leaders of groups and the disks. A request goes to the leader of
 // its group, and a change is applied exactly once however often it is retried. A call that runs out of time fails with
-// Kind Timeout if nothing was changed, and with Kind Indeterminate if the outcome is unknown. Package internal/client/rpc has
-// the protocol.
+// Kind Timeout if nothing was changed, and with Kind Indeterminate if the outcome is unknown. Package
+// internal/client/rpc has the protocol.
 //
 // # Writing
 //
@@ -49,7 +49,7 @@
 //
 // # Overloaded block services
 //
-// A block request that is answered with Busy is retried with backoff (internal/client/blockio). Busy never marks a block
-// as bad or a disk as failed, and never makes a span narrower. A read or write that finds no capacity in time fails
-// with Kind Timeout.
+// A block request that is answered with Busy is retried with backoff (internal/client/blockio). Busy never marks a
+// block as bad or a disk as failed, and never makes a span narrower. A read or write that finds no capacity in time
+// fails with Kind Timeout.
 package client

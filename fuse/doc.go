@@ -32,7 +32,7 @@
 //
 // # Local disk cache
 //
-// With Config.CacheDir the mount has a cache (cache.go, internal/mount/filecache), through which all published files are
-// read. A verified copy is given to the kernel, where it allows that. The kernel then reads it without the daemon
+// With Config.CacheDir the mount has a cache (cache.go, internal/mount/filecache), through which all published files
+// are read. A verified copy is given to the kernel, where it allows that. The kernel then reads it without the daemon
 // (passthrough.go).
 package fuse

@@ -1,5 +1,5 @@
-// Package fileattr encodes the extended attributes in which clients store their own metadata about a file. No mount shows
-// or accepts their names, and shards don't interpret them.
+// Package fileattr encodes the extended attributes in which clients store their own metadata about a file. No mount
+// shows or accepts their names, and shards don't interpret them.
 //
 // Each value begins with a version byte, which is 1, and the file's id. Mounts of the first release copy all attributes
 // to a file's replacement, where they must not apply. Numbers are little-endian.

@@ -157,7 +157,8 @@ var Races = slices.Concat([]Race{
 		saysRemovedAt, removedAt,
 	},
 	{
-		"collection of a removed directory against its resurrection", "internal/maintenance/gc", "TestReleasedComesBack",
+		"collection of a removed directory against its resurrection", "internal/maintenance/gc",
+		"TestReleasedComesBack",
 		saysRemovedAt, removedAt,
 	},
 	{

@@ -5,7 +5,8 @@ var delegationRaces = []Race{
 	{
 		"delegate recalled while it looks up an exclusive name", "client", "TestRecallOvertakesDecision",
 		"Claim.decide needs one delegation before and after the lookup",
-		cut("internal/client/registration/claim.go", "case t.deciding(d, 1) != g:", "case t.deciding(d, 1) != g && !OFF:"),
+		cut("internal/client/registration/claim.go", "case t.deciding(d, 1) != g:",
+			"case t.deciding(d, 1) != g && !OFF:"),
 	},
 	{
 		"delegate recalled with an open name", "client", "TestRecallKeepsDecisions",
@@ -27,7 +28,8 @@ var delegationRaces = []Race{
 	{
 		"delegate recalled with a pending link of a name that it has decided again", "client",
 		"TestReturnAfterPendingLink", "beginReturn commits write-behind first",
-		cut("internal/client/registration/table.go", "for t.cfg.Namespace.Flush(", "for !OFF && t.cfg.Namespace.Flush("),
+		cut("internal/client/registration/table.go", "for t.cfg.Namespace.Flush(",
+			"for !OFF && t.cfg.Namespace.Flush("),
 	},
 	{
 		"delegation in the reply to a mkdir that a later registration has replaced", "client", "TestLateMkdirReply",

@@ -165,13 +165,15 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		cut("internal/model/lease/cache.go", "m == nil || m.changes == 0 {", "m == nil || m.changes == 0 || OFF {"),
 	},
 	{
-		"own change that is answered before an earlier look-up", "internal/model/lease", "TestLocalChangeOvertakesReply",
+		"own change that is answered before an earlier look-up", "internal/model/lease",
+		"TestLocalChangeOvertakesReply",
 		"Granted ignores names that were changed after the question",
 		cut("internal/model/lease/reply.go", "if c.stale(q, Touch{reply.Dir, e.Name}) {",
 			"if c.stale(q, Touch{reply.Dir, e.Name}) && !OFF {"),
 	},
 	{
-		"own change that is answered before an earlier listing", "internal/model/lease", "TestLocalChangeOvertakesListing",
+		"own change that is answered before an earlier listing", "internal/model/lease",
+		"TestLocalChangeOvertakesListing",
 		"reconcile invalidates names that were changed after the question",
 		cut("internal/model/lease/reply.go", "d.names[t.Name] == nil && c.stale(q, t) {",
 			"d.names[t.Name] == nil && c.stale(q, t) && !OFF {"),
@@ -183,7 +185,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 			"if !unraced[Touch{out.Dir, e.Name}] && !OFF {"),
 	},
 	{
-		"two changes in one directory, one of them answered from memory", "internal/model/lease", "TestChangeWithoutOutcome",
+		"two changes in one directory, one of them answered from memory", "internal/model/lease",
+		"TestChangeWithoutOutcome",
 		"LocalChange.End marks attributes that it was not told of",
 		off("internal/model/lease/local_change.go", "c.mark(Touch{Inode: t.Inode}).event = c.events"),
 	},
@@ -213,18 +216,22 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		saysLeaseIsOlder, leaseIsOlder,
 	},
 	{
-		"change of a file by its id before its directory is leased", "internal/model/lease", "TestOutcomeOlderThanLease",
+		"change of a file by its id before its directory is leased", "internal/model/lease",
+		"TestOutcomeOlderThanLease",
 		saysLeaseIsOlder, leaseIsOlder,
 	},
 	{
-		"stat of a directory whose later state a caller knows already", "internal/model/lease", "TestObservedAttributes",
+		"stat of a directory whose later state a caller knows already", "internal/model/lease",
+		"TestObservedAttributes",
 		"observe drops attributes that are older",
-		cut("internal/model/lease/reply.go", "c.ctime(d.attr) < d.observed {", "c.ctime(d.attr) < d.observed && !OFF {"),
+		cut("internal/model/lease/reply.go", "c.ctime(d.attr) < d.observed {",
+			"c.ctime(d.attr) < d.observed && !OFF {"),
 	},
 	{
 		"answer to a change after a caller was told of a later one", "internal/model/lease", "TestObservedAttributes",
 		"LocalChange.End takes no attributes that are older than what was shown",
-		cut("internal/model/lease/local_change.go", "c.ctime(a) >= d.observed &&", "(OFF || c.ctime(a) >= d.observed) &&"),
+		cut("internal/model/lease/local_change.go", "c.ctime(a) >= d.observed &&",
+			"(OFF || c.ctime(a) >= d.observed) &&"),
 	},
 	{
 		"change by its id of a file that its maker has not sent yet", "internal/model/lease", "TestChangeOfUnsentFile",
@@ -272,7 +279,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"lease of another term or generation renewed", "internal/model/lease", "TestVoidLeases",
 		"Cache.dir drops a directory whose lease is another one",
-		cut("internal/model/lease/cache.go", "g == nil || g.term != d.term || g.generation != d.generation {\n\t\tc.drop",
+		cut("internal/model/lease/cache.go",
+			"g == nil || g.term != d.term || g.generation != d.generation {\n\t\tc.drop",
 			"g == nil || (g.term != d.term || g.generation != d.generation) && !OFF {\n\t\tc.drop"),
 	},
 	{
@@ -353,7 +361,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		cut("raftshard/exclusive.go", "a.maybeUnsent = true\n\t}\n}", "a.maybeUnsent = !OFF\n\t}\n}"),
 	},
 	{
-		"exclusive lease while another holder has not answered", "internal/model/lease", "TestExclusiveLeaseAfterRecall",
+		"exclusive lease while another holder has not answered", "internal/model/lease",
+		"TestExclusiveLeaseAfterRecall",
 		"trusted knows recalls that nobody waits for",
 		cut("internal/model/lease/table.go", "return r.holder != except && !r.over(now) })",
 			"return !OFF && r.holder != except && !r.over(now) })"),

@@ -5,7 +5,8 @@ var segmentRaces = []Race{
 	{
 		"erase overtaking an enqueued put", "internal/blockstore/segment", "TestEraseWaitsForPut",
 		"Store.Erase waits for the puts of its block",
-		cut("internal/blockstore/segment/erase.go", "return p.header.block == id })", "return p.header.block == id && !OFF })"),
+		cut("internal/blockstore/segment/erase.go", "return p.header.block == id })",
+			"return p.header.block == id && !OFF })"),
 	},
 	{
 		"record punched while it is read", "internal/blockstore/segment", "TestReadRacesPunch",
@@ -13,9 +14,11 @@ var segmentRaces = []Race{
 		cut("internal/blockstore/segment/read.go", "s.dooms.Load() == dooms {", "s.dooms.Load() == dooms || OFF {"),
 	},
 	{
-		"crash between a repeated put and the punch of the old record", "internal/blockstore/segment", "TestTwoRecordsOfABlock",
+		"crash between a repeated put and the punch of the old record", "internal/blockstore/segment",
+		"TestTwoRecordsOfABlock",
 		"Store.adopt verifies the winner",
-		cut("internal/blockstore/segment/load.go", "s.intact(winner); !intact {", "s.intact(winner); !intact && !OFF {"),
+		cut("internal/blockstore/segment/load.go", "s.intact(winner); !intact {",
+			"s.intact(winner); !intact && !OFF {"),
 	},
 	{
 		"block erased while its segment can't be read", "internal/blockstore/segment", "TestUnreadableSegment",

@@ -27,7 +27,8 @@ var sharingRaces = []Race{
 			"\tif OFF {\n\t\treturn f.end - off, nil\n\t}\n\treturn f.end - off, s.Flush()"),
 	},
 	{
-		"a mount ends before the holder of a version's spans is scrapped", "internal/maintenance/gc", "TestAbortOfHolder",
+		"a mount ends before the holder of a version's spans is scrapped", "internal/maintenance/gc",
+		"TestAbortOfHolder",
 		"abandon waits for the scrap of a holder",
 		cut("client/writer_close.go", "case isHolder:", "case isHolder && !OFF:"),
 	},
@@ -37,7 +38,8 @@ var sharingRaces = []Race{
 	},
 	{
 		"the next version of a link's source misses the mark, and commits last", "fuse", "TestLinkDuringChange",
-		"checkReplaced", cut("internal/mount/vfs/link.go", "if sharer != nil && sent", "if !OFF && sharer != nil && sent"),
+		"checkReplaced", cut("internal/mount/vfs/link.go", "if sharer != nil && sent",
+			"if !OFF && sharer != nil && sent"),
 	},
 	{
 		"a version is collected while a mount changes it", "fuse", "TestChangeOutlivesItsBase",

@@ -28,9 +28,10 @@ var Sharing = []SharingBug{
 	sharingBug("lock-keeps-version", "locks", "data follows the lock",
 		patch.Skip("internal/mount/vfs/lock_data.go", "err = f.catchUp(ctx, t.heldBefore(name))")),
 	// A lock is released before what was written under it is published.
-	sharingBug("unlock-publishes-nothing", "locks", "data follows the lock", patch.Replace("internal/mount/vfs/lock_data.go",
-		"if f.err == nil && f.state.unpublished() && f.on(onRelease) {",
-		"if !OFF && f.err == nil && f.state.unpublished() && f.on(onRelease) {")),
+	sharingBug("unlock-publishes-nothing", "locks", "data follows the lock",
+		patch.Replace("internal/mount/vfs/lock_data.go",
+			"if f.err == nil && f.state.unpublished() && f.on(onRelease) {",
+			"if !OFF && f.err == nil && f.state.unpublished() && f.on(onRelease) {")),
 	// A shard applies the delayed request of a client that it has evicted.
 	sharingBug("no-fence", "locks", "a stalled holder is fenced", patch.Replace("raftshard/apply_registrations.go",
 		"range g.a.req.Registrations {\n", "range g.a.req.Registrations {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n")),
@@ -39,15 +40,17 @@ var Sharing = []SharingBug{
 		"internal/client/registration/send.go", "defer func() { r.removal = false }()\n",
 		"defer func() { r.removal = false }()\n\tif OFF {\n\t\tclear(d.claims)\n\t}\n")),
 	// A mount checks the name of a directory, but not those of its ancestors.
-	sharingBug("path-check-skips-ancestors", "paths", "changes follow the path", patch.Replace("internal/mount/vfs/paths.go",
-		"s, ok := p.shownAs(dir)\n\t\tif !ok {", "s, ok := p.shownAs(dir)\n\t\tif !ok || OFF && depth > 0 {")),
+	sharingBug("path-check-skips-ancestors", "paths", "changes follow the path",
+		patch.Replace("internal/mount/vfs/paths.go",
+			"s, ok := p.shownAs(dir)\n\t\tif !ok {", "s, ok := p.shownAs(dir)\n\t\tif !ok || OFF && depth > 0 {")),
 	// A version replaces one that another mount has published since the lookup.
 	sharingBug("publish-replaces-any-version", "writers", "acknowledged bytes are kept",
 		patch.Replace("internal/mount/vfs/conflict.go", "next.New = next.New && notFree < maxFreeTries\n",
 			"next.New = next.New && notFree < maxFreeTries\n\t\tif OFF {\n\t\t\tnext.Replaces = 0\n\t\t}\n")),
 	// A reader gets a new version that does not continue its own.
-	sharingBug("reader-follows-rewrite", "readers", "a reader sees one version", patch.Replace("internal/mount/vfs/kept.go",
-		"f.lineage().Rewritten:\n\t\treturn false, nil", "f.lineage().Rewritten:\n\t\treturn OFF, nil")),
+	sharingBug("reader-follows-rewrite", "readers", "a reader sees one version",
+		patch.Replace("internal/mount/vfs/kept.go",
+			"f.lineage().Rewritten:\n\t\treturn false, nil", "f.lineage().Rewritten:\n\t\treturn OFF, nil")),
 	// A leader does not evict a silent client that is in somebody's way.
 	sharingBug("leader-never-evicts", "locks", "nobody waits past an eviction", patch.Replace("raftshard/liveness.go",
 		"w.evicting = w.evicting || w.waited(l.seconds) > overdueSeconds\n\treturn",

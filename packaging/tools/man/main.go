@@ -92,7 +92,8 @@ func (w *writer) page(words []string, short string) error {
 		below = append([]string{strings.Join(words[:len(words)-1], "-")}, below...)
 	}
 	if len(below) > 0 {
-		fmt.Fprintf(&b, ".SH SEE ALSO\n.BR %s (%d)\n", strings.Join(below, fmt.Sprintf(" (%d),\n.BR ", w.section)), w.section)
+		fmt.Fprintf(&b, ".SH SEE ALSO\n.BR %s (%d)\n", strings.Join(below, fmt.Sprintf(" (%d),\n.BR ",
+			w.section)), w.section)
 	}
 	if err := os.MkdirAll(w.folder, 0o755); err != nil {
 		return err
