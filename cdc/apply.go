@@ -83,7 +83,7 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	if e := validate(r); e != nil {
 		return applied{reply: &wire.CdcReply{Error: e}}
 	}
-	if _, ok := r.Op.(*wire.CdcRequest_PutKey); ok && a.version < wire.KeyRolesVersion { // nodes before know no such request
+	if _, ok := r.Op.(*wire.CdcRequest_PutKey); ok && a.version < wire.KeyRolesVersion { // unknown to older nodes
 		return applied{reply: refused("cdc.PutKey", eggs.Version, 0, "",
 			"some nodes don't know keys with less power yet: upgrade them first")}
 	}

@@ -72,7 +72,8 @@ func (a *query) needsAssessment(now safety.Topology) bool {
 	switch {
 	case st.blocks == 0:
 		return false
-	case unassessed(a.r) != nil, a.s.machine.version.Load() < wire.LargeClusterVersion && a.s.version() >= wire.LargeClusterVersion:
+	case unassessed(a.r) != nil,
+		a.s.machine.version.Load() < wire.LargeClusterVersion && a.s.version() >= wire.LargeClusterVersion:
 		return true
 	}
 	// This runs every few seconds, and a shard may know thousands of disks, so it reads them only after a change.

@@ -9,7 +9,8 @@ import (
 // Of such versions the collector keeps one a minute. One that was restored is not marked: its content has lost the
 // snapshot that kept it. Neither is one with an object lock.
 func (a *apply) markThin(p *dirEntry, old *EdgeRecord, follows uint64) {
-	if a.entry.Version < wire.ChangeableVersion || old == nil || old.Target != follows || old.Restored || old.ObjectLock != nil {
+	if a.entry.Version < wire.ChangeableVersion || old == nil || old.Target != follows ||
+		old.Restored || old.ObjectLock != nil {
 		return
 	}
 	s := snapshotOf(old, true)

@@ -16,8 +16,8 @@ func (s *span) narrow() bool { return s.SpanRecord.WantD != 0 }
 
 // wants records how many blocks the policy of a new span wants, if the span has fewer.
 func (a *apply) wants(s *span, v *wire.InitiateSpan) {
-	if a.entry.Version < wire.NarrowSpanVersion || v.WantD == 0 || v.WantD > eggs.MaxParity || v.WantP > eggs.MaxParity ||
-		v.WantD+v.WantP <= v.D+v.P {
+	if a.entry.Version < wire.NarrowSpanVersion || v.WantD == 0 || v.WantD > eggs.MaxParity ||
+		v.WantP > eggs.MaxParity || v.WantD+v.WantP <= v.D+v.P {
 		return
 	}
 	s.SpanRecord.WantD, s.SpanRecord.WantP = v.WantD, v.WantP
