@@ -10,62 +10,96 @@ import (
 	"testing"
 )
 
-func match(pattern, dir string) bool {
-	if p, ok := strings.CutSuffix(pattern, "/..."); ok {
-		return dir == p || strings.HasPrefix(dir, p+"/")
-	}
-	return pattern == dir
-}
-
-func ruleFor(dir string) (Rule, bool) {
-	for _, r := range Rules {
-		if match(r.Package, dir) {
-			return r, true
+// matches reports whether one of the patterns names a package.
+func matches(patterns []string, dir string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		if p, ok := strings.CutSuffix(pattern, "/..."); ok {
+			return dir == p || strings.HasPrefix(dir, p+"/")
 		}
-	}
-	return Rule{}, false
-}
-
-func mayImport(r Rule, dir, target string) bool {
-	if dir == target {
-		return true
-	}
-	return slices.ContainsFunc(r.May, func(m string) bool {
-		return m == "*" && target != "fuse" && !strings.HasPrefix(target, "cmd/") || match(m, target)
+		return pattern == dir
 	})
 }
 
-// TestImports fails for an import that rules.go does not allow. Packages that should not know each other stay
+// layerOf returns the index of a package's layer, or -1.
+func layerOf(dir string) int {
+	return slices.IndexFunc(Layers, func(l Layer) bool { return matches(l.Packages, dir) })
+}
+
+// refusal returns the reason why the package in dir may not have an import, or "".
+func refusal(dir, importPath string) string {
+	target, ours := strings.CutPrefix(importPath, module+"/")
+	if importPath == module { // the package at the root
+		target, ours = ".", true
+	}
+	for _, b := range Bans {
+		if matches(b.Packages, dir) && dir != b.Except && matches(b.Imports, target) {
+			return b.Reason
+		}
+	}
+	from, to := layerOf(dir), layerOf(target)
+	switch {
+	case from < 0:
+		return "the package belongs to no layer in internal/testing/arch/rules.go"
+	case !ours || from == to:
+		return ""
+	case to >= 0 && (slices.Contains(Layers[from].May, Layers[to].Name) || matches(Layers[from].May, target)):
+		return ""
+	}
+	return Layers[from].Reason
+}
+
+// TestImports fails for an import that rules.go does not allow. Subsystems that should not know each other stay
 // independent.
 func TestImports(t *testing.T) {
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
 		dir := filepath.ToSlash(filepath.Dir(rel))
-		r, ok := ruleFor(dir)
-		if !ok {
-			t.Errorf("%s: package %s has no rule in internal/testing/arch/rules.go", rel, dir)
-			return
-		}
 		for _, imp := range file.Imports {
 			path, _ := strconv.Unquote(imp.Path.Value)
-			target, ours := strings.CutPrefix(path, module+"/")
-			if path == module { // the package at the root
-				target, ours = ".", true
-			}
-			if ours && !mayImport(r, dir, target) {
-				t.Errorf("%s: %s may not import %s: %s", set.Position(imp.Pos()), dir, target, r.Reason)
+			if reason := refusal(dir, path); reason != "" {
+				t.Errorf("%s: %s may not import %s: %s", set.Position(imp.Pos()), dir, path, reason)
 			}
 		}
 	})
 }
 
+// TestImportsPointDownwards checks that the table itself allows no cycle between layers.
+func TestImportsPointDownwards(t *testing.T) {
+	for i, l := range Layers {
+		for _, name := range l.May {
+			to := slices.IndexFunc(Layers, func(l Layer) bool { return l.Name == name })
+			if to < 0 {
+				to = layerOf(name)
+			}
+			if to <= i {
+				t.Errorf("%s may import %s, which is not below it", l.Name, name)
+			}
+		}
+	}
+}
+
 // TestImportRuleSeesViolation shows that TestImports can fail.
 func TestImportRuleSeesViolation(t *testing.T) {
-	r, _ := ruleFor("raftshard")
-	if mayImport(r, "raftshard", "client") || mayImport(r, "raftshard", "cdc") {
-		t.Fatal("raftshard may import client or cdc, it says")
-	}
-	r, _ = ruleFor("internal/node")
-	if !mayImport(r, "internal/node", "raftshard") || mayImport(r, "internal/node", "fuse") {
-		t.Fatal("the star of node is wrong")
+	for _, c := range []struct {
+		dir, path string
+		allowed   bool
+	}{
+		{"raftshard", "eggsfs/client", false},
+		{"raftshard", "eggsfs/cdc", false},
+		{"raftshard", "eggsfs/internal/raft/raftgroup", false},
+		{"raftshard", "eggsfs/internal/raft/statestore", true},
+		{"internal/node", "eggsfs/raftshard", true},
+		{"internal/node", "eggsfs/fuse", false},
+		{"internal/node", "eggsfs/internal/testing/wait", false},
+		{"internal/maintenance/gc", "eggsfs/raftshard", false},
+		{"internal/maintenance/salvage", "eggsfs/raftshard", true},
+		{"internal/mount/vfs", "github.com/hanwen/go-fuse/v2/fuse", false},
+		{"fuse", "github.com/hanwen/go-fuse/v2/fuse", true},
+		{"fuse", "eggsfs/wire", false},
+		{"jepsen/harness", "eggsfs/internal/node", false},
+		{"internal/new", "os", false},
+	} {
+		if reason := refusal(c.dir, c.path); (reason == "") != c.allowed {
+			t.Errorf("%s imports %s: the refusal is %q, and allowed should be %v", c.dir, c.path, reason, c.allowed)
+		}
 	}
 }

@@ -10,12 +10,14 @@ import (
 	"testing"
 )
 
-// hasTest reports whether a package has a test. Its name may leave out "internal/".
+// hasTest reports whether a package has a test. A package below internal/ may be named without its folders.
 func hasTest(t *testing.T, pkg, name string) bool {
 	t.Helper()
 	files, _ := filepath.Glob(filepath.Join(root(t), pkg, "*_test.go"))
-	inner, _ := filepath.Glob(filepath.Join(root(t), "internal", pkg, "*_test.go"))
-	files = append(files, inner...)
+	for _, above := range []string{"internal", "internal/*"} {
+		inner, _ := filepath.Glob(filepath.Join(root(t), above, pkg, "*_test.go"))
+		files = append(files, inner...)
+	}
 	return slices.ContainsFunc(files, func(f string) bool {
 		b, err := os.ReadFile(f)
 		return err == nil && strings.Contains(string(b), "\nfunc "+name+"(t *testing.T)")

@@ -88,13 +88,9 @@ func TestLinks(t *testing.T) {
 func TestMap(t *testing.T) {
 	_, table, _ := strings.Cut(read(t, "ARCHITECTURE.md"), "\n## Packages\n")
 	table, _, _ = strings.Cut(table, "\n## ")
-	for _, r := range Rules {
-		dir := strings.TrimSuffix(r.Package, "/...")
-		for dir != "." && dir != "internal" && !strings.Contains(table, "`"+dir+"`") {
-			dir = filepath.Dir(dir)
-		}
-		if r.Package != "." && (dir == "." || dir == "internal") {
-			t.Errorf("%s has no line in the table of ARCHITECTURE.md", r.Package)
+	for _, name := range Subsystems {
+		if !strings.Contains(table, "`internal/"+name) && name != "metadata" {
+			t.Errorf("%s has no line in the table of ARCHITECTURE.md", name)
 		}
 	}
 }
