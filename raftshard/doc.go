@@ -112,8 +112,8 @@
 //
 // # Invariants
 //
-// Check checks the system's invariants that one shard can see, by the numbers of docs/reliability.md. It trusts what
-// its edges and inodes say of other shards.
+// Check checks the system's invariants that one shard can see, by the numbers of docs/internals/testing.md. It trusts
+// what its edges and inodes say of other shards.
 //
 // Invariants 1 (at most one current edge of a name) and 16 for linked files hold by the layout: a name has one key,
 // and a linked file has no span state.
