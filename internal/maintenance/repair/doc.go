@@ -11,10 +11,10 @@
 //	CostOf               counts the files that depend on some disks
 //	Scrubber             has disks verify all their blocks, and reports the bad ones to a Migrator
 //
-// Run does the first three, in that order of urgency. Within the first, the most damaged spans come first (migrate.go).
+// Run does the first three, in that order of urgency. Within the first, the most damaged spans come first (rebuild.go).
 // It also moves blocks from the fullest disks to the emptiest (rebalance.go; docs/adr/0040).
 //
-// The leader of a shard finds the work. Since protocol 10 it has storage nodes do it (dispatch.go): their
+// The leader of a shard finds the work. Since protocol 10 it has storage nodes do it (dispatcher.go): their
 // Migrator.Serve reads and writes the blocks (worker.go; docs/adr/0039).
 //
 // A new block is written as part of a scratch file, and its shard then swaps it with the old one in one step, if the
@@ -23,7 +23,7 @@
 //
 // The package is an ordinary user of client, without special privileges. It persists nothing: the shards have indexes
 // of the files on each disk, of damaged files, and of narrow and crowded spans (shapes.go). A reported block is
-// verified by its disk before the shard records it as damaged (bad.go).
+// verified by its disk before the shard records it as damaged (reports.go).
 //
 // What it does not do: choose disks for new spans (package node), and decide that a disk is retired (the coordinator's
 // facts, package clusterfacts).

@@ -109,7 +109,7 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "first-span", // only the first span of a file is moved off a retired disk
-		Cuts: patch.Replace("internal/maintenance/repair/file.go", "&& !bad {",
+		Cuts: patch.Replace("internal/maintenance/repair/rebuild_file.go", "&& !bad {",
 			"&& !bad || s.Offset > 0 && OFF {"),
 	},
 	{
