@@ -92,7 +92,8 @@ func TestDrainOfReadOnlyDisk(t *testing.T) {
 	want(0, 1, "draining")
 	w.SetDisk(ctx, c, failed, "draining")
 	w.SetDisk(ctx, c, sound, "draining")
-	_, err = repair.NewMigrator(repair.MigratorConfig{Client: c}).Once(ctx, nil)
+	worker := repair.NewWorker(c, repair.WorkerConfig{})
+	err = repair.NewScheduler(c, repair.AllShards{}, worker, repair.SchedulerConfig{}).Once(ctx, nil)
 	require.NoError(t, err)
 	want(0, 0, "drained")
 	if why := want(1, 1, "draining").slow(); !strings.Contains(why, "which disk "+failed.String()+" can't do") {

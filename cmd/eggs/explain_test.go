@@ -24,10 +24,12 @@ func TestExplainAgreesWithShards(t *testing.T) {
 	}
 	_, err := explain(ctx, c, "/f", false, true)
 	require.NoError(t, err)
-	m := repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Bad: func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(eggs.Root.Shard()).TakeBad() },
-	})
-	if _, err := m.Once(ctx, nil); err == nil {
+	worker := repair.NewWorker(c, repair.WorkerConfig{})
+	scheduler := repair.NewScheduler(c, repair.AllShards{}, worker, repair.SchedulerConfig{})
+	for _, b := range w.Shard(eggs.Root.Shard()).TakeBad() {
+		scheduler.Report(b)
+	}
+	if err := scheduler.Once(ctx, nil); err == nil {
 		t.Fatal("a lost span was repaired")
 	}
 	all, err := explain(ctx, c, "/f", false, false)

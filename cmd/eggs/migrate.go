@@ -47,13 +47,17 @@ func migrate(ctx context.Context, o *options, c *client.Client, disks []string, 
 	}
 	if len(chosen) == 0 {
 		o.say("no disk is leaving")
-		return printMigrated(o, repair.MigratorStats{})
+		return printMigrated(o, repair.SchedulerStats{}, repair.WorkerStats{})
 	}
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: limit})
-	stop := logProgress(ctx, o, func(took time.Duration) string { return migrateLine(m.Stats(), took) })
-	st, err := m.Once(ctx, chosen)
+	worker := repair.NewWorker(c, repair.WorkerConfig{Rate: limit})
+	scheduler := repair.NewScheduler(c, repair.AllShards{}, worker, repair.SchedulerConfig{})
+	stop := logProgress(ctx, o, func(took time.Duration) string {
+		return migrateLine(scheduler.Stats().Queued, worker.Stats(), took)
+	})
+	err = scheduler.Once(ctx, chosen)
 	stop()
-	err = cmp.Or(err, printMigrated(o, st))
+	st := worker.Stats()
+	err = cmp.Or(err, printMigrated(o, scheduler.Stats(), st))
 	o.say("moved %s of %s, %d of them rebuilt", display.Count(st.Blocks, "block"), display.Count(st.Spans, "span"),
 		st.Rebuilt)
 	if err != nil {
@@ -63,13 +67,13 @@ func migrate(ctx context.Context, o *options, c *client.Client, disks []string, 
 }
 
 // printMigrated prints the totals, if JSON is asked for.
-func printMigrated(o *options, st repair.MigratorStats) error {
+func printMigrated(o *options, found repair.SchedulerStats, st repair.WorkerStats) error {
 	if !o.json() {
 		return nil
 	}
 	return printJSON(map[string]uint64{
 		"spans": st.Spans, "blocks": st.Blocks, "bytes": st.Bytes, "rebuilt": st.Rebuilt,
-		"failed": st.Failed, "lost_spans": st.Lost,
+		"failed": found.Failed, "lost_spans": st.Lost,
 	})
 }
 
@@ -116,8 +120,8 @@ func chooseLeaving(ctx context.Context, c *client.Client, names []string) ([]egg
 	return out, nil
 }
 
-func migrateLine(st repair.MigratorStats, took time.Duration) string {
-	s := fmt.Sprintf("%s to look at, %s moved, %s", display.Count(st.Queued, "file"),
+func migrateLine(queued int, st repair.WorkerStats, took time.Duration) string {
+	s := fmt.Sprintf("%s to look at, %s moved, %s", display.Count(queued, "file"),
 		display.Count(st.Blocks, "block"), humanize.IBytes(st.Bytes))
 	if took > time.Second {
 		s += fmt.Sprintf(" (%s/s)", humanize.IBytes(uint64(float64(st.Bytes)/took.Seconds())))

@@ -101,13 +101,14 @@ func rewrite(ctx context.Context, o *options, c *client.Client, paths []string, 
 	}
 	report := rewriteReport{DryRun: dryRun, Changes: []rewriteChange{}, Failures: []rewriteFailure{}}
 	var mu sync.Mutex
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: limit, Parallel: rewriteParallel})
 	onFailure := func(p string, snapshot bool, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		report.addFailure(p, snapshot, err)
 	}
-	r := m.NewRewriter(repair.RewriteConfig{Client: c, DryRun: dryRun, Failed: onFailure})
+	r := repair.NewRewriter(repair.NewWorker(c, repair.WorkerConfig{Rate: limit}), repair.RewriteConfig{
+		Client: c, Parallel: rewriteParallel, DryRun: dryRun, Failed: onFailure,
+	})
 	stop := logProgress(ctx, o, func(took time.Duration) string {
 		st := r.Stats()
 		if activity := r.Activity(); activity != "" {

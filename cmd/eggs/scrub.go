@@ -36,36 +36,37 @@ Exit codes: 0 all blocks are good or repaired, 6 some could not be checked or re
 
 // scrub checks the blocks of all files, or of those below a path, and rebuilds the bad ones.
 func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit int64) error {
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+	worker := repair.NewWorker(c, repair.WorkerConfig{Rate: -1})
+	scheduler := repair.NewScheduler(c, repair.AllShards{}, worker, repair.SchedulerConfig{})
 	var bad []*wire.BadBlock
-	var s *repair.Scrubber
-	s = repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: limit, Bad: func(b *wire.BadBlock) {
-		m.Report(b)
-		if s.Stats().Bad > uint64(len(bad)) { // otherwise it is intact, and only marked as damaged
+	var v *repair.Verifier
+	v = repair.NewVerifier(c, repair.VerifierConfig{Rate: limit, Bad: func(b *wire.BadBlock) {
+		scheduler.Report(b)
+		if v.Stats().Bad > uint64(len(bad)) { // otherwise it is intact, and only marked as damaged
 			bad = append(bad, b)
 		}
 	}})
 	stop := logProgress(ctx, o, func(time.Duration) string {
-		st := s.Stats()
+		st := v.Stats()
 		return fmt.Sprintf("%s, %s checked, %s bad", display.Count(st.Files, "file"), humanize.IBytes(st.Bytes),
 			display.Count(st.Bad, "block"))
 	})
 	var err error
 	if len(a) == 0 {
-		err = s.All(ctx)
+		err = v.All(ctx)
 	} else {
-		err = scrubBelow(ctx, c, s, a[0])
+		err = scrubBelow(ctx, c, v, a[0])
 	}
 	var replaced int
 	if err == nil {
-		replaced, err = m.RepairBlocks(ctx, bad)
+		replaced, err = scheduler.RepairBlocks(ctx, bad)
 	}
 	stop()
-	return scrubbed(o, s.Stats(), max(uint64(replaced), m.Stats().Blocks), err)
+	return scrubbed(o, v.Stats(), max(uint64(replaced), worker.Stats().Blocks), err)
 }
 
 // scrubbed prints what a scrub found, and returns the error that stands for it.
-func scrubbed(o *options, st repair.ScrubStats, repaired uint64, err error) error {
+func scrubbed(o *options, st repair.VerifierStats, repaired uint64, err error) error {
 	if o.json() {
 		err = cmp.Or(err, printJSON(map[string]any{
 			"files": st.Files, "blocks": st.Blocks, "bytes": st.Bytes, "bad": st.Bad, "skipped": st.Skipped,
@@ -83,10 +84,10 @@ func scrubbed(o *options, st repair.ScrubStats, repaired uint64, err error) erro
 	return err
 }
 
-func scrubBelow(ctx context.Context, c *client.Client, s *repair.Scrubber, p string) error {
+func scrubBelow(ctx context.Context, c *client.Client, v *repair.Verifier, p string) error {
 	p, a, err := walkTo(ctx, c, p)
 	if err != nil || a.ID.Kind() == eggs.KindSymlink {
 		return err
 	}
-	return eachFile(ctx, c, p, a, func(_ string, a client.Attr) error { return s.File(ctx, a.ID) })
+	return eachFile(ctx, c, p, a, func(_ string, a client.Attr) error { return v.File(ctx, a.ID) })
 }

@@ -56,7 +56,7 @@ func TestSpinningDisksAndFlash(t *testing.T) {
 	}
 	put(2_000_000, "2+2")
 	put(4<<20, "4+2")
-	r := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1}).NewRewriter(repair.RewriteConfig{
+	r := repair.NewRewriter(repair.NewWorker(c, repair.WorkerConfig{Rate: -1}), repair.RewriteConfig{
 		Client: c, Failed: func(path string, _ bool, err error) { t.Errorf("%s: %v", path, err) },
 	})
 	require.NoError(t, r.Run(ctx, "/"))

@@ -33,25 +33,25 @@ func (n *Node) measureSelf(to metrics.Sink) {
 }
 
 func (n *Node) measureUpkeep(to metrics.Sink) {
-	st := n.migrator.Stats()
-	to.Value(metrics.RepairedBlocks, float64(st.Blocks))
-	to.Value(metrics.RepairedBytes, float64(st.Bytes))
-	to.Value(metrics.RebuiltBlocks, float64(st.Rebuilt))
-	to.Value(metrics.RepairFailures, float64(st.Failed))
-	to.Value(metrics.LostSpans, float64(st.Lost))
-	to.Value(metrics.SpreadSpans, float64(st.Balanced))
-	rebalance := n.migrator.RebalanceStatus()
-	to.Value(metrics.RebalancedBytes, float64(n.migrator.RebalancedBytes()))
+	found, done := n.repair.scheduler.Stats(), n.repair.worker.Stats()
+	to.Value(metrics.RepairedBlocks, float64(done.Blocks))
+	to.Value(metrics.RepairedBytes, float64(done.Bytes))
+	to.Value(metrics.RebuiltBlocks, float64(done.Rebuilt))
+	to.Value(metrics.RepairFailures, float64(found.Failed))
+	to.Value(metrics.LostSpans, float64(done.Lost))
+	to.Value(metrics.SpreadSpans, float64(found.Spread))
+	rebalance := n.repair.scheduler.RebalanceStatus()
+	to.Value(metrics.RebalancedBytes, float64(n.repair.scheduler.RebalancedBytes()))
 	to.Value(metrics.Rebalancing, metrics.Truth(rebalance != nil && rebalance.State == wire.RebalanceStatus_MOVING))
-	to.Value(metrics.RepairQueue, float64(st.Queued))
+	to.Value(metrics.RepairQueue, float64(found.Queued))
 	if u := n.usage.Load(); u != nil {
 		us := u.Stats()
 		to.Value(metrics.UsageReports, float64(us.Reports))
 		to.Value(metrics.UsageRequests, float64(us.Requests))
 	}
-	var sc repair.ScrubStats
-	if s := n.scrubber.Load(); s != nil {
-		sc = s.Stats()
+	var sc repair.VerifierStats
+	if v := n.repair.verifier.Load(); v != nil {
+		sc = v.Stats()
 	}
 	for _, d := range n.blocks.Stats() {
 		sc.Blocks, sc.Bytes = sc.Blocks+d.Scrub.Blocks, sc.Bytes+d.Scrub.Bytes

@@ -18,7 +18,6 @@ import (
 	"eggsfs/gossip"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/maintenance/relocate"
-	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/lease"
@@ -70,10 +69,9 @@ type Node struct {
 	hosting     chan struct{} // holds a token while replicas come or go
 	web         *web.Server
 	backups     *backup.Scheduler // nil without automatic backups
-	migrator    *repair.Migrator
+	repair      repairParts
 	searcher    *relocate.Searcher // nil unless the cluster was restored
 	safety      *safety.Monitor
-	scrubber    atomic.Pointer[repair.Scrubber]
 	usage       atomic.Pointer[usage.Reporter]
 	requests    requests
 	minutes     minutes
@@ -131,7 +129,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.findDisks,
 		n.openClient, // our own way to the cluster, ourselves included
 		n.openStores,
-		n.openMigrator,
+		n.openRepair,
 		n.openSearcher,
 		n.openBackups,
 		n.openGossip,
@@ -158,7 +156,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.safety.Run)
 	if !n.identity.Lineage.isDrill() {
 		n.background(n.collect)
-		n.background(n.migrator.Run)
+		n.background(n.repair.scheduler.Run)
 		n.background(n.upgradeParity)
 		n.background(n.scrub)
 		n.background(n.retire)

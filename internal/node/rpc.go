@@ -86,7 +86,7 @@ func (n *Node) handle(s *wire.Server) {
 		return &wire.ChangeKeyReply{Error: wire.ErrorOf(n.changeKey(r.Ring))}, nil
 	})
 	unary(s, wire.MethodAddDisk, n.addDisk)
-	unary(s, wire.MethodReplaceBlocks, serveReplacements(n))
+	unary(s, wire.MethodReplaceBlocks, n.serveReplacement)
 	unary(s, wire.MethodListClients, n.listClients)
 	s.HandleStream(wire.MethodWatchRoutes, n.watchRoutes)
 	s.HandleStream(wire.MethodWatchRecalls, n.watchRecalls)

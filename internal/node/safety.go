@@ -45,27 +45,19 @@ func (s ledShards) AssessSpans(ctx context.Context, id eggs.ShardID) error {
 	return err
 }
 
-// risks returns the risks that the files of a shard have, as far as this node's replica knows.
-func (n *Node) risks(id eggs.ShardID) safety.Risks {
-	if shard := n.shards[id].Load(); shard != nil {
-		return shard.Risks()
-	}
-	return 0
-}
-
 // fileSafety counts the unsafe files of the shards that this node leads. It returns nil below protocol 7.
 func (n *Node) fileSafety() *wire.Safety {
 	if n.writes() < wire.SafetyVersion {
 		return nil
 	}
-	// A report moves from a shard to the migrator, then into the shard's index. Reading in that order can't miss it.
+	// A report moves from a shard to the scheduler, then into the shard's index. Reading in that order can't miss it.
 	pending := uint64(0)
 	for i := range n.shards {
 		if shard := n.shards[i].Load(); shard != nil {
 			pending += shard.Reported()
 		}
 	}
-	pending += n.migrator.Unverified()
+	pending += n.repair.scheduler.Unverified()
 	s := n.safety.Report()
 	s.Reported = max(s.Reported, pending)
 	return s

@@ -66,7 +66,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 			st.NarrowSpans += shard.Narrow()
 		}
 	}
-	st.Safety, st.Rebalance = n.fileSafety(), n.migrator.RebalanceStatus()
+	st.Safety, st.Rebalance = n.fileSafety(), n.repair.scheduler.RebalanceStatus()
 	for _, g := range n.host.Groups() {
 		st.Groups = append(st.Groups, g.Status())
 	}

@@ -2,12 +2,15 @@ package node
 
 import (
 	"context"
+	"math/rand/v2"
+	"sync/atomic"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/model/safety"
+	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
@@ -49,55 +52,84 @@ func (n *Node) reportUsage(ctx context.Context) {
 	u.Run(ctx)
 }
 
-// openMigrator makes the migrator, which repairs blocks, and the monitor that counts unsafe files.
-func (n *Node) openMigrator() error {
+// repairParts are a node's instances of package repair.
+type repairParts struct {
+	scheduler *repair.Scheduler // finds work in the shards that this node leads
+	worker    *repair.Worker    // does the work that any leader sends
+	verifier  atomic.Pointer[repair.Verifier]
+}
+
+// openRepair makes the scheduler and the worker, and the monitor that counts unsafe files.
+func (n *Node) openRepair() error {
 	n.safety = safety.NewMonitor(ledShards{n}, n.log)
-	n.migrator = repair.NewMigrator(repair.MigratorConfig{
-		Client: n.client, Rate: n.cfg.RepairRate, Logger: n.log, Event: n.events.add,
-		Leads: n.leads, Facts: n.router.Facts, Risks: n.risks, Disks: len(n.identity.Disks),
-		Held: func() bool { return isHeld(n) },
-		Send: func(ctx context.Context, to eggs.NodeID, r *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
-			if to == n.id {
-				return n.migrator.Serve(ctx, r)
-			}
-			return n.client.RequestReplacement(ctx, to, r)
-		},
-		Shapes: func(s eggs.ShardID) *wire.ColocatedSpans {
-			if shard := n.shards[s].Load(); shard != nil {
-				return shard.Shapes()
-			}
-			return nil
-		},
-		Bad: func(s eggs.ShardID) []*wire.BadBlock {
-			if shard := n.shards[s].Load(); shard != nil {
-				return shard.TakeBad()
-			}
-			return nil
-		},
+	worker := repair.NewWorker(n.client, repair.WorkerConfig{
+		Rate: n.cfg.RepairRate, Disks: len(n.identity.Disks), Background: true, Logger: n.log,
+	})
+	dispatcher := repair.NewDispatcher(worker, n.sendReplacement, rand.Uint64())
+	shards := localShards{&n.shards, n.leads}
+	n.repair.worker = worker
+	n.repair.scheduler = repair.NewScheduler(n.client, shards, dispatcher, repair.SchedulerConfig{
+		Facts: n.router.Facts, Held: func() bool { return isHeld(n) }, Logger: n.log, Event: n.events.add,
 	})
 	return nil
 }
 
-// serveReplacements returns the handler of a leader's requests for new blocks. The work ends with the request's
-// deadline or with the node, and not with the leader's connection: that would waste it, and leave a scratch file.
-func serveReplacements(n *Node) func(context.Context, *wire.ReplaceBlocks) (wire.Message, error) {
-	return func(request context.Context, r *wire.ReplaceBlocks) (wire.Message, error) {
-		deadline, ok := request.Deadline()
-		if !ok {
-			return answered(n.migrator.Serve(request, r))
-		}
-		ctx, cancel := context.WithDeadline(n.ctx, deadline)
-		defer cancel()
-		return answered(n.migrator.Serve(ctx, r))
+// localShards implements repair.Shards with a node's replicas.
+type localShards struct {
+	replicas *[eggs.Shards]atomic.Pointer[raftshard.Shard]
+	leads    func(eggs.ShardID) bool
+}
+
+func (s localShards) Leads(id eggs.ShardID) bool { return s.leads(id) }
+
+func (s localShards) TakeBad(id eggs.ShardID) []*wire.BadBlock {
+	if shard := s.replicas[id].Load(); shard != nil {
+		return shard.TakeBad()
 	}
+	return nil
+}
+
+func (s localShards) Risks(id eggs.ShardID) safety.Risks {
+	if shard := s.replicas[id].Load(); shard != nil {
+		return shard.Risks()
+	}
+	return 0
+}
+
+func (s localShards) Shapes(id eggs.ShardID) (_ *wire.ColocatedSpans, local bool) {
+	if shard := s.replicas[id].Load(); shard != nil {
+		return shard.Shapes(), true
+	}
+	return nil, true
+}
+
+// sendReplacement delivers a request for new blocks to the worker of a node.
+func (n *Node) sendReplacement(
+	ctx context.Context, to eggs.NodeID, r *wire.ReplaceBlocks,
+) (*wire.ReplaceBlocksReply, error) {
+	if to == n.id {
+		return n.repair.worker.Serve(ctx, r)
+	}
+	return n.client.RequestReplacement(ctx, to, r)
+}
+
+// serveReplacement handles a leader's request for new blocks. The work ends with the request's deadline or with the
+// node, and not with the leader's connection: that would waste it, and leave a scratch file.
+func (n *Node) serveReplacement(request context.Context, r *wire.ReplaceBlocks) (wire.Message, error) {
+	deadline, ok := request.Deadline()
+	if !ok {
+		return answered(n.repair.worker.Serve(request, r))
+	}
+	ctx, cancel := context.WithDeadline(n.ctx, deadline)
+	defer cancel()
+	return answered(n.repair.worker.Serve(ctx, r))
 }
 
 // scrub verifies the blocks of the shards that this node leads, slowly, until the disks scrub themselves.
 func (n *Node) scrub(ctx context.Context) {
-	s := repair.NewScrubber(repair.ScrubberConfig{
-		Client: n.client, Rate: n.cfg.ScrubRate, Logger: n.log, Leads: n.leads, Bad: n.migrator.Report,
-		Until: func() bool { return n.writes() >= wire.LargeClusterVersion },
+	v := repair.NewVerifier(n.client, repair.VerifierConfig{
+		Rate: n.cfg.ScrubRate, Logger: n.log, Bad: n.repair.scheduler.Report,
 	})
-	n.scrubber.Store(s)
-	s.Run(ctx)
+	n.repair.verifier.Store(v)
+	v.RunUntilDisksScrub(ctx, n.leads, n.writes)
 }

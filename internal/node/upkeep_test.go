@@ -17,7 +17,7 @@ import (
 // upkeep did none of it, and nothing said so.
 func TestLeaderDoesUpkeep(t *testing.T) {
 	n := startNode(t, Config{Roles: RoleMeta, GCInterval: 100 * time.Millisecond})
-	wait.Until(t, "the scrubber runs", func() bool { return n.scrubber.Load() != nil })
+	wait.Until(t, "the verifier runs", func() bool { return n.repair.verifier.Load() != nil })
 	dir, err := n.client.Mkdir(t.Context(), eggs.Root, "d", client.CreateOptions{Mode: 0o755})
 	require.NoError(t, err)
 	_, err = n.client.Mkdir(t.Context(), dir.ID, "e", client.CreateOptions{Mode: 0o755})
@@ -34,8 +34,8 @@ func TestLeaderDoesUpkeep(t *testing.T) {
 	require.NoError(t, err)
 	_, err = w.Close(t.Context())
 	require.NoError(t, errors.Join(err, n.client.Sync(t.Context())))
-	n.migrator.Report(&wire.BadBlock{File: uint64(w.ID()), Disk: 1, Block: 1})
-	wait.Until(t, "the migrator verifies a reported block", func() bool { return n.migrator.Unverified() == 0 })
+	n.repair.scheduler.Report(&wire.BadBlock{File: uint64(w.ID()), Disk: 1, Block: 1})
+	wait.Until(t, "a reported block is verified", func() bool { return n.repair.scheduler.Unverified() == 0 })
 
 	require.NoError(t, n.client.SetPolicy(t.Context(), eggs.Root, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
 	require.NoError(t, n.client.Unlink(t.Context(), eggs.Root, "f", w.ID()))

@@ -60,16 +60,16 @@ func TestStorageNodesRepair(t *testing.T) {
 		require.NoError(t, err)
 	}
 	wait.NoError(t, "storage nodes replace both blocks", func() error {
-		var sum repair.MigratorStats
+		var sum repair.WorkerStats
 		for _, n := range storage {
-			sum.Blocks += n.migrator.Stats().Blocks
+			sum.Blocks += n.repair.worker.Stats().Blocks
 		}
 		if now := blocks(); now[0].Disk == old[0].Disk || now[1].Disk == old[1].Disk || sum.Blocks < 2 {
 			return fmt.Errorf("they have replaced %d", sum.Blocks)
 		}
 		return nil
 	})
-	if st, moved := leader.migrator.Stats(), leader.client.Counters(); st.Blocks != 0 ||
+	if st, moved := leader.repair.worker.Stats(), leader.client.Counters(); st.Blocks != 0 ||
 		moved.BytesPut+moved.BytesGot != 0 {
 		t.Errorf("the leader did %+v, with %+v", st, moved)
 	}

@@ -239,7 +239,8 @@ func (k *check) rebuild(ctx context.Context) {
 		return
 	}
 	k.state.Repairing = nil
-	n, err := repair.NewMigrator(repair.MigratorConfig{Client: k.c, Rate: -1}).RepairBlocks(ctx, blocks)
+	worker := repair.NewWorker(k.c, repair.WorkerConfig{Rate: -1})
+	n, err := repair.NewScheduler(k.c, repair.AllShards{}, worker, repair.SchedulerConfig{}).RepairBlocks(ctx, blocks)
 	if k.missingFault().Repaired += n; err != nil && n < len(blocks) {
 		k.unchecked("not all missing blocks could be rebuilt: %v", err)
 	}

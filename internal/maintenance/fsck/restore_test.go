@@ -96,7 +96,8 @@ func (w *world) drain(disk uint64, file eggs.InodeID) {
 		w.must(err)
 	}
 	put(true)
-	repair.NewMigrator(repair.MigratorConfig{Client: w.c, Rate: -1}).Once(w.ctx, nil) // the node does the same
+	worker := repair.NewWorker(w.c, repair.WorkerConfig{Rate: -1})
+	repair.NewScheduler(w.c, repair.AllShards{}, worker, repair.SchedulerConfig{}).Once(w.ctx, nil) // the node does the same
 	wait.Until(w, "the disk is emptied", func() bool { return !slices.Contains(w.disksOf(file), disk) })
 	w.collect() // the blocks that were moved
 	put(false)
@@ -118,8 +119,9 @@ func (w *world) rewrite(dir eggs.InodeID, path string, d, p uint32) {
 	w.Helper()
 	span := &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: eggs.MaxSpan, D: d, P: p}}}
 	w.must(w.c.SetPolicy(w.ctx, dir, &wire.Policies{Span: span}, 0))
-	m := repair.NewMigrator(repair.MigratorConfig{Client: w.c, Rate: -1})
-	r := m.NewRewriter(repair.RewriteConfig{Client: w.c, Failed: func(_ string, _ bool, err error) { w.Error(err) }})
+	r := repair.NewRewriter(repair.NewWorker(w.c, repair.WorkerConfig{Rate: -1}), repair.RewriteConfig{
+		Client: w.c, Failed: func(_ string, _ bool, err error) { w.Error(err) },
+	})
 	if w.must(r.Run(w.ctx, path)); r.Stats().Spans == 0 {
 		w.Fatal("nothing was rewritten")
 	}

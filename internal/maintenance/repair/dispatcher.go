@@ -14,7 +14,7 @@ import (
 	"eggsfs/wire"
 )
 
-// How a leader uses workers.
+// How a dispatcher uses workers.
 const (
 	nodeSlots     = 4                      // requests at a time to one node, and one more for each of its disks
 	maxWindow     = 8192                   // spans at a time in a round; each takes a goroutine and about 3 KB
@@ -29,8 +29,14 @@ const (
 	failedLongest = 2 * time.Minute        // the pause doubles up to this
 )
 
-// workers is what a leader knows of the storage nodes that work for it.
-type workers struct {
+// SendFunc delivers a request to Worker.Serve of a storage node, which may be this node.
+type SendFunc func(context.Context, eggs.NodeID, *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error)
+
+// Dispatcher is the Executor of a node. It chooses a storage node for each span and sends it the work, so that no block
+// passes through the shard's leader (docs/adr/0039). It is safe for concurrent use.
+type Dispatcher struct {
+	local   *Worker
+	send    SendFunc
 	chooser placement.Chooser
 	busy    *backoff.List[eggs.NodeID]
 	failed  *backoff.List[eggs.NodeID]
@@ -42,106 +48,69 @@ type workers struct {
 	window int
 }
 
-func newWorkers(seed uint64) *workers {
-	return &workers{
+// NewDispatcher returns a dispatcher. It uses the client and the rate of this node's worker, which also does the work
+// in a cluster whose storage nodes can't. The seed determines the choices of workers and destinations, and should
+// differ between nodes.
+func NewDispatcher(local *Worker, send SendFunc, seed uint64) *Dispatcher {
+	return &Dispatcher{
+		local: local, send: send,
 		busy:   backoff.NewList[eggs.NodeID](busyFirst, busyLongest, maxTracked),
 		failed: backoff.NewList[eggs.NodeID](failedFirst, failedLongest, maxTracked),
 		rnd:    rand.New(rand.NewPCG(seed, 0)),
 	}
 }
 
-// refresh follows the cluster map. The caller holds w.mu.
-func (w *workers) refresh(routes *wire.Routes) {
-	t := w.chooser.Table(routes)
-	if t == w.table {
+func (d *Dispatcher) remoteSlots() int {
+	if !nodesRepair(d.local.c) {
+		return 0
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.refresh(d.local.c.Routes())
+	return d.window
+}
+
+// refresh follows the cluster map. The caller holds d.mu.
+func (d *Dispatcher) refresh(routes *wire.Routes) {
+	t := d.chooser.Table(routes)
+	if t == d.table {
 		return
 	}
 	disks := make(map[eggs.NodeID]int)
-	for d := range t.All() {
-		if t.Alive(eggs.DiskID(d.Id)) {
-			disks[eggs.NodeID(d.Node)]++
+	for disk := range t.All() {
+		if t.Alive(eggs.DiskID(disk.Id)) {
+			disks[eggs.NodeID(disk.Node)]++
 		}
 	}
 	slots, total := make(map[eggs.NodeID]chan struct{}), 0
 	for node, n := range disks {
-		if slots[node] = w.slots[node]; cap(slots[node]) != nodeSlots+n {
+		if slots[node] = d.slots[node]; cap(slots[node]) != nodeSlots+n {
 			slots[node] = make(chan struct{}, nodeSlots+n)
 		}
 		total += nodeSlots + n
 	}
 	// With all slots in use, a span would rarely find one on the node of its destination.
-	w.table, w.slots, w.window = t, slots, min(total*3/4, maxWindow)
+	d.table, d.slots, d.window = t, slots, min(total*3/4, maxWindow)
 }
 
-// distributes reports whether storage nodes do the work.
-func (m *Migrator) distributes() bool { return m.cfg.Send != nil && m.namesDisks() }
-
-// namesDisks reports whether all nodes know the requests that name the destination of a block.
-func (m *Migrator) namesDisks() bool { return m.c.Routes().GetProtocol() >= wire.LargeClusterVersion }
-
-// window returns how many calls of replace at a time keep the cluster busy.
-func (m *Migrator) window() int {
-	if !m.distributes() {
-		return m.cfg.Parallel
-	}
-	w := m.workers
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.refresh(m.c.Routes())
-	return max(w.window, m.cfg.Parallel)
-}
-
-// replace gives a span new blocks, within the limits of repair: on a storage node if possible, and otherwise here. Bad
-// blocks that it meets and does not replace are reported. Kind Conflict if the span has changed.
-func (m *Migrator) replace(ctx context.Context, s *client.BlockSpan, r replacement) error {
-	var out outcome
-	if m.distributes() {
-		out = m.dispatch(ctx, s, r)
-	} else {
-		out = m.workHere(ctx, s, r)
-	}
-	for _, i := range out.bad {
-		if i < len(s.Blocks) {
-			m.Report(&wire.BadBlock{
-				File: uint64(s.File), Offset: uint64(s.Offset), Disk: s.Blocks[i].Disk, Block: s.Blocks[i].Block,
-			})
-		}
-	}
-	if out.unreadable && r.dead <= int(s.Parity.P) { // more is wrong than was known
-		m.tryRecord(ctx, s, m.check(ctx, s, func(uint64) bool { return true }, nil))
-	}
-	return out.err
-}
-
-func (m *Migrator) workHere(ctx context.Context, s *client.BlockSpan, r replacement) outcome {
-	if len(r.to) > 0 && !m.namesDisks() {
-		r.to = nil
-	}
-	size, memory := r.cost(s)
-	release, err := m.reserve(ctx, size, memory)
-	if err != nil {
-		return outcome{err: err}
-	}
-	defer release()
-	return m.work(ctx, s, r)
-}
-
-// dispatch has a storage node do the work. If the node fails it tries others. That is safe even if the node is still
+// execute has a storage node do the work. If the node fails it tries others. That is safe even if the node is still
 // at work: the shard accepts only one swap.
-func (m *Migrator) dispatch(ctx context.Context, s *client.BlockSpan, r replacement) outcome {
+func (d *Dispatcher) execute(ctx context.Context, s *client.BlockSpan, r replacement) outcome {
+	if !nodesRepair(d.local.c) {
+		return d.local.execute(ctx, s, r)
+	}
 	size, _ := r.cost(s)
-	if err := m.sent.wait(ctx, size); err != nil {
+	if err := d.local.sent.wait(ctx, size); err != nil {
 		return outcome{err: err}
 	}
-	w := m.workers
 	var tried []eggs.NodeID
 	for {
-		a, err := m.assign(ctx, s, r, tried)
+		a, err := d.assign(ctx, s, r, tried)
 		if err != nil {
 			return outcome{err: err}
 		}
 		limited, cancel := context.WithTimeout(ctx, workerTimeout<<len(tried))
-		reply, err := m.cfg.Send(limited, a.node, a.request(s))
+		reply, err := d.send(limited, a.node, a.request(s))
 		cancel()
 		out := outcome{err: err, unreadable: reply.GetUnreadable(), bad: convert[int](reply.GetBad())}
 		if err == nil {
@@ -152,17 +121,17 @@ func (m *Migrator) dispatch(ctx context.Context, s *client.BlockSpan, r replacem
 		case out.err != nil && ctx.Err() != nil:
 			out, again = outcome{err: canceled(ctx)}, false
 		case eggs.KindOf(err) == eggs.Busy:
-			w.busy.Failed(a.node)
+			d.busy.Failed(a.node)
 		case err == nil && final(out.err):
-			w.busy.Forget(a.node)
-			w.failed.Forget(a.node)
+			d.busy.Forget(a.node)
+			d.failed.Forget(a.node)
 			again = false
 		case out.unreadable: // the node may be cut off from disks that others reach
 			tried = append(tried, a.node)
 			again = len(tried) < 2
 		default:
-			m.log.Debug("a worker failed", "node", a.node, "file", s.File, "offset", s.Offset, "err", out.err)
-			w.failed.Failed(a.node)
+			d.local.log.Debug("a worker failed", "node", a.node, "file", s.File, "offset", s.Offset, "err", out.err)
+			d.failed.Failed(a.node)
 			tried = append(tried, a.node)
 			again = len(tried) < workerTries
 			if err != nil { // its kind must not be taken for a statement about the file
@@ -193,11 +162,11 @@ type assignment struct {
 
 // assign waits for a slot of a worker, which the caller frees. It takes a node in tried, or one that has failed
 // lately, only if there is no other.
-func (m *Migrator) assign(ctx context.Context, s *client.BlockSpan, r replacement, tried []eggs.NodeID) (
+func (d *Dispatcher) assign(ctx context.Context, s *client.BlockSpan, r replacement, tried []eggs.NodeID) (
 	assignment, error,
 ) {
 	for pause := redrawFirst; ; pause = min(2*pause, redrawLongest) {
-		a, taken := m.workers.find(m.c.Routes(), s, r, tried)
+		a, taken := d.find(d.local.c.Routes(), s, r, tried)
 		if taken {
 			return a, nil
 		}
@@ -205,7 +174,7 @@ func (m *Migrator) assign(ctx context.Context, s *client.BlockSpan, r replacemen
 			return a, eggs.E("repair.Send", eggs.Unavailable, "no node with a block of the span is reachable")
 		}
 		slot := a.slot
-		if m.workers.busy.Pauses(a.node) {
+		if d.busy.Pauses(a.node) {
 			slot = nil
 		}
 		select {
@@ -221,23 +190,23 @@ func (m *Migrator) assign(ctx context.Context, s *client.BlockSpan, r replacemen
 // find takes a free slot of the destination's node, which saves a transfer. If it finds no such destination, it takes
 // one of a node that has a block of the span. The choice of disks is never narrowed to suit the workers, since that
 // could crowd the span. Without a free slot it returns the assignment to wait for.
-func (w *workers) find(routes *wire.Routes, s *client.BlockSpan, r replacement, tried []eggs.NodeID) (
+func (d *Dispatcher) find(routes *wire.Routes, s *client.BlockSpan, r replacement, tried []eggs.NodeID) (
 	_ assignment, taken bool,
 ) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.refresh(routes)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.refresh(routes)
 	var sound, suspect assignment // the first of each kind
 	take := func(disk eggs.DiskID) bool {
-		node := eggs.NodeID(w.table.Disk(disk).GetNode())
-		a := assignment{r, node, w.slots[node]}
+		node := eggs.NodeID(d.table.Disk(disk).GetNode())
+		a := assignment{r, node, d.slots[node]}
 		switch {
 		case a.slot == nil:
-		case slices.Contains(tried, node) || w.failed.Pauses(node):
+		case slices.Contains(tried, node) || d.failed.Pauses(node):
 			if suspect.node == 0 || slices.Contains(tried, suspect.node) {
 				suspect = a
 			}
-		case !w.busy.Pauses(node) && tryTake(a.slot):
+		case !d.busy.Pauses(node) && tryTake(a.slot):
 			sound = a
 			return true
 		case sound.node == 0:
@@ -248,7 +217,7 @@ func (w *workers) find(routes *wire.Routes, s *client.BlockSpan, r replacement, 
 	draw := r.repair && len(r.to) == 0
 	for range draws {
 		if draw {
-			r.to = w.destination(routes, s, r.at)
+			r.to = d.destination(routes, s, r.at)
 		}
 		if len(r.to) > 0 && take(r.to[0]) {
 			return sound, true
@@ -257,7 +226,7 @@ func (w *workers) find(routes *wire.Routes, s *client.BlockSpan, r replacement, 
 			break
 		}
 	}
-	first := w.rnd.IntN(len(s.Blocks))
+	first := d.rnd.IntN(len(s.Blocks))
 	for i := range s.Blocks {
 		if take(eggs.DiskID(s.Blocks[(first+i)%len(s.Blocks)].Disk)) {
 			return sound, true
@@ -279,8 +248,8 @@ func tryTake(slot chan struct{}) bool {
 }
 
 // destination draws a disk for each of the positions. It returns nil if there are too few; the shard then says why.
-// The caller holds w.mu.
-func (w *workers) destination(routes *wire.Routes, s *client.BlockSpan, at []int) []eggs.DiskID {
+// The caller holds d.mu.
+func (d *Dispatcher) destination(routes *wire.Routes, s *client.BlockSpan, at []int) []eggs.DiskID {
 	want := placement.Want{
 		File: s.File, Parity: eggs.Parity{D: uint8(len(at))}, BlockSize: uint32(s.BlockSize()), Class: s.Class(),
 	}
@@ -291,7 +260,7 @@ func (w *workers) destination(routes *wire.Routes, s *client.BlockSpan, at []int
 			want.Apart = append(want.Apart, eggs.DiskID(b.Disk))
 		}
 	}
-	disks, err := w.chooser.Choose(routes, want, w.rnd)
+	disks, err := d.chooser.Choose(routes, want, d.rnd)
 	if err != nil {
 		return nil
 	}

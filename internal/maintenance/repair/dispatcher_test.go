@@ -18,7 +18,7 @@ import (
 const smallNodes, smallDisks = 20, 2
 
 // simulate calls f with a small simulation that has one leader.
-func simulate(t *testing.T, setup func(i int, c *repair.MigratorConfig), f func(*testing.T, *simulation)) {
+func simulate(t *testing.T, setup func(i int, c *nodeConfig), f func(*testing.T, *simulation)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimulation(t, smallNodes, smallDisks, 1, setup)
 		s.exclude(2 * smallDisks)
@@ -57,12 +57,12 @@ func TestFaultyWorker(t *testing.T) {
 				s.retire(1)
 				s.start()
 				time.Sleep(12 * time.Second)
-				left, st := s.remaining(), s.leaders[0].m.Stats()
+				left, st := s.remaining(), s.leaders[0].stats()
 				if left > slots || (left > 0) != (name == "stalled") || st.Queued != left {
 					t.Errorf("%d spans are left, and %d files queued", left, st.Queued)
 				}
 				s.finish()
-				if st := s.leaders[0].m.Stats(); st != (repair.MigratorStats{}) {
+				if st := s.leaders[0].stats(); st != (processStats{}) {
 					t.Errorf("the leader has %+v", st)
 				}
 			})
@@ -73,7 +73,7 @@ func TestFaultyWorker(t *testing.T) {
 // TestNoWorker: if all workers fail, the leader counts that and says so. It tries again later.
 func TestNoWorker(t *testing.T) {
 	events := make(chan string, 10)
-	setup := func(_ int, c *repair.MigratorConfig) { c.Event = func(_, text string) { events <- text } }
+	setup := func(_ int, c *nodeConfig) { c.scheduler.Event = func(_, text string) { events <- text } }
 	simulate(t, setup, func(t *testing.T, s *simulation) {
 		back := time.Now().Add(10 * time.Second)
 		s.intercept = func(context.Context, eggs.NodeID) error {
@@ -86,7 +86,7 @@ func TestNoWorker(t *testing.T) {
 		s.retire(1)
 		s.start()
 		s.finish()
-		if st := s.leaders[0].m.Stats(); st.Failed != 3 || len(events) != 1 {
+		if st := s.leaders[0].stats(); st.Failed != 3 || len(events) != 1 {
 			t.Errorf("%+v, %d events", st, len(events))
 		}
 	})
@@ -94,7 +94,7 @@ func TestNoWorker(t *testing.T) {
 
 // TestMostDamagedFirst: spans are repaired in the order of their damage, whichever files and shards have them.
 func TestMostDamagedFirst(t *testing.T) {
-	setup := func(_ int, c *repair.MigratorConfig) { c.Send, c.Parallel = nil, 1 }
+	setup := func(_ int, c *nodeConfig) { c.local, c.scheduler.Parallel = true, 1 }
 	simulate(t, setup, func(t *testing.T, s *simulation) {
 		for i := range 16 {
 			s.addFile(eggs.ShardID(i%3), 2, 2*smallDisks, []uint64{1, 2, 3, 4}[:1+i%4]...)
@@ -119,7 +119,7 @@ func TestHugeFile(t *testing.T) {
 			t.Errorf("250 spans took %v", took)
 		}
 		for i, n := range s.nodes[2:] {
-			if n.m.Stats().Spans == 0 {
+			if n.stats().Spans == 0 {
 				t.Errorf("node %d did nothing", i+3)
 			}
 		}
@@ -129,7 +129,7 @@ func TestHugeFile(t *testing.T) {
 // TestFactsChange: a round keeps its place when the facts change. The spans that a further lost disk endangers overtake
 // the others, also in the middle of a file.
 func TestFactsChange(t *testing.T) {
-	setup := func(_ int, c *repair.MigratorConfig) { c.Send, c.Rate = nil, 10*blockSize }
+	setup := func(_ int, c *nodeConfig) { c.local, c.worker.Rate = true, 10*blockSize }
 	simulate(t, setup, func(t *testing.T, s *simulation) {
 		s.addFile(0, 100, 2*smallDisks, 1)
 		s.addFiles(50, 1)
@@ -143,7 +143,7 @@ func TestFactsChange(t *testing.T) {
 		s.mu.Lock()
 		before, listed := len(s.swapped), s.listed
 		s.mu.Unlock()
-		if queued := s.leaders[0].m.Stats().Queued; listed > before+10 || queued < 52-before || queued > 52 {
+		if queued := s.leaders[0].stats().Queued; listed > before+10 || queued < 52-before || queued > 52 {
 			t.Errorf("%d listings, %d files queued", listed, queued)
 		}
 		s.retire(2)
@@ -170,10 +170,10 @@ func TestRetryDuringDrain(t *testing.T) {
 		"the file is unclosed": {func(q *wire.ShardQuery) bool { return q.GetGetSpans() != nil }, eggs.Permission},
 	} {
 		t.Run(name, func(t *testing.T) {
-			setup := func(_ int, c *repair.MigratorConfig) {
+			setup := func(_ int, c *nodeConfig) {
 				back := time.Now().Add(20 * time.Second)
-				c.Send, c.Rate = nil, blockSize/10
-				c.Client = failingQueries{c.Client, func(q *wire.ShardQuery) error {
+				c.local, c.worker.Rate = true, blockSize/10
+				c.client = failingQueries{c.client, func(q *wire.ShardQuery) error {
 					if q.Shard == 1 && x.hit(q) && time.Now().Before(back) {
 						return eggs.E("test", x.kind, "")
 					}
@@ -221,7 +221,7 @@ func TestOlderCluster(t *testing.T) {
 		s.addFiles(50, 1)
 		s.retire(1)
 		s.start()
-		took, st := s.finish(), s.leaders[0].m.Stats()
+		took, st := s.finish(), s.leaders[0].stats()
 		if st.Spans != 50 || float64(st.Bytes)/took.Seconds() > 1.2*repair.DefaultRepairRate {
 			t.Errorf("the leader did %+v in %v", st, took)
 		}
@@ -240,17 +240,17 @@ func TestExplicitRate(t *testing.T) {
 		"leader":  {func(i int) bool { return i == smallNodes }, 2 * blockSize, 20 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			setup := func(i int, c *repair.MigratorConfig) {
+			setup := func(i int, c *nodeConfig) {
 				if x.limited(i) {
-					c.Rate = x.rate
+					c.worker.Rate = x.rate
 				}
 			}
 			simulate(t, setup, func(t *testing.T, s *simulation) {
 				s.addFiles(41, 1)
 				s.retire(1)
 				s.start()
-				if took := s.finish(); took < x.least || took > 2*x.least || s.leaders[0].m.Stats().Failed != 0 {
-					t.Errorf("it took %v; the leader has %+v", took, s.leaders[0].m.Stats())
+				if took := s.finish(); took < x.least || took > 2*x.least || s.leaders[0].stats().Failed != 0 {
+					t.Errorf("it took %v; the leader has %+v", took, s.leaders[0].stats())
 				}
 			})
 		})

@@ -1,30 +1,51 @@
-// Package repair keeps every span as redundant, as spread and as wide as it should be.
+// Package repair keeps every span as redundant, as evenly spread and as wide as it should be.
 //
-//	Migrator.Once, Run   rebuild blocks that are bad, or on disks that are retired or draining
-//	                     (docs/adr/0009)
-//	Migrator.Balance     moves blocks out of failure domains that hold more of a span than they
-//	                     must, as after a node was down
-//	Migrator.Widen       rewrites spans that have fewer blocks than their policy asks for, since
-//	                     there were too few disks (docs/adr/0020)
-//	Rewriter             gives the files of a tree the layout of their present policy;
-//	                     Migrator.UpgradeParity runs it for files that a smaller cluster wrote
-//	CostOf               counts the files that depend on some disks
-//	Scrubber             has disks verify all their blocks, and reports the bad ones to a Migrator
+// A [Scheduler] finds the spans that need new blocks, and hands them to an [Executor]. On the command line that is a
+// [Worker], which reads or reconstructs the blocks of one span and writes them to other disks. On a node the scheduler
+// takes the shards that the node leads, and its executor is a [Dispatcher], which sends each span to the worker of a
+// storage node (docs/adr/0039):
 //
-// Run does the first three, in that order of urgency. Within the first, the most damaged spans come first (rebuild.go).
-// It also moves blocks from the fullest disks to the emptiest (rebalance.go; docs/adr/0040).
+//	eggs migrate   Scheduler → Worker
+//	a node         Scheduler → Dispatcher → (network) → Worker.Serve
 //
-// The leader of a shard finds the work. Since protocol 10 it has storage nodes do it (dispatcher.go): their
-// Migrator.Serve reads and writes the blocks (worker.go; docs/adr/0039).
+// # Kinds of work
 //
-// A new block is written as part of a scratch file, and its shard then swaps it with the old one in one step, if the
-// span is still as it was read. So two migrators at the same span do no harm: one of them is refused. The old block
-// goes with the scratch file, by package gc.
+// [Scheduler.Run] does four kinds of work. The others wait while there are blocks to rebuild.
 //
-// The package is an ordinary user of client, without special privileges. It persists nothing: the shards have indexes
-// of the files on each disk, of damaged files, and of narrow and crowded spans (shapes.go). A reported block is
-// verified by its disk before the shard records it as damaged (reports.go).
+//	rebuild.go     rebuilds blocks that are damaged, or on disks that are retired or draining, the
+//	               most damaged spans first (docs/adr/0009)
+//	spread.go      moves blocks out of failure domains that hold more of a span than they must, as
+//	               after a node was down
+//	widen.go       rewrites spans that have fewer blocks than their policy asks for, because there
+//	               were too few disks (docs/adr/0020)
+//	rebalance.go   moves blocks from the fullest disks to the emptiest (docs/adr/0040)
 //
-// What it does not do: choose disks for new spans (package node), and decide that a disk is retired (the coordinator's
-// facts, package clusterfacts).
+// The package persists nothing. The shards have indexes of the files on each disk and of damaged files
+// (rebuild_candidates.go), and of narrow and crowded spans (shapes.go). A reported block is verified by its disk
+// before the shard records it as damaged (reports.go).
+//
+// # The swap
+//
+// A new block is written as part of a scratch file. Its shard then swaps it with the old one in one step, if the span
+// is still as it was read. So two workers on the same span do no harm: one of them is refused. Package gc erases the
+// old block with the scratch file.
+//
+// # Who chooses disks
+//
+// The rules are those of package placement. A dispatcher draws the disks for rebuilt blocks, so that it can send the
+// work to the node that has one of them, and rebalancing draws the destination of each move. The shard's leader checks
+// such a choice. In all other cases the shard's leader chooses, as it does for the spans of a new file, and this
+// package at most names disks to avoid. That includes a rebuild whose drawn disk fails or is refused.
+//
+// # Other types and functions
+//
+//	Rewriter              gives the files of a tree the layout of their present policy (docs/adr/0029);
+//	                      Scheduler.UpgradeParity runs it for files that a smaller cluster wrote
+//	Verifier              has the disks check the blocks of some or all files, for `eggs scrub`
+//	CostOf                counts the files that depend on some disks
+//	LeftOn, RemainingOn   count what is still on leaving disks
+//
+// The package is an ordinary user of client, without special privileges. It does not decide that a disk is retired,
+// which it reads from the coordinator's facts (package clusterfacts), and it is not the disks' continuous scrub
+// (package scrub). compat.go holds the fallbacks for clusters with an older protocol.
 package repair

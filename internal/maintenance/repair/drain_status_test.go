@@ -36,7 +36,7 @@ func TestNoPlace(t *testing.T) {
 	if why, err := repair.NoPlace(bg, c, leaving); why != "" || err != nil {
 		t.Errorf("with a disk more: %q, %v", why, err)
 	}
-	if _, err := newMigrator(c).Once(bg, leaving); err != nil {
+	if err := newCommand(c).Once(bg, leaving); err != nil {
 		t.Error(err)
 	}
 	left, err := repair.LeftOn(bg, c, leaving)

@@ -15,8 +15,10 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -93,10 +95,79 @@ func spansOf(t testing.TB, c client.Operator, ids ...eggs.InodeID) (all []*clien
 	return all
 }
 
-// newMigrator returns a migrator without a rate limit.
-func newMigrator(c client.Operator) *repair.Migrator {
-	return repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+// newWorker returns a worker without a rate limit.
+func newWorker(c client.Operator) *repair.Worker {
+	return repair.NewWorker(c, repair.WorkerConfig{Rate: -1})
 }
+
+// process is the scheduler and the worker of one process.
+type process struct {
+	*repair.Scheduler
+	worker *repair.Worker
+}
+
+// newLocal returns a scheduler whose own worker does the work, without a rate limit.
+func newLocal(c client.Operator, shards repair.Shards, cfg repair.SchedulerConfig) process {
+	w := newWorker(c)
+	return process{repair.NewScheduler(c, shards, w, cfg), w}
+}
+
+// newCommand returns what the command line has.
+func newCommand(c client.Operator) process {
+	return newLocal(c, repair.AllShards{}, repair.SchedulerConfig{})
+}
+
+type processStats struct {
+	repair.SchedulerStats
+	repair.WorkerStats
+}
+
+func (p process) stats() processStats { return processStats{p.Stats(), p.worker.Stats()} }
+
+// once calls Once, and returns the statistics after it.
+func (p process) once(disks []eggs.DiskID) (processStats, error) {
+	err := p.Once(bg, disks)
+	return p.stats(), err
+}
+
+// spreadAll calls SpreadAll, and returns the statistics after it.
+func (p process) spreadAll() (processStats, error) {
+	err := p.SpreadAll(bg)
+	return p.stats(), err
+}
+
+// fakeShards is repair.AllShards, except for the functions that are set.
+type fakeShards struct {
+	leads  func(eggs.ShardID) bool
+	bad    func(eggs.ShardID) []*wire.BadBlock
+	risks  func(eggs.ShardID) safety.Risks
+	shapes func(eggs.ShardID) *wire.ColocatedSpans
+}
+
+func (f fakeShards) Leads(id eggs.ShardID) bool { return f.leads == nil || f.leads(id) }
+
+func (f fakeShards) TakeBad(id eggs.ShardID) []*wire.BadBlock {
+	if f.bad == nil {
+		return nil
+	}
+	return f.bad(id)
+}
+
+func (f fakeShards) Risks(id eggs.ShardID) safety.Risks {
+	if f.risks == nil {
+		return 0
+	}
+	return f.risks(id)
+}
+
+func (f fakeShards) Shapes(id eggs.ShardID) (*wire.ColocatedSpans, bool) {
+	if f.shapes == nil {
+		return nil, false
+	}
+	return f.shapes(id), true
+}
+
+func isRootShard(id eggs.ShardID) bool { return id == eggs.Root.Shard() }
 
 // on counts the blocks of linked files on a disk.
 func on(t testing.TB, c client.Operator, ids []eggs.InodeID, d eggs.DiskID) (n int) {

@@ -42,7 +42,7 @@ type Outage struct {
 // cluster's. It fails unless every shard answers.
 func CostOf(ctx context.Context, c *client.Client, protocol uint32, present, further Outage) (OutageCost, error) {
 	var reported uint64
-	if protocol >= wire.SafetyVersion {
+	if tracksSafety(protocol) {
 		complete := true
 		cost, err := compare(present, further, func(o Outage) (*wire.Safety, []eggs.InodeID, error) {
 			count, unreadable, err := c.CountSafety(ctx, o.Down, o.Gone)
@@ -97,7 +97,7 @@ func increase(from, to Tally) Tally {
 	return Tally{to.Files - min(from.Files, to.Files), to.Bytes - min(from.Bytes, to.Bytes)}
 }
 
-// countByListing replaces Client.CountSafety below protocol 7, and while shards are still building their counts. It
+// countByListing replaces Client.CountSafety while shards are still building their counts, or keep none. It
 // reads the spans of every file that has a block on one of the disks, and counts the lost, unavailable and degraded.
 func countByListing(ctx context.Context, c client.Operator, o Outage) (*wire.Safety, []eggs.InodeID, error) {
 	total := &wire.Safety{}

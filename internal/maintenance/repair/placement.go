@@ -105,7 +105,7 @@ type move struct {
 	avoid []eggs.DiskID // disks on which it would make nothing better
 }
 
-// move picks the next block to move. Two migrators pick the same block, so that one of them is refused. ok is false
+// move picks the next block to move. Two schedulers pick the same block, so that one of them is refused. ok is false
 // when nothing can be gained, or when the nodes that hold too many are unreachable: an outage moves nothing.
 func (p *Placement) move(s *client.BlockSpan) (m move, ok bool) {
 	m.at, m.avoid, ok = p.table.Uncrowd(spanOf(s), maxAvoid)

@@ -11,7 +11,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/wire"
 )
 
 const (
@@ -25,9 +24,10 @@ const (
 // one. It walks the whole tree, since a file does not know its directory. Files that fail, such as lost ones, are
 // tried again by their paths, so they cause no more walks.
 type parityUpgrader struct {
-	m     *Migrator
-	c     *client.Client
-	leads func() bool
+	sched  *Scheduler
+	worker *Worker
+	c      *client.Client
+	leads  func() bool
 
 	open  int       // the most disks that have taken blocks; 0 while another node is in charge
 	next  time.Time // of the next count
@@ -36,9 +36,10 @@ type parityUpgrader struct {
 }
 
 // UpgradeParity rewrites provisional spans whenever the shards count files that have any, until ctx ends. It works only
-// while leads reports true, which it should on one node at a time. Two nodes at once waste work and do no harm.
-func (m *Migrator) UpgradeParity(ctx context.Context, c *client.Client, leads func() bool) {
-	backoff.Every(ctx, m.cfg.Interval, (&parityUpgrader{m: m, c: c, leads: leads}).poll)
+// while leads reports true, which it should on one node at a time. Two nodes at once waste work and do no harm. The
+// work is done by this node's worker, and yields to the scheduler's repairs.
+func (sc *Scheduler) UpgradeParity(ctx context.Context, w *Worker, c *client.Client, leads func() bool) {
+	backoff.Every(ctx, sc.cfg.Interval, (&parityUpgrader{sched: sc, worker: w, c: c, leads: leads}).poll)
 }
 
 // poll counts provisional files when that is due, and walks the tree if there are any.
@@ -49,11 +50,11 @@ func (u *parityUpgrader) poll(ctx context.Context) {
 	u.next = time.Now().Add(provisionalEvery)
 	count, _, err := u.c.CountSafety(ctx, nil, nil)
 	if err != nil {
-		u.m.log.Debug("provisional files could not be counted", "err", err)
+		u.sched.log.Debug("provisional files could not be counted", "err", err)
 		return
 	}
 	if count.Incomplete > 0 {
-		u.next = time.Now().Add(u.m.cfg.GrowthDelay)
+		u.next = time.Now().Add(u.sched.cfg.GrowthDelay)
 	}
 	if count.GetProvisional().GetFiles() == 0 {
 		u.pause, u.left = backoff.Pause{}, nil
@@ -65,14 +66,14 @@ func (u *parityUpgrader) poll(ctx context.Context) {
 	}
 	stats, err := u.walk(ctx, paths)
 	if stats.Rewritten > 0 {
-		u.m.cfg.Event("info", fmt.Sprintf("%d files that were written with fewer disks have more parity now",
+		u.sched.cfg.Event("info", fmt.Sprintf("%d files that were written with fewer disks have more parity now",
 			stats.Rewritten))
 	}
 	if ctx.Err() != nil || !u.leads() {
 		return
 	}
 	if err != nil {
-		u.m.cfg.Event("warn", fmt.Sprintf("not all files that were written with fewer disks could be given more "+
+		u.sched.cfg.Event("warn", fmt.Sprintf("not all files that were written with fewer disks could be given more "+
 			"parity; it is tried again, and 'eggs rewrite /' names them: %v", err))
 	}
 	u.pause = u.pause.Double(time.Now(), retryFirst, provisionalLongest)
@@ -84,12 +85,12 @@ func (u *parityUpgrader) due(ctx context.Context) bool {
 		u.open = 0
 		return false
 	}
-	if facts, err := u.m.facts.Get(ctx); err != nil || facts.GetProtocol() < wire.SafetyVersion {
+	if facts, err := u.sched.facts.Get(ctx); err != nil || !tracksSafety(facts.GetProtocol()) {
 		return false
 	}
 	now, open := time.Now(), len(NewPlacement(u.c.Routes()).open)
 	if open > u.open {
-		u.next, u.pause = now.Add(u.m.cfg.GrowthDelay), backoff.Pause{}
+		u.next, u.pause = now.Add(u.sched.cfg.GrowthDelay), backoff.Pause{}
 	}
 	u.open = max(u.open, open) // disks that return are not new
 	return open > 1 && !now.Before(u.next) && u.pause.Over(now)
@@ -103,7 +104,7 @@ func (u *parityUpgrader) walk(ctx context.Context, paths []string) (RewriteStats
 	defer watcher.Wait()
 	defer cancel()
 	watcher.Go(func() {
-		backoff.Every(ctx, u.m.cfg.Interval, func(context.Context) {
+		backoff.Every(ctx, u.sched.cfg.Interval, func(context.Context) {
 			if !u.leads() {
 				cancel()
 			}
@@ -112,13 +113,16 @@ func (u *parityUpgrader) walk(ctx context.Context, paths []string) (RewriteStats
 	var mu sync.Mutex
 	var failed, ended error
 	u.left = nil
-	r := u.m.NewRewriter(RewriteConfig{Client: u.c, Provisional: true, Failed: func(path string, _ bool, err error) {
+	onFailure := func(path string, _ bool, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if failed = cmp.Or(failed, err); len(u.left) < maxTracked {
 			u.left = append(u.left, path)
 		}
-	}})
+	}
+	r := newRewriter(u.worker, u.sched.facts, u.sched.awaitRepair, RewriteConfig{
+		Client: u.c, Parallel: u.sched.cfg.Parallel, Provisional: true, Failed: onFailure,
+	})
 	for _, err := range r.RunAll(ctx, paths) {
 		if eggs.KindOf(err) != eggs.NotExist { // a walk finds a file that has moved
 			ended = cmp.Or(ended, err)

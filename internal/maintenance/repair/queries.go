@@ -53,7 +53,7 @@ func heldSpans(
 }
 
 // spansOn is heldSpans without most of those that have no damaged block, and fewer than least blocks on the disks.
-// Shards before protocol 10 leave out none. Without disks it is Spans: a reader reports a bad block for the file that
+// The shards of old clusters leave out none. Without disks it is Spans: a reader reports a bad block for the file that
 // it reads, which may share the span.
 func spansOn(
 	ctx context.Context, c client.Operator, id eggs.InodeID, disks []uint64, least uint32,
@@ -162,4 +162,32 @@ func eachShardOn(
 		})
 	}
 	return group.Wait()
+}
+
+// reread returns a span as it is now, nil when there is none at that offset any more.
+func reread(ctx context.Context, c client.Operator, b *client.BlockSpan) (*client.BlockSpan, error) {
+	_, now, err := getSpans(ctx, c, &wire.GetSpans{File: uint64(b.File), Offset: uint64(b.Offset), Length: 1})
+	if err != nil || len(now) == 0 || now[0].Offset != b.Offset {
+		return nil, err
+	}
+	return now[0], nil
+}
+
+func unsafePage(
+	ctx context.Context, c client.Operator, shard eggs.ShardID, class wire.ListUnsafe_Class, after uint64,
+) (*wire.Files, error) {
+	ans, err := c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(shard),
+		Query: &wire.ShardQuery_ListUnsafe{ListUnsafe: &wire.ListUnsafe{Class: class, After: after, Limit: page}},
+	})
+	return ans.GetListUnsafe(), err
+}
+
+func listColocated(
+	ctx context.Context, c client.Operator, id eggs.ShardID, v *wire.ListColocated,
+) (*wire.ColocatedSpans, error) {
+	ans, err := c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(id), Query: &wire.ShardQuery_ListColocated{ListColocated: v},
+	})
+	return ans.GetListColocated(), err
 }

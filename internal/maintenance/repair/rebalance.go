@@ -39,7 +39,7 @@ const (
 // block. So a round moves only this node's share of a part of each excess, and the next begins when the cluster map
 // shows the result. Leaders need not coordinate, and nothing is persisted.
 type rebalancer struct {
-	m     *Migrator
+	sched *Scheduler
 	moved atomic.Uint64 // bytes
 
 	mu      sync.Mutex
@@ -75,8 +75,8 @@ type fillView struct {
 	calm    time.Time // since when none is missing, and none has opened
 }
 
-func newRebalancer(m *Migrator) *rebalancer {
-	r := &rebalancer{m: m, rnd: rand.New(rand.NewPCG(m.cfg.Seed, 1))}
+func newRebalancer(sc *Scheduler) *rebalancer {
+	r := &rebalancer{sched: sc, rnd: rand.New(rand.NewPCG(sc.cfg.Seed, 1))}
 	r.reset()
 	return r
 }
@@ -94,16 +94,16 @@ func (v *fillView) uneven() bool { return v.all != nil && len(v.all.Sources()) >
 
 // look returns the fill as of the last poll interval. It sends no request if the node has the facts.
 func (r *rebalancer) look(ctx context.Context) fillView {
-	facts, err := r.m.facts.Get(ctx)
-	routes := r.m.c.Routes()
+	facts, err := r.sched.facts.Get(ctx)
+	routes := r.sched.c.Routes()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v, now := r.view, time.Now()
-	if err != nil || facts.GetProtocol() < wire.LargeClusterVersion || !r.m.namesDisks() {
+	if err != nil || !rebalances(r.sched.c, facts) {
 		r.view = fillView{}
 		return r.view
 	}
-	if now.Sub(v.made) < r.m.cfg.Interval/2 {
+	if now.Sub(v.made) < r.sched.cfg.Interval/2 {
 		return v
 	}
 	v.made, v.off = now, facts.NoRebalance
@@ -147,7 +147,7 @@ func (r *rebalancer) learnWidth(ctx context.Context, v fillView) (changed bool) 
 	if most-least <= fillTolerance || len(r.shards()) == 0 {
 		return false
 	}
-	ans, err := r.m.c.Query(ctx, &wire.ShardQuery{
+	ans, err := r.sched.c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(eggs.Root.Shard()),
 		Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(eggs.Root)}}},
 	})
@@ -166,7 +166,7 @@ func (r *rebalancer) learnWidth(ctx context.Context, v fillView) (changed bool) 
 
 func (r *rebalancer) leadsAny() bool {
 	for i := range eggs.Shards {
-		if r.m.cfg.Leads(eggs.ShardID(i)) {
+		if r.sched.shards.Leads(eggs.ShardID(i)) {
 			return true
 		}
 	}
@@ -176,7 +176,11 @@ func (r *rebalancer) leadsAny() bool {
 // shards returns the shards with blocks that this node leads.
 func (r *rebalancer) shards() (all []eggs.ShardID) {
 	for i := range eggs.Shards {
-		if id := eggs.ShardID(i); r.m.cfg.Leads(id) && (r.m.cfg.Shapes == nil || r.m.cfg.Shapes(id) != nil) {
+		id := eggs.ShardID(i)
+		if !r.sched.shards.Leads(id) {
+			continue
+		}
+		if shapes, local := r.sched.shards.Shapes(id); !local || shapes != nil {
 			all = append(all, id)
 		}
 	}
@@ -188,7 +192,7 @@ func (r *rebalancer) obstacle(v fillView) string {
 	switch {
 	case v.missing > 0:
 		return fmt.Sprintf("disks are missing: %d", v.missing)
-	case r.m.Stats().Queued > 0:
+	case r.sched.Stats().Queued > 0:
 		return "repair goes first"
 	}
 	return ""
@@ -196,7 +200,7 @@ func (r *rebalancer) obstacle(v fillView) string {
 
 // mayMove reports whether blocks may move now.
 func (r *rebalancer) mayMove(v fillView) bool {
-	return v.uneven() && !v.off && r.obstacle(v) == "" && time.Since(v.calm) >= r.m.cfg.GrowthDelay
+	return v.uneven() && !v.off && r.obstacle(v) == "" && time.Since(v.calm) >= r.sched.cfg.GrowthDelay
 }
 
 // poll makes a round if one is due, and waits until its effect shows.
@@ -279,7 +283,7 @@ func (r *rebalancer) ended(round *rebalanceRound) {
 		longest := stuckLongest
 		if round.failure != nil {
 			longest = retryLongest
-			r.m.log.Info("blocks could not be moved to emptier disks", "err", round.failure)
+			r.sched.log.Info("blocks could not be moved to emptier disks", "err", round.failure)
 		}
 		r.stuck, r.failure, r.misses = true, round.failure, min(2*r.misses, maxMisses)
 		r.pause = r.pause.Double(time.Now(), retryFirst, longest)
@@ -290,7 +294,7 @@ func (r *rebalancer) ended(round *rebalanceRound) {
 
 // settle waits until the old blocks of a round are erased, and the cluster map shows that.
 func (r *rebalancer) settle(ctx context.Context, round *rebalanceRound) {
-	ended, step := time.Now(), 3*r.m.cfg.GrowthDelay
+	ended, step := time.Now(), 3*r.sched.cfg.GrowthDelay
 	from, to := eggs.TimeOf(round.began.Add(-clockSlack)), eggs.TimeOf(ended.Add(clockSlack))
 	shards := slices.Sorted(maps.Keys(round.touched))
 	for len(shards) > 0 && time.Since(ended) < eraseLongest && backoff.Sleep(ctx, step) {
@@ -304,7 +308,7 @@ func (r *rebalancer) settle(ctx context.Context, round *rebalanceRound) {
 
 // awaitsErase reports whether a shard may have files that became garbage between two times.
 func (r *rebalancer) awaitsErase(ctx context.Context, id eggs.ShardID, from, to eggs.Time) bool {
-	ans, err := r.m.c.Query(ctx, &wire.ShardQuery{Shard: uint32(id), Query: &wire.ShardQuery_ListTransient{
+	ans, err := r.sched.c.Query(ctx, &wire.ShardQuery{Shard: uint32(id), Query: &wire.ShardQuery_ListTransient{
 		ListTransient: &wire.ListTransient{Due: true, DueBefore: int64(to), Limit: page},
 	}})
 	got := ans.GetListTransient()
@@ -314,11 +318,11 @@ func (r *rebalancer) awaitsErase(ctx context.Context, id eggs.ShardID, from, to 
 }
 
 // RebalancedBytes returns how many bytes of blocks rebalancing has moved.
-func (m *Migrator) RebalancedBytes() uint64 { return m.rebalancer.moved.Load() }
+func (sc *Scheduler) RebalancedBytes() uint64 { return sc.rebalancer.moved.Load() }
 
 // RebalanceStatus returns what Run does about unevenly full disks, nil while the fill is even.
-func (m *Migrator) RebalanceStatus() *wire.RebalanceStatus {
-	r := m.rebalancer
+func (sc *Scheduler) RebalanceStatus() *wire.RebalanceStatus {
+	r := sc.rebalancer
 	r.mu.Lock()
 	v, stuck, failure := r.view, r.stuck, r.failure
 	r.mu.Unlock()

@@ -78,7 +78,7 @@ func (x *rebalanceRound) run(ctx context.Context) {
 	// Each node takes them in another order.
 	x.r.rnd.Shuffle(len(sources), func(i, j int) { sources[i], sources[j] = sources[j], sources[i] })
 	var group errgroup.Group
-	group.SetLimit(x.r.m.window())
+	group.SetLimit(x.r.sched.window())
 	for _, s := range sources {
 		if x.cursors[s.Disk] == nil {
 			x.cursors[s.Disk] = &diskCursor{}
@@ -183,7 +183,7 @@ func (d *sourceDrain) run(ctx context.Context) error {
 // proceeds returns the newest plan. It ends the work on this source if no more may move.
 func (d *sourceDrain) proceeds(ctx context.Context) *placement.Rebalancing {
 	v := d.x.r.look(ctx)
-	if ctx.Err() != nil || !d.x.r.mayMove(v) || !d.x.r.m.cfg.Leads(d.at.shard) {
+	if ctx.Err() != nil || !d.x.r.mayMove(v) || !d.x.r.sched.shards.Leads(d.at.shard) {
 		d.x.note(func() { d.x.interrupted = true })
 		d.done = true
 	}
@@ -197,7 +197,7 @@ func (d *sourceDrain) shard(ctx context.Context) error {
 		if d.proceeds(ctx); d.done {
 			return nil
 		}
-		got, err := onDisk{d.at.shard, d.disk}.page(ctx, d.x.r.m.c, d.at.after, sourcePage)
+		got, err := onDisk{d.at.shard, d.disk}.page(ctx, d.x.r.sched.c, d.at.after, sourcePage)
 		if err != nil {
 			return err
 		}
@@ -225,7 +225,7 @@ func (d *sourceDrain) shard(ctx context.Context) error {
 
 // file moves the blocks that a file has on the source, from the cursor on.
 func (d *sourceDrain) file(ctx context.Context, id eggs.InodeID) error {
-	for b, err := range heldSpans(ctx, d.x.r.m.c, id, d.at.offset) {
+	for b, err := range heldSpans(ctx, d.x.r.sched.c, id, d.at.offset) {
 		if err == nil && d.position(b) >= 0 {
 			d.at.offset = b.Offset
 			if plan := d.proceeds(ctx); !d.done {
@@ -250,7 +250,7 @@ func (d *sourceDrain) position(b *client.BlockSpan) int {
 
 // span moves a span's block off the source, if a disk can take it without making the span less safe.
 func (d *sourceDrain) span(ctx context.Context, plan *placement.Rebalancing, b *client.BlockSpan) error {
-	x, m, id, size := d.x, d.x.r.m, spanID{b.File, b.Offset}, b.BlockSize()
+	x, sc, id, size := d.x, d.x.r.sched, spanID{b.File, b.Offset}, b.BlockSize()
 	d.misses--
 	movable := false
 	x.note(func() {
@@ -262,11 +262,11 @@ func (d *sourceDrain) span(ctx context.Context, plan *placement.Rebalancing, b *
 		return nil
 	}
 	defer x.note(func() { delete(x.busy, id) })
-	b, err := m.reread(ctx, b) // another of its blocks may have moved
+	b, err := reread(ctx, sc.c, b) // another of its blocks may have moved
 	if b == nil {
 		return err
 	}
-	at, p := d.position(b), NewPlacement(m.c.Routes())
+	at, p := d.position(b), NewPlacement(sc.c.Routes())
 	if at < 0 || len(b.Damaged) > 0 || p.Unbalanced(b) || p.Widens(b) { // these get new blocks anyway
 		return nil
 	}
@@ -274,7 +274,7 @@ func (d *sourceDrain) span(ctx context.Context, plan *placement.Rebalancing, b *
 	if !ok {
 		return nil
 	}
-	err = m.replace(ctx, b, replacement{at: []int{at}, to: []eggs.DiskID{to}})
+	err = sc.replace(ctx, b, replacement{at: []int{at}, to: []eggs.DiskID{to}})
 	switch eggs.KindOf(err) {
 	case eggs.Conflict, eggs.NoSpace: // the span has changed, or the leader's map is newer
 		return nil

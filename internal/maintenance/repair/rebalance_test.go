@@ -38,8 +38,8 @@ type fillWorld struct {
 	facts     atomic.Pointer[wire.Facts]
 	queries   atomic.Int64
 	held      atomic.Bool
-	idle      atomic.Bool        // the leaders lead a shard without files instead of their own
-	leaders   []*repair.Migrator // one for each shard with files
+	idle      atomic.Bool // the leaders lead a shard without files instead of their own
+	leaders   []process   // one for each shard with files
 }
 
 func (f *fillWorld) Routes() *wire.Routes { return f.routes.Load() }
@@ -80,7 +80,7 @@ func withFill(t *testing.T, prepare, run func(*fillWorld)) {
 		f.start(shards)
 		run(f)
 		for _, m := range f.leaders {
-			if st := m.Stats(); st.Balanced+st.Failed > 0 {
+			if st := m.Stats(); st.Spread+st.Failed > 0 {
 				t.Errorf("a move has failed, or has crowded a span: %+v", st)
 			}
 		}
@@ -125,11 +125,9 @@ func (f *fillWorld) start(shards []eggs.ShardID) {
 			}
 			return id == shard
 		}
-		m := repair.NewMigrator(repair.MigratorConfig{
-			Client: f, Rate: -1, Facts: f.facts.Load, Interval: 10 * time.Second, Seed: seed.Get(f.t)<<32 + uint64(shard),
-			Held:   f.held.Load,
-			Leads:  leads,
-			Shapes: func(id eggs.ShardID) *wire.ColocatedSpans { return f.w.Shard(id).Shapes() },
+		shapes := func(id eggs.ShardID) *wire.ColocatedSpans { return f.w.Shard(id).Shapes() }
+		m := newLocal(f, fakeShards{leads: leads, shapes: shapes}, repair.SchedulerConfig{
+			Facts: f.facts.Load, Held: f.held.Load, Interval: 10 * time.Second, Seed: seed.Get(f.t)<<32 + uint64(shard),
 		})
 		f.leaders = append(f.leaders, m)
 		background(f.t, m.Run)

@@ -59,7 +59,7 @@ const resurveyLongest = 4 * time.Hour
 // goroutine of its own; the gate suspends it while a more urgent one has work. So a pass keeps its place when disks
 // leave meanwhile, and a round holds only a page of each index.
 type round struct {
-	m        *Migrator
+	sched    *Scheduler
 	takes    func(eggs.ShardID) bool
 	only     []eggs.DiskID // nil: all disks that are leaving
 	failFast bool          // end when a shard does not answer
@@ -72,7 +72,7 @@ type round struct {
 
 	// Of the goroutine of run.
 	version   uint64 // of the facts
-	confirmed uint64 // Migrator.confirmed
+	confirmed uint64 // Scheduler.confirmed
 	taken     [eggs.Shards]bool
 
 	mu        sync.Mutex
@@ -127,17 +127,17 @@ func (r *round) run(parent context.Context) error {
 	defer cancel()
 	r.idle = make(chan struct{}, 1)
 	r.start = func(p pass) { r.tasks.Go(func() { r.scanAll(ctx, cancel, p) }) }
-	r.m.verify(ctx)
-	r.confirmed = r.m.confirmed.Load()
-	for _, id := range r.m.reported(true) {
+	r.sched.verifyReports(ctx)
+	r.confirmed = r.sched.confirmed.Load()
+	for _, id := range r.sched.reports.list(true) {
 		if !r.takes(id.Shard()) {
-			r.m.forget(id) // the shard's leader finds it in the index
+			r.sched.reports.forget(id) // the shard's leader finds it in the index
 		}
 	}
 	if err := r.refresh(ctx); err != nil {
 		return err
 	}
-	tick := time.NewTicker(r.m.cfg.Interval)
+	tick := time.NewTicker(r.sched.cfg.Interval)
 	defer tick.Stop()
 	for ctx.Err() == nil && r.busy() {
 		select {
@@ -148,7 +148,7 @@ func (r *round) run(parent context.Context) error {
 		}
 	}
 	r.tasks.Wait()
-	r.m.queue.Store(0)
+	r.sched.queue.Store(0)
 	if parent.Err() != nil {
 		return &eggs.Error{Op: "repair.Migrate", Kind: eggs.Canceled, Err: parent.Err()}
 	}
@@ -164,12 +164,12 @@ func (r *round) busy() bool {
 // refresh schedules passes for what is new: leaving disks, shards that are led here, confirmed damage. It also returns
 // to postponed shards.
 func (r *round) refresh(ctx context.Context) error {
-	m := r.m
-	facts, err := m.facts.Get(ctx)
+	sc := r.sched
+	facts, err := sc.facts.Get(ctx)
 	if err != nil {
 		return err
 	}
-	r.gate.resize(m.window())
+	r.gate.resize(sc.window())
 	more := false
 	if before := r.leaving.Load(); before == nil || facts.GetVersion() != r.version {
 		leaving := clusterfacts.LeavingDisks(facts)
@@ -183,7 +183,7 @@ func (r *round) refresh(ctx context.Context) error {
 		r.version = facts.GetVersion()
 	}
 	if more {
-		m.left.Clear() // these files may be in greater danger now
+		sc.left.Clear() // these files may be in greater danger now
 	}
 	var shards []eggs.ShardID
 	for i := range eggs.Shards {
@@ -195,9 +195,9 @@ func (r *round) refresh(ctx context.Context) error {
 		}
 	}
 	r.schedule(survey, shards...)
-	if n := m.confirmed.Load(); n != r.confirmed {
+	if n := sc.confirmed.Load(); n != r.confirmed {
 		r.confirmed = n
-		for _, id := range m.reported(true) {
+		for _, id := range sc.reports.list(true) {
 			r.schedule(newDamage, id.Shard())
 		}
 	}
@@ -235,7 +235,7 @@ func (r *round) nextShard(p pass) (s eggs.ShardID, ok bool) {
 // scanAll is the goroutine of a pass.
 func (r *round) scanAll(ctx context.Context, cancel func(), p pass) {
 	var listings errgroup.Group
-	listings.SetLimit(max(r.m.cfg.Parallel, min(r.m.window()/8, maxListings)))
+	listings.SetLimit(max(r.sched.cfg.Parallel, min(r.sched.window()/8, maxListings)))
 	for s, ok := r.nextShard(p); ok; s, ok = r.nextShard(p) {
 		if ctx.Err() != nil || !r.takes(s) {
 			r.postpone(p, s) // it may be led here again before refresh notices
@@ -269,7 +269,7 @@ func (r *round) scan(ctx context.Context, p pass, shard eggs.ShardID, listings *
 			r.postpone(p, shard)
 			return nil
 		}
-		if r.m.transient.Pauses(c.file) {
+		if r.sched.transient.Pauses(c.file) {
 			if c.mayHave(oneDead) {
 				r.postpone(p, shard)
 			}
@@ -311,7 +311,7 @@ func (r *round) due(c candidate, p pass) bool {
 	if !c.mayHave(p) {
 		return false
 	}
-	paused := r.m.left.Pauses(fileInPass{c.file, p})
+	paused := r.sched.left.Pauses(fileInPass{c.file, p})
 	if paused {
 		r.update(func() { r.skipped = true })
 		r.postpone(p, c.file.Shard())
@@ -320,7 +320,7 @@ func (r *round) due(c candidate, p pass) bool {
 }
 
 func (r *round) fileBegan(c candidate, p pass) *fileRepair {
-	f := &fileRepair{fileInPass: fileInPass{c.file, p}, r: r, confirmed: r.m.reportsOf(c.file), running: 1}
+	f := &fileRepair{fileInPass: fileInPass{c.file, p}, r: r, confirmed: r.sched.reports.of(c.file), running: 1}
 	r.update(func() {
 		r.active++
 		r.files++
@@ -350,7 +350,7 @@ func (r *round) update(change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change()
-	r.m.queue.Store(int64(max(r.queued, r.files)))
+	r.sched.queue.Store(int64(max(r.queued, r.files)))
 	if r.active == 0 {
 		select {
 		case r.idle <- struct{}{}:

@@ -67,9 +67,9 @@ type index struct {
 
 // indexes returns the indexes of a shard that a pass reads.
 func (r *round) indexes(ctx context.Context, p pass, shard eggs.ShardID) []*index {
-	m := r.m
+	sc := r.sched
 	confirmed := &index{end: true}
-	for _, id := range m.reported(true) {
+	for _, id := range sc.reports.list(true) {
 		if id.Shard() == shard {
 			confirmed.files = append(confirmed.files, uint64(id))
 		}
@@ -78,26 +78,26 @@ func (r *round) indexes(ctx context.Context, p pass, shard eggs.ShardID) []*inde
 	if p == newDamage {
 		return all
 	}
-	if m.cfg.Risks(shard)&safety.HasDamage != 0 {
+	if sc.shards.Risks(shard)&safety.HasDamage != 0 {
 		all = append(all, &index{fetch: func(after uint64) ([]uint64, bool, error) {
-			got, err := m.unsafePage(ctx, shard, wire.ListUnsafe_DAMAGED, after)
+			got, err := unsafePage(ctx, sc.c, shard, wire.ListUnsafe_DAMAGED, after)
 			return got.GetIds(), got.GetEnd(), err
 		}})
 	}
 	leaving := *r.leaving.Load()
 	for _, d := range slices.Sorted(maps.Keys(leaving)) {
 		on := onDisk{shard, d}
-		if m.empty.Pauses(on) {
+		if sc.empty.Pauses(on) {
 			continue
 		}
 		all = append(all, &index{disk: d, why: leaving[d], fetch: func(after uint64) ([]uint64, bool, error) {
-			got, err := on.page(ctx, m.c, after, page)
+			got, err := on.page(ctx, sc.c, after, page)
 			switch {
 			case err != nil || p != survey || after > 0:
 			case len(got.GetFiles()) > 0:
-				m.empty.Forget(on)
+				sc.empty.Forget(on)
 			default:
-				m.empty.Failed(on)
+				sc.empty.Failed(on)
 			}
 			return got.GetFiles(), got.GetEnd(), err
 		}})
@@ -109,7 +109,7 @@ func (r *round) indexes(ctx context.Context, p pass, shard eggs.ShardID) []*inde
 func (r *round) candidates(ctx context.Context, p pass, shard eggs.ShardID) iter.Seq2[candidate, error] {
 	return func(yield func(candidate, error) bool) {
 		for all := r.indexes(ctx, p, shard); ; {
-			if err := refill(all, min(1+r.m.window()/8, parallelCounts)); err != nil {
+			if err := refill(all, min(1+r.sched.window()/8, parallelCounts)); err != nil {
 				yield(candidate{}, err)
 				return
 			}

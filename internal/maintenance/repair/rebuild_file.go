@@ -9,7 +9,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
-	"eggsfs/wire"
 )
 
 // fileInPass identifies the work on one file in one pass.
@@ -34,11 +33,11 @@ type fileRepair struct {
 
 // list starts the repair of the file's spans that belong to the pass. They run concurrently, also after it returns.
 func (f *fileRepair) list(ctx context.Context, c candidate) {
-	r, m := f.r, f.r.m
+	r, sc := f.r, f.r.sched
 	defer f.end(ctx)
 	disks, least := c.filter(f.pass)
 	unseen := maps.Clone(f.confirmed)
-	for s, err := range spansOn(ctx, m.c, f.file, disks, least) {
+	for s, err := range spansOn(ctx, sc.c, f.file, disks, least) {
 		if err != nil {
 			f.fail(err)
 			return
@@ -68,7 +67,7 @@ func (f *fileRepair) list(ctx context.Context, c candidate) {
 	}
 	if disks == nil { // the file has these blocks no more
 		maps.DeleteFunc(unseen, func(_ uint64, confirmed bool) bool { return !confirmed })
-		m.forgetBlocks(f.file, slices.Collect(maps.Keys(unseen)))
+		sc.reports.forgetBlocks(f.file, slices.Collect(maps.Keys(unseen)))
 	}
 }
 
@@ -116,18 +115,19 @@ func (r *round) needs(s *client.BlockSpan, isBad func(position int) bool) replac
 
 // span repairs one span.
 func (f *fileRepair) span(ctx context.Context, s *client.BlockSpan) error {
-	m := f.r.m
+	sc := f.r.sched
 	// A block may be back, as from a copy of its disk.
-	found := m.check(ctx, s, func(block uint64) bool { return f.suspect(s, block) }, nil)
-	m.tryRecord(ctx, s, found)
+	found := sc.check(ctx, s, func(block uint64) bool { return f.suspect(s, block) }, nil)
+	sc.tryRecord(ctx, s, found)
 	need := f.r.needs(s, func(i int) bool { return found[i] == damaged || found[i] == noAnswer })
 	if len(need.at) > 0 {
-		if err := m.replace(ctx, s, need); err != nil {
+		if err := sc.replace(ctx, s, need); err != nil {
 			return err
 		}
 		f.r.update(func() { f.r.done++ })
 	}
-	m.forgetBlocks(f.file, slices.DeleteFunc(s.BlockIDs(), func(block uint64) bool { return !f.confirmed[block] }))
+	confirmed := slices.DeleteFunc(s.BlockIDs(), func(block uint64) bool { return !f.confirmed[block] })
+	sc.reports.forgetBlocks(f.file, confirmed)
 	return nil
 }
 
@@ -144,7 +144,7 @@ func (f *fileRepair) begin() bool {
 
 // fail notes the error of a span or of the listing, which may be nil.
 func (f *fileRepair) fail(err error) {
-	if err == nil || eggs.KindOf(err) == eggs.Conflict { // another migrator was faster
+	if err == nil || eggs.KindOf(err) == eggs.Conflict { // another scheduler was faster
 		return
 	}
 	f.mu.Lock()
@@ -163,7 +163,7 @@ func (f *fileRepair) end(ctx context.Context) {
 	if !last {
 		return
 	}
-	r, m := f.r, f.r.m
+	r, sc := f.r, f.r.sched
 	defer r.fileEnded(f)
 	if f.err != nil {
 		r.postpone(f.pass, f.file.Shard())
@@ -171,17 +171,17 @@ func (f *fileRepair) end(ctx context.Context) {
 	switch kind := eggs.KindOf(f.err); {
 	case ctx.Err() != nil:
 	case f.err == nil && !f.started && f.pausesElsewhere():
-		m.left.Failed(f.fileInPass) // it stays in the index, and would be listed in every round
+		sc.left.Failed(f.fileInPass) // it stays in the index, and would be listed in every round
 	case f.err == nil:
-		m.left.Forget(f.fileInPass)
+		sc.left.Forget(f.fileInPass)
 	case kind == eggs.NotExist:
-		m.forget(f.file)
+		sc.reports.forget(f.file)
 	case kind == eggs.Permission: // the file is under construction, or being destroyed
-		m.transient.Failed(f.file)
+		sc.transient.Failed(f.file)
 	default:
-		m.count.failed.Add(1)
-		m.left.Failed(f.fileInPass)
-		m.notify(f.err)
+		sc.count.failed.Add(1)
+		sc.left.Failed(f.fileInPass)
+		sc.notify(f.err)
 		r.update(func() { r.failed = f.err })
 	}
 }
@@ -189,76 +189,9 @@ func (f *fileRepair) end(ctx context.Context) {
 // pausesElsewhere reports whether the file has failed in another pass.
 func (f *fileRepair) pausesElsewhere() bool {
 	for p := range passes {
-		if p != f.pass && f.r.m.left.Pauses(fileInPass{f.file, p}) {
+		if p != f.pass && f.r.sched.left.Pauses(fileInPass{f.file, p}) {
 			return true
 		}
 	}
 	return false
-}
-
-// tryRecord is record for a repair, which goes on if that fails.
-func (m *Migrator) tryRecord(ctx context.Context, s *client.BlockSpan, found []finding) {
-	if err := m.record(ctx, s, found); err != nil {
-		m.log.Debug("damage was not recorded", "file", s.File, "offset", s.Offset, "err", err)
-	}
-}
-
-// reencode calls write, which gives a span n new blocks of size bytes in all. It yields to repair and keeps its limits.
-func (m *Migrator) reencode(ctx context.Context, b *client.BlockSpan, n int, size int64, write func() error) error {
-	if err := m.awaitRepair(ctx); err != nil {
-		return err
-	}
-	release, err := m.reserve(ctx, size, b.Size+size)
-	if err != nil {
-		return err
-	}
-	defer release()
-	if err = write(); err == nil {
-		m.countSpan(n, size)
-	}
-	return err
-}
-
-// countSpan counts a span that got new blocks.
-func (m *Migrator) countSpan(blocks int, bytes int64) {
-	m.count.spans.Add(1)
-	m.count.blocks.Add(uint64(blocks))
-	m.count.bytes.Add(uint64(bytes))
-}
-
-// lost reports whether an error says that too few good blocks of a span are reachable.
-func lost(err error) bool {
-	k := eggs.KindOf(err)
-	return k == eggs.Corrupt || k == eggs.IO || k == eggs.Unavailable
-}
-
-// eachSpan calls f for the spans of a file that begin from first to last. A file that is gone, under construction or
-// being destroyed is no error.
-func (m *Migrator) eachSpan(
-	ctx context.Context, id eggs.InodeID, first, last int64, f func(*client.BlockSpan) error,
-) error {
-	for s, err := range spansBetween(ctx, m.c, id, first, last) {
-		if err == nil {
-			err = f(s)
-		}
-		if fileGone(err) {
-			return nil
-		}
-		if err != nil {
-			if ctx.Err() == nil {
-				m.count.failed.Add(1)
-			}
-			return err
-		}
-	}
-	return nil
-}
-
-// reread returns a span as it is now, nil when there is none at that offset any more.
-func (m *Migrator) reread(ctx context.Context, b *client.BlockSpan) (*client.BlockSpan, error) {
-	_, now, err := getSpans(ctx, m.c, &wire.GetSpans{File: uint64(b.File), Offset: uint64(b.Offset), Length: 1})
-	if err != nil || len(now) == 0 || now[0].Offset != b.Offset {
-		return nil, err
-	}
-	return now[0], nil
 }

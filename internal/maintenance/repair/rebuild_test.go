@@ -34,7 +34,7 @@ func TestRetiredDisk(t *testing.T) {
 	dead.Lose()
 	dead.Fail(eggs.E("test", eggs.IO, "gone"))
 	w.SetDisk(bg, c, dead.ID, "retired")
-	st, err := newMigrator(c).Once(bg, nil)
+	st, err := newCommand(c).once(nil)
 	require.NoError(t, err)
 	if st.Rebuilt == 0 || st.Rebuilt != st.Blocks {
 		t.Errorf("%+v: all must be rebuilt", st)
@@ -59,7 +59,7 @@ func TestDrain(t *testing.T) {
 	files := putFiles(t, c, 8, 5000, 60_000)
 	d := w.Disks()[0]
 	w.SetDisk(bg, c, d.ID, "draining")
-	st, err := newMigrator(c).Once(bg, []eggs.DiskID{d.ID})
+	st, err := newCommand(c).once([]eggs.DiskID{d.ID})
 	require.NoError(t, err)
 	if st.Blocks == 0 || st.Rebuilt != 0 {
 		t.Errorf("%+v: all must be copied", st)
@@ -78,8 +78,8 @@ func TestLateWriter(t *testing.T) {
 	w, c := newLargeWorld(t)
 	d := w.Disks()[0]
 	w.SetDisk(bg, c, d.ID, "draining")
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1, Interval: 20 * time.Millisecond})
-	_, err := m.Once(bg, nil) // there is nothing
+	m := newLocal(c, repair.AllShards{}, repair.SchedulerConfig{Interval: 20 * time.Millisecond})
+	err := m.Once(bg, nil) // there is nothing
 	require.NoError(t, err)
 	w.SetDisk(bg, c, d.ID, "") // as a shard sees it that has not heard yet
 	var ids []eggs.InodeID
@@ -118,8 +118,9 @@ func TestLeastRedundancyFirst(t *testing.T) {
 	}
 	var log strings.Builder
 	logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1, Parallel: 1, Logger: logger})
-	_, err := m.Once(bg, nil)
+	worker := repair.NewWorker(c, repair.WorkerConfig{Rate: -1, Logger: logger})
+	m := repair.NewScheduler(c, repair.AllShards{}, worker, repair.SchedulerConfig{Parallel: 1})
+	err := m.Once(bg, nil)
 	require.NoError(t, err)
 	files := regexp.MustCompile(`file=\S+`).FindAllString(log.String(), -1)
 	if len(files) < 5 || files[0] != "file="+large.String() {
@@ -127,9 +128,9 @@ func TestLeastRedundancyFirst(t *testing.T) {
 	}
 }
 
-// TestTwoMigrators: several at the same shards, as when leadership moves, with a collector and a reader that holds old
+// TestTwoSchedulers: several at the same shards, as when leadership moves, with a collector and a reader that holds old
 // addresses, do no harm.
-func TestTwoMigrators(t *testing.T) {
+func TestTwoSchedulers(t *testing.T) {
 	w, c := newLargeWorld(t)
 	files := putFiles(t, c, 16, 5000, 20_000)
 	old, err := c.Open(bg, files.ids[15])
@@ -141,7 +142,7 @@ func TestTwoMigrators(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 3 {
 		wg.Go(func() {
-			if _, err := newMigrator(w.Client()).Once(bg, nil); err != nil {
+			if err := newCommand(w.Client()).Once(bg, nil); err != nil {
 				t.Error(err)
 			}
 			if _, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg); err != nil {
@@ -175,10 +176,10 @@ func TestBadBlock(t *testing.T) {
 	bad := func(i int) *wire.BadBlock {
 		return &wire.BadBlock{File: uint64(id), Offset: 0, Disk: s.Blocks[i].Disk, Block: s.Blocks[i].Block}
 	}
-	m := newMigrator(c)
+	m := newCommand(c)
 	m.Report(bad(1)) // is good
 	m.Report(bad(2))
-	st, err := m.Once(bg, nil)
+	st, err := m.once(nil)
 	require.NoError(t, err)
 	if st.Blocks == 0 || st.Lost != 0 {
 		t.Errorf("%+v", st)
@@ -188,7 +189,7 @@ func TestBadBlock(t *testing.T) {
 		t.Error("the wrong block was replaced")
 	}
 	m.Report(bad(0))
-	_, err = m.Once(bg, nil)
+	err = m.Once(bg, nil)
 	require.NoError(t, err)
 	collected(t, c)
 	after = spansOf(t, c, id)
@@ -209,10 +210,8 @@ func TestTooFewBlocks(t *testing.T) {
 	}
 	small, data := putBytes(t, c, "small", 9000)
 	reported := 0
-	m := repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Rate: -1, Event: func(string, string) { reported++ },
-	})
-	st, err := m.Once(bg, nil)
+	m := newLocal(c, repair.AllShards{}, repair.SchedulerConfig{Event: func(string, string) { reported++ }})
+	st, err := m.once(nil)
 	if err == nil || st.Lost == 0 || reported != 1 {
 		t.Errorf("%+v %v, told %d times", st, err, reported)
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -20,53 +21,45 @@ func (r reports) unconfirmed(block uint64) bool {
 	return ok && !confirmed
 }
 
-// Report has a block verified. If it is damaged, its shard records that and the block is rebuilt. Readers and scrubbers
-// report such blocks. A report is only in memory: if it is lost, the next reader or scrub finds the block again.
-func (m *Migrator) Report(b *wire.BadBlock) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.addReport(b)
+// reportTable holds the reported blocks that are not repaired yet. It is safe for concurrent use.
+type reportTable struct {
+	mu    sync.Mutex
+	files map[eggs.InodeID]reports
 }
 
-// takeReports moves the reports of this node's shards here, also of those that it no longer leads. It holds the lock,
-// so that Unverified sees each report that has left its shard.
-func (m *Migrator) takeReports() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (t *reportTable) add(b *wire.BadBlock) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.addLocked(b)
+}
+
+// takeFrom moves the reports of this node's shards here, also of those that it no longer leads. It holds the lock, so
+// that Scheduler.Unverified sees each report that has left its shard.
+func (t *reportTable) takeFrom(shards Shards) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for s := range eggs.Shards {
-		for _, b := range m.cfg.Bad(eggs.ShardID(s)) {
-			m.addReport(b)
+		for _, b := range shards.TakeBad(eggs.ShardID(s)) {
+			t.addLocked(b)
 		}
 	}
 }
 
-func (m *Migrator) addReport(b *wire.BadBlock) {
+func (t *reportTable) addLocked(b *wire.BadBlock) {
 	id := eggs.InodeID(b.GetFile())
-	if m.bad[id] == nil && len(m.bad) < maxTracked {
-		m.bad[id] = reports{}
+	if t.files[id] == nil && len(t.files) < maxTracked {
+		t.files[id] = reports{}
 	}
-	if r := m.bad[id]; r != nil && !r[b.GetBlock()] {
+	if r := t.files[id]; r != nil && !r[b.GetBlock()] {
 		r[b.GetBlock()] = false
 	}
 }
 
-// Unverified returns the number of reported blocks that are not verified yet.
-func (m *Migrator) Unverified() (n uint64) {
-	for _, id := range m.reported(false) {
-		for _, confirmed := range m.reportsOf(id) {
-			if !confirmed {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-// reported lists the files that have a confirmed report, or an unconfirmed one, by id.
-func (m *Migrator) reported(confirmed bool) (ids []eggs.InodeID) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for id, r := range m.bad {
+// list returns the files that have a confirmed report, or an unconfirmed one, by id.
+func (t *reportTable) list(confirmed bool) (ids []eggs.InodeID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, r := range t.files {
 		for _, c := range r {
 			if c == confirmed {
 				ids = append(ids, id)
@@ -78,31 +71,32 @@ func (m *Migrator) reported(confirmed bool) (ids []eggs.InodeID) {
 	return ids
 }
 
-func (m *Migrator) reportsOf(id eggs.InodeID) reports {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return maps.Clone(m.bad[id])
+// of returns a copy of a file's reports.
+func (t *reportTable) of(id eggs.InodeID) reports {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.files[id])
 }
 
-// editReports calls f with the reports of a file, if it has any.
-func (m *Migrator) editReports(id eggs.InodeID, f func(reports)) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if r := m.bad[id]; r != nil {
+// edit calls f with the reports of a file, if it has any.
+func (t *reportTable) edit(id eggs.InodeID, f func(reports)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.files[id]; r != nil {
 		if f(r); len(r) == 0 {
-			delete(m.bad, id)
+			delete(t.files, id)
 		}
 	}
 }
 
 // forget drops the confirmed reports of a file that is gone, or another node's to repair. Others stay.
-func (m *Migrator) forget(id eggs.InodeID) {
-	m.editReports(id, func(r reports) { maps.DeleteFunc(r, func(_ uint64, confirmed bool) bool { return confirmed }) })
+func (t *reportTable) forget(id eggs.InodeID) {
+	t.edit(id, func(r reports) { maps.DeleteFunc(r, func(_ uint64, confirmed bool) bool { return confirmed }) })
 }
 
 // forgetBlocks drops the confirmed reports of blocks that are replaced or intact again.
-func (m *Migrator) forgetBlocks(id eggs.InodeID, blocks []uint64) {
-	m.editReports(id, func(r reports) {
+func (t *reportTable) forgetBlocks(id eggs.InodeID, blocks []uint64) {
+	t.edit(id, func(r reports) {
 		for _, b := range blocks {
 			if r[b] {
 				delete(r, b)
@@ -111,47 +105,64 @@ func (m *Migrator) forgetBlocks(id eggs.InodeID, blocks []uint64) {
 	})
 }
 
-// verify takes the reports of the shards and verifies all that are new. It returns at once if another call is running.
-func (m *Migrator) verify(ctx context.Context) {
-	if !m.verifying.CompareAndSwap(false, true) {
+// Report has a block verified. If it is damaged, its shard records that and the block is rebuilt. Readers and scrubs
+// report such blocks. A report is only in memory: if it is lost, the next reader or scrub finds the block again.
+func (sc *Scheduler) Report(b *wire.BadBlock) { sc.reports.add(b) }
+
+// Unverified returns the number of reported blocks that are not verified yet.
+func (sc *Scheduler) Unverified() (n uint64) {
+	for _, id := range sc.reports.list(false) {
+		for _, confirmed := range sc.reports.of(id) {
+			if !confirmed {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// verifyReports takes the reports of the shards and verifies all that are new. It returns at once if another call is
+// running.
+func (sc *Scheduler) verifyReports(ctx context.Context) {
+	if !sc.verifying.CompareAndSwap(false, true) {
 		return
 	}
-	defer m.verifying.Store(false)
-	m.takeReports()
-	for _, id := range m.reported(false) {
-		if ctx.Err() != nil || m.unverified.Pauses(id) {
+	defer sc.verifying.Store(false)
+	sc.reports.takeFrom(sc.shards)
+	for _, id := range sc.reports.list(false) {
+		if ctx.Err() != nil || sc.unverified.Pauses(id) {
 			continue
 		}
-		if m.verifyFile(ctx, id) {
-			m.unverified.Forget(id)
+		if sc.verifyFile(ctx, id) {
+			sc.unverified.Forget(id)
 		} else {
-			m.unverified.Failed(id)
+			sc.unverified.Failed(id)
 		}
 	}
 }
 
 // verifyFile verifies the reported blocks of a file. It returns false if some are left, since their disks or the shard
 // did not answer.
-func (m *Migrator) verifyFile(ctx context.Context, id eggs.InodeID) (done bool) {
-	taken, results := m.reportsOf(id), map[uint64]finding{}
-	err := m.eachSpan(ctx, id, 0, math.MaxInt64, func(s *client.BlockSpan) error {
-		found := m.check(ctx, s, taken.unconfirmed, nil)
+func (sc *Scheduler) verifyFile(ctx context.Context, id eggs.InodeID) (done bool) {
+	taken, results := sc.reports.of(id), map[uint64]finding{}
+	err := sc.eachSpan(ctx, id, 0, math.MaxInt64, func(s *client.BlockSpan) error {
+		found := sc.check(ctx, s, taken.unconfirmed, nil)
 		if slices.Contains(found, damaged) { // whether the span is lost depends on all its blocks
-			found = m.check(ctx, s, func(uint64) bool { return true }, found)
+			found = sc.check(ctx, s, func(uint64) bool { return true }, found)
 		}
 		for i, f := range found {
 			if f != unchecked {
 				results[s.Blocks[i].Block] = f
 			}
 		}
-		return m.record(ctx, s, found)
+		return sc.record(ctx, s, found)
 	})
 	if err != nil {
-		m.log.Debug("reported blocks were not verified", "file", id, "err", err)
+		sc.log.Debug("reported blocks were not verified", "file", id, "err", err)
 		return false
 	}
 	done = true
-	m.editReports(id, func(r reports) {
+	sc.reports.edit(id, func(r reports) {
 		for block, confirmed := range taken {
 			switch {
 			case confirmed:
@@ -164,7 +175,7 @@ func (m *Migrator) verifyFile(ctx context.Context, id eggs.InodeID) (done bool) 
 		for block, f := range results {
 			if f == damaged {
 				r[block] = true
-				m.confirmed.Add(1)
+				sc.confirmed.Add(1)
 			}
 		}
 	})
@@ -193,7 +204,7 @@ func findingOf(err error) finding {
 }
 
 // check has the disks verify the selected blocks of a span that are unchecked in found, which may be nil.
-func (m *Migrator) check(
+func (sc *Scheduler) check(
 	ctx context.Context, s *client.BlockSpan, selected func(block uint64) bool, found []finding,
 ) []finding {
 	if found == nil {
@@ -201,14 +212,14 @@ func (m *Migrator) check(
 	}
 	for i, b := range s.Blocks {
 		if found[i] == unchecked && selected(b.Block) {
-			found[i] = findingOf(m.c.CheckBlock(ctx, b))
+			found[i] = findingOf(sc.c.CheckBlock(ctx, b))
 		}
 	}
 	return found
 }
 
-// record tells the span's shard the findings that differ from its marks. Below protocol 7 shards keep no marks.
-func (m *Migrator) record(ctx context.Context, s *client.BlockSpan, found []finding) error {
+// record tells the span's shard the findings that differ from its marks.
+func (sc *Scheduler) record(ctx context.Context, s *client.BlockSpan, found []finding) error {
 	v := &wire.MarkDamaged{File: uint64(s.File), Offset: uint64(s.Offset)}
 	for i, b := range s.Blocks {
 		switch marked := slices.Contains(s.Damaged, b.Block); {
@@ -221,49 +232,33 @@ func (m *Migrator) record(ctx context.Context, s *client.BlockSpan, found []find
 	if len(v.Damaged)+len(v.Intact) == 0 {
 		return nil
 	}
-	facts, err := m.facts.Get(ctx)
-	if err != nil || facts.GetProtocol() < wire.SafetyVersion {
+	facts, err := sc.facts.Get(ctx)
+	if err != nil || !tracksSafety(facts.GetProtocol()) {
 		return err
 	}
-	_, err = m.c.Shard(ctx, s.File.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{MarkDamaged: v}})
+	_, err = sc.c.Shard(ctx, s.File.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{MarkDamaged: v}})
 	if eggs.KindOf(err) == eggs.Conflict { // the file was deleted
 		return nil
 	}
 	return err
 }
 
-// listUnsafe calls f with the files of a shard that are in a class, a page at a time, until f returns false.
-func (m *Migrator) listUnsafe(
-	ctx context.Context, shard eggs.ShardID, class wire.ListUnsafe_Class, f func(ids []uint64) bool,
-) error {
-	for after := uint64(0); ; {
-		got, err := m.unsafePage(ctx, shard, class, after)
-		if len(got.GetIds()) == 0 || !f(got.Ids) || got.End {
-			return err
-		}
-		after = got.Ids[len(got.Ids)-1]
+// tryRecord is record for a repair, which goes on if that fails.
+func (sc *Scheduler) tryRecord(ctx context.Context, s *client.BlockSpan, found []finding) {
+	if err := sc.record(ctx, s, found); err != nil {
+		sc.log.Debug("damage was not recorded", "file", s.File, "offset", s.Offset, "err", err)
 	}
-}
-
-func (m *Migrator) unsafePage(
-	ctx context.Context, shard eggs.ShardID, class wire.ListUnsafe_Class, after uint64,
-) (*wire.Files, error) {
-	ans, err := m.c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(shard),
-		Query: &wire.ShardQuery_ListUnsafe{ListUnsafe: &wire.ListUnsafe{Class: class, After: after, Limit: page}},
-	})
-	return ans.GetListUnsafe(), err
 }
 
 // RepairBlocks rebuilds the given blocks, and all others that were reported. It returns how many of the given ones no
 // span has any more: the nodes rebuild blocks too, and may be first.
-func (m *Migrator) RepairBlocks(ctx context.Context, bad []*wire.BadBlock) (replaced int, err error) {
+func (sc *Scheduler) RepairBlocks(ctx context.Context, bad []*wire.BadBlock) (replaced int, err error) {
 	for _, b := range bad {
-		m.Report(b)
+		sc.Report(b)
 	}
-	_, failed := m.Once(ctx, []eggs.DiskID{})
+	failed := sc.Once(ctx, []eggs.DiskID{})
 	for _, b := range bad {
-		switch s, err := m.reread(ctx, &client.BlockSpan{File: eggs.InodeID(b.File), Offset: int64(b.Offset)}); {
+		switch s, err := reread(ctx, sc.c, &client.BlockSpan{File: eggs.InodeID(b.File), Offset: int64(b.Offset)}); {
 		case err != nil && eggs.KindOf(err) != eggs.NotExist:
 			failed = cmp.Or(failed, err)
 		case s == nil || !slices.Contains(s.BlockIDs(), b.Block):

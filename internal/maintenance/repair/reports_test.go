@@ -15,27 +15,29 @@ import (
 	"eggsfs/wire"
 )
 
-// nodeMigrator returns a migrator that sees the shards as a node's does.
-func nodeMigrator(w *memcluster.World, c *client.Client) *repair.Migrator {
+// eager polls without delay.
+var eager = repair.SchedulerConfig{Interval: time.Millisecond, GrowthDelay: time.Millisecond}
+
+// nodeScheduler returns a scheduler that sees the shards as a node's does.
+func nodeScheduler(w *memcluster.World, c *client.Client) process {
 	root := eggs.Root.Shard()
-	return repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Rate: -1, Interval: time.Millisecond, GrowthDelay: time.Millisecond,
-		Leads: func(s eggs.ShardID) bool { return s == root },
-		Bad:   func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(root).TakeBad() },
-		Risks: func(s eggs.ShardID) safety.Risks {
+	return newLocal(c, fakeShards{
+		leads: isRootShard,
+		bad:   func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(root).TakeBad() },
+		risks: func(s eggs.ShardID) safety.Risks {
 			if s != root {
 				return 0
 			}
 			return w.Shard(s).Risks()
 		},
-	})
+	}, eager)
 }
 
 func rootSafety(w *memcluster.World) *wire.Safety {
 	return w.Shard(eggs.Root.Shard()).CountSafety(&wire.CountSafety{}).Safety
 }
 
-// TestLossIsRecorded: one report is enough for the shard to count a file as lost, and it outlives the migrator. When
+// TestLossIsRecorded: one report is enough for the shard to count a file as lost, and it outlives the scheduler. When
 // the blocks are back, the file is no longer counted.
 func TestLossIsRecorded(t *testing.T) {
 	w, c := newLargeWorld(t)
@@ -51,7 +53,7 @@ func TestLossIsRecorded(t *testing.T) {
 	if got := rootSafety(w); got.Reported != 1 || got.Lost != nil {
 		t.Errorf("before verification: %v", got)
 	}
-	if _, err := nodeMigrator(w, c).Once(bg, nil); eggs.KindOf(err) != eggs.Corrupt {
+	if err := nodeScheduler(w, c).Once(bg, nil); eggs.KindOf(err) != eggs.Corrupt {
 		t.Fatalf("repair of a lost span: %v", err)
 	}
 	got, unreadable, err := c.CountSafety(bg, nil, nil)
@@ -61,7 +63,7 @@ func TestLossIsRecorded(t *testing.T) {
 		t.Errorf("after verification: %v, unreadable %v", got, unreadable)
 	}
 	flip()
-	_, err = nodeMigrator(w, c).Once(bg, nil)
+	err = nodeScheduler(w, c).Once(bg, nil)
 	require.NoError(t, err)
 	if got := rootSafety(w); got.Lost != nil || got.Degraded != nil {
 		t.Errorf("with the blocks back: %v", got)
@@ -75,12 +77,12 @@ func TestWrongReport(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, _ := putBytes(t, c, "f", 60_000)
 	spans := spansOf(t, c, id)
-	m := nodeMigrator(w, c)
+	m := nodeScheduler(w, c)
 	for _, b := range spans[0].Blocks[:2] {
 		m.Report(&wire.BadBlock{File: uint64(id), Disk: b.Disk, Block: b.Block})
 	}
 	w.Disk(eggs.DiskID(spans[0].Blocks[1].Disk)).Fail(eggs.E("test", eggs.BadDisk, ""))
-	st, err := m.Once(bg, nil)
+	st, err := m.once(nil)
 	require.NoError(t, err)
 	if got := rootSafety(w); st.Blocks != 0 || got.Degraded != nil || m.Unverified() != 1 {
 		t.Errorf("%+v, %v, %d unverified", st, got, m.Unverified())
@@ -100,11 +102,10 @@ func TestCrowdedIndex(t *testing.T) {
 	for _, d := range w.Disks()[:4] {
 		w.SetDisk(bg, c, d.ID, "")
 	}
-	m := repair.NewMigrator(repair.MigratorConfig{
-		Client: noFileList{c}, Rate: -1, Interval: time.Millisecond, GrowthDelay: time.Millisecond,
-		Leads: func(s eggs.ShardID) bool { return s == eggs.Root.Shard() },
-		Risks: func(s eggs.ShardID) safety.Risks { return w.Shard(s).Risks() },
-	})
+	m := newLocal(noFileList{c}, fakeShards{
+		leads: isRootShard,
+		risks: func(s eggs.ShardID) safety.Risks { return w.Shard(s).Risks() },
+	}, eager)
 	background(t, m.Run)
 	wait.Until(t, "no file is at risk", func() bool { return rootSafety(w).AtRisk == nil })
 }

@@ -12,14 +12,15 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/safety"
-	"eggsfs/wire"
 )
 
 // RewriteConfig says what a Rewriter does.
 type RewriteConfig struct {
-	Client *client.Client
-	DryRun bool // count what would be done, and change nothing
+	Client   *client.Client
+	Parallel int  // files at a time; default 4
+	DryRun   bool // count what would be done, and change nothing
 	// Provisional limits the work to provisional spans, and to changes that make them safer.
 	Provisional bool
 	// Failed is called for each file that fails, from several goroutines. snapshot: only a snapshot keeps it.
@@ -73,7 +74,9 @@ func (t *rewriteTotals) add(more RewriteStats) {
 // Rewriter gives the spans of files the layout that the policy of their directory asks for now. It persists nothing:
 // a span that has that layout is skipped, so another run continues where one ended. See docs/adr/0029.
 type Rewriter struct {
-	m           *Migrator
+	worker      *Worker
+	facts       *clusterfacts.Cache
+	yield       func(context.Context) error // waits while there is more urgent work
 	cfg         RewriteConfig
 	totals      *rewriteTotals
 	maxDeferred int // as the constant
@@ -82,10 +85,19 @@ type Rewriter struct {
 	space    *rewriteSpace
 }
 
-// NewRewriter returns a rewriter that shares the migrator's limits of rate, memory and parallelism, and yields to its
-// repairs.
-func (m *Migrator) NewRewriter(cfg RewriteConfig) *Rewriter {
-	return &Rewriter{m: m, cfg: cfg, totals: newRewriteTotals(), maxDeferred: maxDeferred, space: newRewriteSpace()}
+// NewRewriter returns a rewriter that shares a worker's limits of rate and memory.
+func NewRewriter(worker *Worker, cfg RewriteConfig) *Rewriter {
+	return newRewriter(worker, clusterfacts.NewCache(cfg.Client, nil), func(context.Context) error { return nil }, cfg)
+}
+
+func newRewriter(w *Worker, facts *clusterfacts.Cache, yield func(context.Context) error, cfg RewriteConfig) *Rewriter {
+	if cfg.Parallel <= 0 {
+		cfg.Parallel = defaultParallel
+	}
+	return &Rewriter{
+		worker: w, facts: facts, yield: yield, cfg: cfg, totals: newRewriteTotals(), maxDeferred: maxDeferred,
+		space: newRewriteSpace(),
+	}
 }
 
 // Stats returns the totals of all runs so far.
@@ -103,7 +115,8 @@ func (r *Rewriter) Activity() string {
 }
 
 // Run rewrites the file or tree at an absolute path, with what snapshots keep of it. It continues after a file that
-// fails: see RewriteConfig.Failed. An error means that the walk ended early. Kind Version below protocol 7.
+// fails: see RewriteConfig.Failed. An error means that the walk ended early. Kind Version if the cluster's
+// protocol is too old.
 func (r *Rewriter) Run(ctx context.Context, path string) error {
 	return r.RunAll(ctx, []string{path})[0]
 }
@@ -118,8 +131,8 @@ func (r *Rewriter) RunAll(ctx context.Context, paths []string) []error {
 		return slices.Repeat([]error{err}, len(paths))
 	}
 	w := rewriteWalk{
-		m: r.m, c: r.cfg.Client, cfg: r.cfg, totals: r.totals, maxDeferred: r.maxDeferred, space: r.space,
-		start: NewPlacement(r.cfg.Client.Routes()),
+		worker: r.worker, facts: r.facts, yield: r.yield, c: r.cfg.Client, cfg: r.cfg, totals: r.totals,
+		maxDeferred: r.maxDeferred, space: r.space, start: NewPlacement(r.cfg.Client.Routes()),
 	}
 	if !r.cfg.Provisional {
 		dry := w
@@ -128,7 +141,7 @@ func (r *Rewriter) RunAll(ctx context.Context, paths []string) []error {
 		r.estimate.Store(dry.totals)
 		errs := dry.run(ctx, paths)
 		r.estimate.Store(nil)
-		facts, err := r.m.facts.Get(ctx)
+		facts, err := r.facts.Get(ctx)
 		if err != nil {
 			return slices.Repeat([]error{err}, len(paths))
 		}
@@ -148,13 +161,4 @@ func (r *Rewriter) RunAll(ctx context.Context, paths []string) []error {
 	}
 	w.repeated = true
 	return w.run(ctx, paths)
-}
-
-func (r *Rewriter) checkProtocol(ctx context.Context) error {
-	facts, err := r.m.facts.Get(ctx)
-	if v := facts.GetProtocol(); err == nil && v < wire.SafetyVersion {
-		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and files can be rewritten "+
-			"from %d on: upgrade all nodes first", v, wire.SafetyVersion))
-	}
-	return err
 }

@@ -3,7 +3,6 @@ package repair
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -11,7 +10,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/share"
-	"eggsfs/wire"
 )
 
 // maxDeferred bounds the extents of sharing files that a walk keeps in memory: about 400 bytes each, with their files.
@@ -118,9 +116,8 @@ func (h *sharedHolder) checkAllFound(protocol uint32) error {
 		added = added || u.ReferencesEver != h.uses[0].ReferencesEver
 	}
 	switch {
-	case found+references > 0 && protocol < wire.SharedRewriteVersion:
-		return eggs.E("", eggs.Version, fmt.Sprintf("its blocks are shared, and below protocol %d such blocks can "+
-			"only gain parity: upgrade all nodes", wire.SharedRewriteVersion))
+	case found+references > 0 && !rewritesSharedSpans(protocol):
+		return errSharedRewrite
 	case added:
 		return errSharedMeanwhile
 	case found < references || !holderKnown:

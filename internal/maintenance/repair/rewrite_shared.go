@@ -18,7 +18,7 @@ import (
 // sharingFiles processes each span of files that share spans once, and counts the files.
 func (w *rewriteWalk) sharingFiles(ctx context.Context, files []*rewriteFile) error {
 	group, work := errgroup.WithContext(ctx)
-	group.SetLimit(w.m.cfg.Parallel)
+	group.SetLimit(w.cfg.Parallel)
 	for _, h := range holdersOf(files, w.c.Routes().GetProtocol()) {
 		group.Go(func() error { return cmp.Or(work.Err(), w.holderSpans(work, h)) })
 	}

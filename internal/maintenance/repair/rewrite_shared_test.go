@@ -32,7 +32,7 @@ func predictedRewrite(t *testing.T, c *client.Client, paths ...string) (repair.R
 			defer mu.Unlock()
 			failed[p] = err
 		}
-		r := newMigrator(c).NewRewriter(repair.RewriteConfig{Client: c, DryRun: dry, Failed: onFailure})
+		r := repair.NewRewriter(newWorker(c), repair.RewriteConfig{Client: c, DryRun: dry, Failed: onFailure})
 		require.NoError(t, errors.Join(r.RunAll(bg, paths)...))
 		return r.Stats(), failed
 	}
@@ -184,7 +184,7 @@ func TestRewriteOfManyCopies(t *testing.T) {
 	setParity(t, c, eggs.Root, 2, 1)
 	for _, dry := range []bool{true, false} {
 		onFailure := func(p string, _ bool, err error) { t.Error(p, err) }
-		r := newMigrator(c).NewRewriter(repair.RewriteConfig{Client: c, DryRun: dry, Failed: onFailure})
+		r := repair.NewRewriter(newWorker(c), repair.RewriteConfig{Client: c, DryRun: dry, Failed: onFailure})
 		r.SetMaxDeferred(1)
 		require.NoError(t, r.Run(bg, "/"))
 		if s := r.Stats(); s.Examined != 7 || s.Rewritten != 7 || s.Spans != 7 {

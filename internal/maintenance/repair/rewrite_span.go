@@ -32,7 +32,7 @@ func (w *rewriteWalk) retry(ctx context.Context, b *client.BlockSpan, attempt fu
 		if rewritten, err = attempt(b); err == nil || w.cfg.DryRun {
 			return rewritten, err
 		}
-		now, rerr := w.m.reread(ctx, b)
+		now, rerr := reread(ctx, w.c, b)
 		if fileGone(rerr) {
 			return false, nil
 		}
@@ -82,7 +82,7 @@ func (w *rewriteWalk) relabel(ctx context.Context, b *client.BlockSpan, t spanPl
 
 // rewrite gives a span new blocks, if they can be placed as the policy asks. A dry run makes the same checks.
 func (w *rewriteWalk) rewrite(ctx context.Context, b *client.BlockSpan, t spanPlan) (rewritten bool, err error) {
-	facts, err := w.m.facts.Get(ctx)
+	facts, err := w.facts.Get(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -141,7 +141,10 @@ func (w *rewriteWalk) upload(ctx context.Context, b *client.BlockSpan, t spanPla
 	}
 	var written []eggs.DiskID
 	defer func() { w.space.release(need, written) }()
-	return w.m.reencode(ctx, b, need.blocks, t.size(), func() error {
+	if err := w.yield(ctx); err != nil {
+		return err
+	}
+	return w.worker.reencode(ctx, b, need.blocks, t.size(), func() error {
 		if !addsParity(b, t.SpanTarget) {
 			if err := t.holder.checkUnchanged(ctx, w.c); err != nil {
 				return err

@@ -54,7 +54,7 @@ func rewrite(t *testing.T, cfg repair.RewriteConfig, path string) (repair.Rewrit
 		defer mu.Unlock()
 		failed[path] = err
 	}
-	r := newMigrator(cfg.Client).NewRewriter(cfg)
+	r := repair.NewRewriter(newWorker(cfg.Client), cfg)
 	require.NoError(t, r.Run(bg, path))
 	return r.Stats(), failed
 }
@@ -279,11 +279,11 @@ func TestUpgradeParity(t *testing.T) {
 	}
 
 	done := make(chan string, 1)
-	m := repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Rate: -1, Interval: time.Millisecond, GrowthDelay: time.Millisecond,
+	m := newLocal(c, repair.AllShards{}, repair.SchedulerConfig{
+		Interval: time.Millisecond, GrowthDelay: time.Millisecond,
 		Event: func(_, text string) { done <- text },
 	})
-	background(t, func(ctx context.Context) { m.UpgradeParity(ctx, c, func() bool { return true }) })
+	background(t, func(ctx context.Context) { m.UpgradeParity(ctx, m.worker, c, func() bool { return true }) })
 	wait.Until(t, "the walk has ended", func() bool { return len(done) > 0 })
 	if text, n := <-done, provisional(); n != 0 {
 		t.Errorf("%d files are provisional after %q", n, text)

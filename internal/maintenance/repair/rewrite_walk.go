@@ -13,13 +13,16 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/share"
 )
 
 // rewriteWalk processes each file below some paths once.
 type rewriteWalk struct {
-	m           *Migrator
+	worker      *Worker
+	facts       *clusterfacts.Cache
+	yield       func(context.Context) error
 	c           *client.Client
 	cfg         RewriteConfig
 	totals      *rewriteTotals
@@ -81,7 +84,7 @@ func (w *rewriteWalk) walk(ctx context.Context, path string, earlier []string, d
 		return !isWithin(p, path) && !isWithin(path, p)
 	})
 	group, work := errgroup.WithContext(ctx)
-	group.SetLimit(w.m.cfg.Parallel)
+	group.SetLimit(w.cfg.Parallel)
 	err := w.eachEntry(work, path, func(e treewalk.Entry) error {
 		seen := slices.ContainsFunc(earlier, func(p string) bool { return isWithin(e.Path, p) })
 		if e.ID.Kind() == eggs.KindFile && !seen && int(e.ID.Shard()) >= deferred.from {

@@ -50,7 +50,7 @@ func (l loss) check(t *testing.T) {
 		var work, traffic, seeks []int64
 		var commits, bytes int64
 		for _, n := range s.nodes {
-			work, traffic = append(work, int64(n.m.Stats().Spans)), append(traffic, n.traffic)
+			work, traffic = append(work, int64(n.worker.Stats().Spans)), append(traffic, n.traffic)
 		}
 		for _, d := range s.disks {
 			seeks, bytes = append(seeks, d.seeks), bytes+d.bytes

@@ -31,7 +31,7 @@ const (
 // shapeWalker finds spans to improve in the shards' indexes by safety.Shape. It judges each shape by the cluster map
 // and lists only the spans of those that can be improved, so it sends no query while there are none.
 type shapeWalker struct {
-	m        *Migrator
+	sched    *Scheduler
 	what     string                                         // for the log
 	improves func(*placement.Table, safety.Shape) bool      // whether a new span would have a better shape
 	span     func(context.Context, *client.BlockSpan) error // improves one span, if that is possible
@@ -56,12 +56,6 @@ type shapePass struct {
 	closedSeen  int // len(shapeWalker.seen) at the last complete pass for closed disks
 }
 
-// indexesShapes reports whether the shards have an index by shape. known is false until the node has the facts.
-func (m *Migrator) indexesShapes(ctx context.Context) (indexed, known bool) {
-	f, err := m.facts.Get(ctx)
-	return f.GetProtocol() >= wire.LargeClusterVersion, err == nil && f.GetProtocol() != 0
-}
-
 // spreadsBetter reports whether a new span of as many blocks would have fewer in its fullest domain, or else node.
 func spreadsBetter(t *placement.Table, s safety.Shape) bool {
 	perDomain, perNode, ok := t.BestSpread(s.Blocks(), shapeBlockSize, s.Class())
@@ -77,14 +71,14 @@ func widens(t *placement.Table, s safety.Shape) bool {
 // poll does what is due in the shards that this node leads.
 func (w *shapeWalker) poll(ctx context.Context) {
 	w.refresh()
-	if time.Since(w.grown) < w.m.cfg.GrowthDelay { // more disks may follow
+	if time.Since(w.grown) < w.sched.cfg.GrowthDelay { // more disks may follow
 		return
 	}
 	var allOpen *placement.Table
 	asked := false
 	for i := 0; i < eggs.Shards && ctx.Err() == nil; i++ {
 		id := eggs.ShardID(i)
-		if !w.m.cfg.Leads(id) {
+		if !w.sched.shards.Leads(id) {
 			delete(w.shards, id)
 			continue
 		}
@@ -96,7 +90,7 @@ func (w *shapeWalker) poll(ctx context.Context) {
 		w.pollOpen(ctx, id, p)
 		if w.closed && p.closedSeen != len(w.seen) && p.closedPause.Over(time.Now()) {
 			if !asked {
-				allOpen, asked = w.m.allOpen(ctx), true
+				allOpen, asked = w.sched.allOpen(ctx), true
 			}
 			w.pollClosed(ctx, id, p, allOpen)
 		}
@@ -105,7 +99,7 @@ func (w *shapeWalker) poll(ctx context.Context) {
 
 // refresh follows the cluster map.
 func (w *shapeWalker) refresh() {
-	t := NewPlacement(w.m.c.Routes()).Table()
+	t := NewPlacement(w.sched.c.Routes()).Table()
 	if t == w.table {
 		return
 	}
@@ -134,7 +128,7 @@ func (w *shapeWalker) improvable(s safety.Shape) bool {
 // pollOpen visits the spans of a shard that the open disks can improve, unless it pauses after a pass.
 func (w *shapeWalker) pollOpen(ctx context.Context, id eggs.ShardID, p *shapePass) {
 	if !p.pause.Over(time.Now()) {
-		crowded := w.m.cfg.Risks(id)&safety.Crowded != 0
+		crowded := w.sched.shards.Risks(id)&safety.Crowded != 0
 		closed := crowded && !p.crowded // a file that was open at the last pass
 		if p.crowded = crowded; !closed && len(w.table.Open()) <= p.open {
 			return
@@ -142,14 +136,14 @@ func (w *shapeWalker) pollOpen(ctx context.Context, id eggs.ShardID, p *shapePas
 		p.pause = backoff.Pause{}
 	}
 	p.open = len(w.table.Open())
-	got, err := w.m.shapes(ctx, id)
+	got, local, err := w.sched.shapes(ctx, id)
 	var done walked
 	if err == nil {
 		done, err = w.walk(ctx, id, got, w.improvable)
 	}
 	longest := fewLongest
 	switch {
-	case err == nil && done.listed == 0 && w.m.cfg.Shapes != nil:
+	case err == nil && done.listed == 0 && local:
 		p.pause = backoff.Pause{}
 		return
 	case done.listed > page:
@@ -158,7 +152,7 @@ func (w *shapeWalker) pollOpen(ctx context.Context, id eggs.ShardID, p *shapePas
 		longest = retryLongest
 	}
 	w.logFailure(ctx, id, err)
-	p.pause = p.pause.Double(time.Now(), w.m.cfg.GrowthDelay, longest)
+	p.pause = p.pause.Double(time.Now(), w.sched.cfg.GrowthDelay, longest)
 }
 
 // pollClosed visits the spans of a shard that only allOpen could improve. It waits while that is nil.
@@ -166,7 +160,7 @@ func (w *shapeWalker) pollClosed(ctx context.Context, id eggs.ShardID, p *shapeP
 	if allOpen == nil {
 		return
 	}
-	got, err := w.m.shapes(ctx, id)
+	got, _, err := w.sched.shapes(ctx, id)
 	if got.GetIncomplete() {
 		return
 	}
@@ -185,14 +179,14 @@ func (w *shapeWalker) pollClosed(ctx context.Context, id eggs.ShardID, p *shapeP
 
 func (w *shapeWalker) logFailure(ctx context.Context, id eggs.ShardID, err error) {
 	if err != nil && ctx.Err() == nil {
-		w.m.log.Info("spans could not be "+w.what, "shard", id, "err", err)
+		w.sched.log.Info("spans could not be "+w.what, "shard", id, "err", err)
 	}
 }
 
 // allOpen returns a table in which every disk that is not leaving takes blocks. It returns nil during an outage.
-func (m *Migrator) allOpen(ctx context.Context) *placement.Table {
-	routes := m.c.Routes()
-	facts, err := m.facts.Get(ctx)
+func (sc *Scheduler) allOpen(ctx context.Context) *placement.Table {
+	routes := sc.c.Routes()
+	facts, err := sc.facts.Get(ctx)
 	if err != nil || missingDisks(facts, NewPlacement(routes).Table()) > 0 {
 		return nil
 	}
@@ -224,21 +218,13 @@ func missingDisks(facts *wire.Facts, t *placement.Table) int {
 	return len(missing)
 }
 
-// shapes returns the shapes of a shard's spans. It may return nil if there are none.
-func (m *Migrator) shapes(ctx context.Context, id eggs.ShardID) (*wire.ColocatedSpans, error) {
-	if m.cfg.Shapes != nil {
-		return m.cfg.Shapes(id), nil
+// shapes returns the shapes of a shard's spans. It may return nil if there are none. local: it took no query.
+func (sc *Scheduler) shapes(ctx context.Context, id eggs.ShardID) (_ *wire.ColocatedSpans, local bool, _ error) {
+	if got, local := sc.shards.Shapes(id); local {
+		return got, true, nil
 	}
-	return m.listColocated(ctx, id, &wire.ListColocated{})
-}
-
-func (m *Migrator) listColocated(
-	ctx context.Context, id eggs.ShardID, v *wire.ListColocated,
-) (*wire.ColocatedSpans, error) {
-	ans, err := m.c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(id), Query: &wire.ShardQuery_ListColocated{ListColocated: v},
-	})
-	return ans.GetListColocated(), err
+	got, err := listColocated(ctx, sc.c, id, &wire.ListColocated{})
+	return got, false, err
 }
 
 // walked is the result of a walk.
@@ -263,13 +249,13 @@ func (w *shapeWalker) walk(
 	}
 	slices.SortStableFunc(shapes, func(a, b safety.Shape) int { return b.PerNode() - a.PerNode() })
 	var group errgroup.Group
-	group.SetLimit(w.m.window())
+	group.SetLimit(w.sched.window())
 	for _, shape := range shapes {
 		for v, end := (&wire.ListColocated{Shape: uint32(shape), Limit: page}), false; !end; {
-			if !w.m.cfg.Leads(id) {
+			if !w.sched.shards.Leads(id) {
 				return done, group.Wait()
 			}
-			got, err := w.m.listColocated(ctx, id, v)
+			got, err := listColocated(ctx, w.sched.c, id, v)
 			if err != nil {
 				return done, cmp.Or(group.Wait(), err)
 			}
@@ -280,7 +266,7 @@ func (w *shapeWalker) walk(
 			}
 			done.listed += n
 			for _, r := range spanRanges(spans) {
-				group.Go(func() error { return w.m.eachIn(ctx, r, w.span) })
+				group.Go(func() error { return w.sched.eachIn(ctx, r, w.span) })
 			}
 		}
 	}
@@ -309,8 +295,8 @@ func spanRanges(got *wire.NarrowSpans) (all []spanRange) {
 }
 
 // eachIn calls f for the spans of a range.
-func (m *Migrator) eachIn(ctx context.Context, r spanRange, f func(context.Context, *client.BlockSpan) error) error {
-	return m.eachSpan(ctx, r.file, r.first, r.last, func(b *client.BlockSpan) error {
+func (sc *Scheduler) eachIn(ctx context.Context, r spanRange, f func(context.Context, *client.BlockSpan) error) error {
+	return sc.eachSpan(ctx, r.file, r.first, r.last, func(b *client.BlockSpan) error {
 		if b.Offset > r.last {
 			return nil
 		}

@@ -20,12 +20,12 @@ import (
 	"eggsfs/wire"
 )
 
-// indexedWorld runs a migrator for the root's shard, and counts its queries.
+// indexedWorld runs a scheduler for the root's shard, and counts its queries.
 type indexedWorld struct {
 	*client.Client
 	w        *memcluster.World
 	facts    atomic.Pointer[wire.Facts]
-	readOnly *memcluster.Node // its disks are full, according to the migrator's map
+	readOnly *memcluster.Node // its disks are full, according to the scheduler's map
 	queries  atomic.Int64
 	scans    atomic.Int64
 }
@@ -58,7 +58,7 @@ func (x *indexedWorld) Routes() *wire.Routes {
 	return r
 }
 
-// open is openNodes, and gives the migrator the facts with a protocol version.
+// open is openNodes, and gives the scheduler the facts with a protocol version.
 func (x *indexedWorld) open(t *testing.T, nodes int, protocol uint32) {
 	openNodes(x.w, x.Client, nodes)
 	facts, err := clusterfacts.Fetch(bg, x.Client)
@@ -73,10 +73,9 @@ func (x *indexedWorld) open(t *testing.T, nodes int, protocol uint32) {
 }
 
 func (x *indexedWorld) run(t *testing.T) {
-	background(t, repair.NewMigrator(repair.MigratorConfig{
-		Client: x, Rate: -1, Facts: x.facts.Load, Leads: func(id eggs.ShardID) bool { return id == eggs.Root.Shard() },
-		Shapes: func(id eggs.ShardID) *wire.ColocatedSpans { return x.w.Shard(id).Shapes() },
-	}).Run)
+	shapes := func(id eggs.ShardID) *wire.ColocatedSpans { return x.w.Shard(id).Shapes() }
+	shards := fakeShards{leads: isRootShard, shapes: shapes}
+	background(t, newLocal(x, shards, repair.SchedulerConfig{Facts: x.facts.Load}).Run)
 }
 
 // TestOpenFileIsSpread: a span that was written during an outage is spread when its file is closed, however late, and
@@ -164,10 +163,10 @@ func TestLostFileCausesOneWalk(t *testing.T) {
 			memcluster.Put(t, c, eggs.Root, fmt.Sprint("f", i), 1)
 		}
 		failed := make(chan int, 100)
-		m := repair.NewMigrator(repair.MigratorConfig{
-			Client: c, Rate: -1, Event: func(_, _ string) { failed <- w.Count(wire.MethodShardQuery) },
+		m := newLocal(c, repair.AllShards{}, repair.SchedulerConfig{
+			Event: func(_, _ string) { failed <- w.Count(wire.MethodShardQuery) },
 		})
-		background(t, func(ctx context.Context) { m.UpgradeParity(ctx, c, func() bool { return true }) })
+		background(t, func(ctx context.Context) { m.UpgradeParity(ctx, m.worker, c, func() bool { return true }) })
 		first := <-failed
 		if n := <-failed - first; n >= eggs.Shards+others {
 			t.Errorf("the second attempt took %d queries", n)

@@ -35,12 +35,12 @@ func TestRepairOfSharedSpans(t *testing.T) {
 	blocks, lost := w.Blocks(), eggs.DiskID(spansOf(t, c, copies[0])[0].Blocks[0].Disk)
 	w.Disk(lost).Lose()
 	w.SetDisk(bg, c, lost, "retired")
-	_, err := newMigrator(c).Once(bg, []eggs.DiskID{lost})
+	err := newCommand(c).Once(bg, []eggs.DiskID{lost})
 	require.NoError(t, err)
 	span := spansOf(t, c, copies[1])[2]
 	bad := span.Blocks[1]
 	w.Disk(eggs.DiskID(bad.Disk)).FlipBit(eggs.BlockID(bad.Block), 0)
-	replaced, err := newMigrator(c).RepairBlocks(bg, []*wire.BadBlock{
+	replaced, err := newCommand(c).RepairBlocks(bg, []*wire.BadBlock{
 		{File: uint64(copies[1]), Offset: uint64(span.Offset), Disk: bad.Disk, Block: bad.Block},
 	})
 	require.NoError(t, err)

@@ -36,8 +36,8 @@ const (
 	blockSize     = (spanSize/dataBlocks/eggs.CellAlign + 1) * eggs.CellAlign
 )
 
-// simulation is a cluster for a synctest bubble. The migrators, the choice of disks, the swap's requests and the disks'
-// queues are real. Shards are a model, and disks and networks only take time and count.
+// simulation is a cluster for a synctest bubble. Package repair, the choice of disks, the swap's requests and the
+// disks' queues are real. Shards are a model, and disks and networks only take time and count.
 type simulation struct {
 	t       *testing.T
 	routes  *wire.Routes
@@ -90,38 +90,45 @@ type simDisk struct {
 // simNode is a node, and its client.
 type simNode struct {
 	client.Operator
+	process
 	s        *simulation
-	m        *repair.Migrator
 	in, out  resource
 	traffic  int64 // bytes of blocks that it sent and received
 	working  int   // spans that it has in memory
 	mostWork int
 }
 
+// nodeConfig is what a test may change about a node.
+type nodeConfig struct {
+	client    client.Operator
+	worker    repair.WorkerConfig
+	scheduler repair.SchedulerConfig
+	local     bool // it does the work that it finds, as the command line does
+}
+
 // newSimulation makes storage nodes with so many disks each, and leaders without disks. setup may be nil.
-func newSimulation(t *testing.T, nodes, disks, leaders int, setup func(i int, c *repair.MigratorConfig)) *simulation {
+func newSimulation(t *testing.T, nodes, disks, leaders int, setup func(i int, c *nodeConfig)) *simulation {
 	s := &simulation{
 		t: t, routes: &wire.Routes{Protocol: wire.MaxVersion}, rnd: seed.Rand(t, 39), done: make(chan struct{}),
 		facts: &wire.Facts{Version: 1, Protocol: wire.MaxVersion}, files: make(map[eggs.InodeID][]*simSpan),
 	}
 	for i := range nodes + leaders {
 		n, id := &simNode{s: s}, eggs.NodeID(i+1)
-		cfg := repair.MigratorConfig{
-			Client: n, Send: s.send, Leads: func(x eggs.ShardID) bool { return int(x)%leaders == i-nodes },
+		cfg := nodeConfig{client: n, scheduler: repair.SchedulerConfig{
 			Seed: seed.Get(t)<<32 + uint64(i),
 			Facts: func() *wire.Facts {
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				return s.facts
 			},
-		}
+		}}
 		s.routes.Nodes = append(s.routes.Nodes, &wire.RouteNode{Id: uint64(id), Alive: true, Domain: id.String()})
 		if i < nodes {
-			s.nodes, cfg.Disks = append(s.nodes, n), disks
+			s.nodes, cfg.worker.Disks = append(s.nodes, n), disks
 		} else {
 			s.leaders = append(s.leaders, n)
 		}
-		for range cfg.Disks {
+		for range cfg.worker.Disks {
 			d := &simDisk{node: n, queue: diskqueue.New()}
 			d.queue.SetRate(diskqueue.Repair, diskqueue.Rate{Bytes: diskqueue.RepairRate(0, disks), Spinning: true})
 			s.disks = append(s.disks, d)
@@ -132,7 +139,14 @@ func newSimulation(t *testing.T, nodes, disks, leaders int, setup func(i int, c 
 		if setup != nil {
 			setup(i, &cfg)
 		}
-		n.m = repair.NewMigrator(cfg)
+		cfg.worker.Background = !cfg.local
+		n.worker = repair.NewWorker(cfg.client, cfg.worker)
+		var executor repair.Executor = n.worker
+		if !cfg.local {
+			executor = repair.NewDispatcher(n.worker, s.send, cfg.scheduler.Seed)
+		}
+		shards := fakeShards{leads: func(x eggs.ShardID) bool { return int(x)%leaders == i-nodes }}
+		n.Scheduler = repair.NewScheduler(cfg.client, shards, executor, cfg.scheduler)
 	}
 	return s
 }
@@ -195,7 +209,7 @@ func (s *simulation) retire(disks ...uint64) {
 // start runs the leaders until the test ends.
 func (s *simulation) start() {
 	for _, n := range s.leaders {
-		background(s.t, n.m.RunRounds)
+		background(s.t, n.RunRounds)
 	}
 }
 
@@ -223,7 +237,7 @@ func (s *simulation) send(ctx context.Context, to eggs.NodeID, r *wire.ReplaceBl
 			return nil, err
 		}
 	}
-	return s.nodes[to-1].m.Serve(ctx, r)
+	return s.nodes[to-1].worker.Serve(ctx, r)
 }
 
 func (n *simNode) Routes() *wire.Routes { return n.s.routes }

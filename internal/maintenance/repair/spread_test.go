@@ -55,8 +55,8 @@ func TestSpread(t *testing.T) {
 	if n := unbalanced(t, w, c, files.ids); n != 0 {
 		t.Fatalf("%d spans are unbalanced though two nodes are all there is", n)
 	}
-	m := newMigrator(c)
-	st, err := m.Balance(bg)
+	m := newCommand(c)
+	st, err := m.spreadAll()
 	require.NoError(t, err)
 	if st.Blocks != 0 {
 		t.Errorf("%+v: moved though there was nowhere to go", st)
@@ -66,13 +66,13 @@ func TestSpread(t *testing.T) {
 	if n == 0 {
 		t.Fatal("nothing is unbalanced")
 	}
-	st, err = m.Balance(bg)
+	st, err = m.spreadAll()
 	require.NoError(t, err)
-	if int(st.Balanced) != n || st.Rebuilt != 0 || st.Failed != 0 || st.Blocks > 2*st.Balanced {
+	if int(st.Spread) != n || st.Rebuilt != 0 || st.Failed != 0 || st.Blocks > 2*st.Spread {
 		t.Errorf("%+v of %d unbalanced spans", st, n)
 	}
 	spread(t, w, c, files.ids)
-	again, err := m.Balance(bg)
+	again, err := m.spreadAll()
 	require.NoError(t, err)
 	if again != st {
 		t.Errorf("%+v, and once more %+v", st, again)
@@ -94,7 +94,7 @@ func TestSpreadNotInAnOutage(t *testing.T) {
 	if unbalanced(t, w, c, files.ids) == 0 {
 		t.Fatal("nothing is unbalanced")
 	}
-	st, err := newMigrator(c).Balance(bg)
+	st, err := newCommand(c).spreadAll()
 	require.NoError(t, err)
 	if st.Blocks != 0 {
 		t.Errorf("%+v: blocks of nodes that are away were moved", st)
@@ -109,14 +109,14 @@ func TestSpreadByTwo(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 3 {
 		wg.Go(func() {
-			if _, err := newMigrator(w.Client()).Balance(bg); err != nil {
+			if _, err := newCommand(w.Client()).spreadAll(); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	wg.Wait()
 	spread(t, w, c, files.ids)
-	st, err := newMigrator(c).Balance(bg)
+	st, err := newCommand(c).spreadAll()
 	require.NoError(t, err)
 	if st.Blocks != 0 {
 		t.Errorf("%+v: there was something left to move", st)
@@ -131,8 +131,8 @@ func TestSpreadByTwo(t *testing.T) {
 func TestRunSpreads(t *testing.T) {
 	w, c, files := newUnbalancedWorld(t, 3)
 	var reported atomic.Bool
-	m := repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Rate: -1, Interval: 20 * time.Millisecond, GrowthDelay: 100 * time.Millisecond,
+	m := newLocal(c, repair.AllShards{}, repair.SchedulerConfig{
+		Interval: 20 * time.Millisecond, GrowthDelay: 100 * time.Millisecond,
 		Event: func(_, text string) {
 			if strings.Contains(text, "spread ") {
 				reported.Store(true)

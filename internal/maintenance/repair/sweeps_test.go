@@ -198,14 +198,16 @@ func (u *upkeepWorld) startUpkeep() (stop func()) {
 	c, shard := u.Client(), u.Shard(eggs.Root.Shard())
 	leads := func(id eggs.ShardID) bool { return id == eggs.Root.Shard() }
 	facts := func() *wire.Facts { return u.facts }
+	shards := fakeShards{
+		leads:  leads,
+		risks:  func(eggs.ShardID) safety.Risks { return shard.Risks() },
+		shapes: func(eggs.ShardID) *wire.ColocatedSpans { return shard.Shapes() },
+	}
+	worker := repair.NewWorker(c, repair.WorkerConfig{})
 	monitor := safety.NewMonitor(u, slog.New(slog.DiscardHandler))
 	var all sync.WaitGroup
 	for _, run := range []func(context.Context){
-		repair.NewMigrator(repair.MigratorConfig{
-			Client: c, Leads: leads, Facts: facts, Interval: u.interval,
-			Risks:  func(eggs.ShardID) safety.Risks { return shard.Risks() },
-			Shapes: func(eggs.ShardID) *wire.ColocatedSpans { return shard.Shapes() },
-		}).Run,
+		repair.NewScheduler(c, shards, worker, repair.SchedulerConfig{Facts: facts, Interval: u.interval}).Run,
 		gc.NewCollector(gc.Config{
 			Client: c, Leads: leads, Facts: facts, Interval: u.interval,
 			Clock: func() eggs.Time { return eggs.TimeOf(time.Now()) + eggs.Time(u.skew.Load()) },

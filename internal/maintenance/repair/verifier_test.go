@@ -22,19 +22,19 @@ func TestScrub(t *testing.T) {
 	}
 	rotten.Corrupt(false)
 	lost.Lose()
-	m := newMigrator(c)
-	s := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: -1, Bad: m.Report})
+	m := newCommand(c)
+	s := repair.NewVerifier(c, repair.VerifierConfig{Rate: -1, Bad: m.Report})
 	require.NoError(t, s.All(bg))
 	if st := s.Stats(); st.Bad != n || st.Files != 6 || st.Blocks == 0 {
 		t.Errorf("%+v, want %d bad", st, n)
 	}
-	st, err := m.Once(bg, []eggs.DiskID{})
+	st, err := m.once([]eggs.DiskID{})
 	require.NoError(t, err)
 	if st.Blocks != n {
 		t.Errorf("%+v, want %d blocks rebuilt", st, n)
 	}
 	collected(t, c)
-	again := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: -1})
+	again := repair.NewVerifier(c, repair.VerifierConfig{Rate: -1})
 	require.NoError(t, again.All(bg))
 	if st := again.Stats(); st.Bad != 0 {
 		t.Errorf("after repair: %+v", st)
@@ -42,7 +42,7 @@ func TestScrub(t *testing.T) {
 	files.verify(t, c)
 }
 
-// TestReaderReports: a block that a reader found bad is reported and repaired, once a migrator takes the reports of its
+// TestReaderReports: a block that a reader found bad is reported and repaired, once a scheduler takes the reports of its
 // shard.
 func TestReaderReports(t *testing.T) {
 	w, c := newLargeWorld(t)
@@ -50,14 +50,13 @@ func TestReaderReports(t *testing.T) {
 	spans := spansOf(t, c, id)
 	b := spans[0].Blocks[0]
 	w.Disk(eggs.DiskID(b.Disk)).Corrupt(false)
-	m := repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Rate: -1, Bad: func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(s).TakeBad() },
-	})
+	shards := fakeShards{bad: func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(s).TakeBad() }}
+	m := newLocal(c, shards, repair.SchedulerConfig{})
 	wait.Until(t, "the block is repaired", func() bool {
 		reads(t, c, id, data) // a hedged read may end before it has seen the block
-		_, err := m.Once(bg, []eggs.DiskID{})
+		err := m.Once(bg, []eggs.DiskID{})
 		require.NoError(t, err)
-		return m.Stats().Blocks > 0
+		return m.worker.Stats().Blocks > 0
 	})
 	spans = spansOf(t, c, id)
 	if spans[0].Blocks[0].Block == b.Block {
@@ -78,7 +77,7 @@ func TestScrubAfterFasterRepair(t *testing.T) {
 	}
 	w.Disk(eggs.DiskID(bad[0].Disk)).Corrupt(false)
 	for _, who := range []string{"the faster", "the slower"} {
-		if n, err := newMigrator(c).RepairBlocks(bg, bad); err != nil || n != 1 {
+		if n, err := newCommand(c).RepairBlocks(bg, bad); err != nil || n != 1 {
 			t.Errorf("%s repair counts %d blocks, want 1: %v", who, n, err)
 		}
 	}

@@ -22,16 +22,16 @@ func TestWiden(t *testing.T) {
 	if narrow == 0 {
 		t.Fatal("no span is narrow")
 	}
-	m := newMigrator(c)
-	if n, err := m.Widen(bg); n != 0 || err != nil {
+	m := newCommand(c)
+	if n, err := m.WidenAll(bg); n != 0 || err != nil {
 		t.Errorf("%d spans are widened without disks, %v", n, err)
 	}
 	openNodes(w, c, 3)
-	n, err := m.Widen(bg)
+	n, err := m.WidenAll(bg)
 	if require.NoError(t, err); uint64(n) != narrow || memcluster.Count(t, c).Narrow != 0 {
 		t.Errorf("%d of %d spans are widened, %d are narrow still", n, narrow, memcluster.Count(t, c).Narrow)
 	}
-	if n, err := m.Widen(bg); n != 0 || err != nil {
+	if n, err := m.WidenAll(bg); n != 0 || err != nil {
 		t.Errorf("%d spans are widened again, %v", n, err)
 	}
 	collected(t, c)
@@ -52,10 +52,10 @@ func TestWidenUnattended(t *testing.T) {
 	if memcluster.Count(t, c).Narrow == 0 {
 		t.Fatal("no span is narrow")
 	}
-	m := repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Rate: -1, Interval: time.Millisecond, GrowthDelay: time.Millisecond,
+	shards := fakeShards{leads: func(s eggs.ShardID) bool { return s == id.Shard() }}
+	m := newLocal(c, shards, repair.SchedulerConfig{
+		Interval: time.Millisecond, GrowthDelay: time.Millisecond,
 		Facts: func() *wire.Facts { return &wire.Facts{} },
-		Leads: func(s eggs.ShardID) bool { return s == id.Shard() },
 	})
 	background(t, m.Run)
 	openNodes(w, c, 3)

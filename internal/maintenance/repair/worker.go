@@ -1,146 +1,118 @@
 package repair
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
-	"time"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/wire"
 )
 
-// Limits of the requests that wait in a worker for its rate or its memory. Beyond them it answers Busy.
+// Limits and defaults of a worker.
 const (
-	maxWaiting = 256              // requests; each holds the record of one span
-	maxWait    = 10 * time.Second // well within a leader's timeout
+	DefaultRepairRate = 64 << 20  // bytes/s: half of what one spinning disk writes
+	minMemory         = 192 << 20 // bytes of blocks at a time: one large span, or many small ones
+	diskMemory        = 32 << 20  // the same for each disk of a node: about one span
+	maxMemory         = 2 << 30   // the same, however many disks it has
 )
 
-// replacement says which blocks of a span get new places, and where.
-type replacement struct {
-	at     []int         // their positions, ascending
-	to     []eggs.DiskID // a disk for each; nil, and below protocol 10: the shard chooses
-	avoid  []eggs.DiskID // disks that the shard must not choose
-	repair bool          // also replace blocks that turn out to be bad, and take other disks if necessary
-	dead   int           // how many of at are damaged or on retired disks
-	widen  bool          // instead of the above: rewrite the span at the width of its policy
+// WorkerConfig configures a Worker. Zero values mean the defaults.
+type WorkerConfig struct {
+	// Rate is in bytes/s of new blocks. It limits the work that this process finds, and separately the requests that
+	// it serves. Negative: no limit. By default only work that is found and done here is limited, to DefaultRepairRate.
+	Rate int64
+	// Disks is how many disks this node has. The memory for blocks grows with it.
+	Disks int
+	// Background makes transfers yield to those of clients in the disks' queues. Nodes set it; the command line runs at
+	// the rate that its user asks for.
+	Background bool
+	Logger     *slog.Logger // default: discard
 }
 
-// cost returns the bytes of the new blocks, and the memory that the work takes.
-func (r replacement) cost(s *client.BlockSpan) (size, memory int64) {
-	if r.widen {
-		size = s.WideBlockSize() * int64(s.Want.Blocks())
-		return size, s.Size + size
-	}
-	size = int64(len(r.at)) * s.BlockSize()
-	return size, int64(s.Parity.D)*s.BlockSize() + size
+// Worker gives spans new blocks: it reads or reconstructs the blocks, writes them to other disks and swaps them in. It
+// does not look for work. It is safe for concurrent use.
+type Worker struct {
+	c          client.Operator
+	log        *slog.Logger
+	background bool
+
+	limit     *throttle           // of work that is found and done here
+	sent      *throttle           // of work that is found here, and that a Dispatcher sends to nodes
+	served    pacer               // of work that leaders send
+	memory    *semaphore.Weighted // bytes of blocks
+	maxMemory int64
+	waiting   atomic.Int64 // requests in Serve that have not begun
+
+	count struct{ spans, blocks, bytes, rebuilt, lost atomic.Uint64 }
 }
 
-// request returns r as a message.
-func (r replacement) request(s *client.BlockSpan) *wire.ReplaceBlocks {
-	return &wire.ReplaceBlocks{
-		File: uint64(s.File), Offset: uint64(s.Offset), Old: s.BlockIDs(), Positions: convert[uint32](r.at),
-		Disks: convert[uint64](r.to), Avoid: convert[uint64](r.avoid), Repair: r.repair, Widen: r.widen,
+// WorkerStats counts what a Worker has done.
+type WorkerStats struct {
+	Spans, Blocks, Bytes uint64 // that got new blocks; bytes of those blocks
+	Rebuilt              uint64 // of Blocks, from parity
+	Lost                 uint64 // spans seen with fewer than D good blocks
+}
+
+// NewWorker returns a worker. A process needs only one, so that all its work shares the limits.
+func NewWorker(c client.Operator, cfg WorkerConfig) *Worker {
+	memory := min(max(int64(cfg.Disks)*diskMemory, minMemory), maxMemory)
+	limit := newThrottle(cmp.Or(cfg.Rate, DefaultRepairRate))
+	sent := limit
+	if cfg.Rate == 0 {
+		sent = newThrottle(-1)
+	}
+	return &Worker{
+		c: c, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), background: cfg.Background,
+		limit: limit, sent: sent, served: pacer{rate: cfg.Rate},
+		memory: semaphore.NewWeighted(memory), maxMemory: memory,
 	}
 }
 
-// parseReplacement is the inverse of request.
-func parseReplacement(q *wire.ReplaceBlocks) (replacement, error) {
-	valid := q.Widen == (len(q.Positions) == 0) && (len(q.Disks) == 0 || len(q.Disks) == len(q.Positions))
-	for i, p := range q.Positions {
-		valid = valid && p < uint32(len(q.Old)) && (i == 0 || p > q.Positions[i-1])
+// Stats returns what was done.
+func (w *Worker) Stats() WorkerStats {
+	n := &w.count
+	return WorkerStats{
+		Spans: n.spans.Load(), Blocks: n.blocks.Load(), Bytes: n.bytes.Load(), Rebuilt: n.rebuilt.Load(),
+		Lost: n.lost.Load(),
 	}
-	if !valid {
-		return replacement{}, eggs.E("repair.Serve", eggs.Invalid, "the positions and disks do not fit the span")
-	}
-	return replacement{
-		at: convert[int](q.Positions), to: convert[eggs.DiskID](q.Disks), avoid: convert[eggs.DiskID](q.Avoid),
-		repair: q.Repair, widen: q.Widen,
-	}, nil
 }
 
-func convert[To, From ~int | ~uint32 | ~uint64](from []From) (to []To) {
-	for _, x := range from {
-		to = append(to, To(x))
-	}
-	return to
-}
+func (w *Worker) remoteSlots() int { return 0 }
 
-// outcome is the result of a replacement.
-type outcome struct {
-	err        error
-	unreadable bool  // with err: too few good blocks could be read
-	bad        []int // positions of bad blocks that were met, and not replaced
-}
-
-// Serve does what a shard's leader asks of this node: it gives a span new blocks. It reads the span itself, so a
-// request that is repeated or outdated costs one query. The error, of Kind Busy, means that the work was not begun;
-// all others are in the reply.
-func (m *Migrator) Serve(ctx context.Context, q *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
-	s, r, release, err := m.admit(ctx, q)
-	if eggs.KindOf(err) == eggs.Busy {
-		return nil, err
-	}
-	if err != nil {
-		return &wire.ReplaceBlocksReply{Error: wire.ErrorOf(err)}, nil
-	}
-	defer release()
-	out := m.work(ctx, s, r)
-	return &wire.ReplaceBlocksReply{
-		Error: wire.ErrorOf(out.err), Unreadable: out.unreadable, Bad: convert[uint32](out.bad),
-	}, nil
-}
-
-// admit checks a request against its span, and waits for the rate and for memory, which release returns.
-func (m *Migrator) admit(ctx context.Context, q *wire.ReplaceBlocks) (
-	s *client.BlockSpan, r replacement, release func(), err error,
-) {
-	const op = "repair.Serve"
-	defer m.waiting.Add(-1)
-	if m.waiting.Add(1) > maxWaiting {
-		return nil, r, nil, eggs.E(op, eggs.Busy, "too many requests are waiting")
-	}
-	if r, err = parseReplacement(q); err != nil {
-		return nil, r, nil, err
-	}
-	if s, err = m.reread(ctx, &client.BlockSpan{File: eggs.InodeID(q.File), Offset: int64(q.Offset)}); err != nil {
-		return nil, r, nil, err
-	}
-	if s == nil || !slices.Equal(s.BlockIDs(), q.Old) {
-		return nil, r, nil, eggs.E(op, eggs.Conflict, "the span has other blocks than the request names")
+func (w *Worker) execute(ctx context.Context, s *client.BlockSpan, r replacement) outcome {
+	if len(r.to) > 0 && !namesDisks(w.c) {
+		r.to = nil
 	}
 	size, memory := r.cost(s)
-	wait, ok := m.served.reserve(size, maxWait)
-	if !ok {
-		return nil, r, nil, eggs.E(op, eggs.Busy, "the node is at its repair rate")
+	release, err := w.reserve(ctx, size, memory)
+	if err != nil {
+		return outcome{err: err}
 	}
-	if wait > 0 && !backoff.Sleep(ctx, wait) {
-		return nil, r, nil, canceled(ctx)
-	}
-	limited, cancel := context.WithTimeout(ctx, maxWait)
-	defer cancel()
-	if release, err = m.reserveMemory(limited, memory); err != nil && ctx.Err() == nil {
-		err = eggs.E(op, eggs.Busy, "the node's memory for repair is in use")
-	}
-	return s, r, release, err
+	defer release()
+	return w.work(ctx, s, r)
 }
 
 // work reads blocks of a span, or reconstructs them, and puts them elsewhere. The caller has reserved the memory.
-func (m *Migrator) work(ctx context.Context, s *client.BlockSpan, r replacement) outcome {
-	if m.cfg.Send != nil { // on a node; the command line runs at the rate that its user asks for
+func (w *Worker) work(ctx context.Context, s *client.BlockSpan, r replacement) outcome {
+	if w.background {
 		ctx = blockio.WithPriority(ctx, wire.BlockRequest_REPAIR)
 	}
 	if r.widen {
-		return outcome{err: m.widen(ctx, s, r)}
+		return outcome{err: w.widen(ctx, s, r)}
 	}
-	rec, err := m.c.RecoverBlocks(ctx, s, r.at)
+	rec, err := w.c.RecoverBlocks(ctx, s, r.at)
 	if err != nil {
 		unreadable := lost(err) && ctx.Err() == nil
 		if unreadable {
-			m.count.lost.Add(1)
+			w.count.lost.Add(1)
 		}
 		return outcome{err: err, unreadable: unreadable}
 	}
@@ -150,13 +122,13 @@ func (m *Migrator) work(ctx context.Context, s *client.BlockSpan, r replacement)
 		out.bad = rec.Bad
 		maps.DeleteFunc(rec.Blocks, func(i int, _ []byte) bool { return !slices.Contains(r.at, i) })
 	}
-	if out.err = m.put(ctx, s, r, rec.Blocks); out.err != nil {
+	if out.err = w.put(ctx, s, r, rec.Blocks); out.err != nil {
 		return out
 	}
 	n := len(rec.Blocks)
-	m.countSpan(n, int64(n)*s.BlockSize())
-	m.count.rebuilt.Add(uint64(n - rec.Copied))
-	m.log.Debug("a span has new blocks", "file", s.File, "offset", s.Offset, "blocks", n, "rebuilt", n-rec.Copied)
+	w.countSpan(n, int64(n)*s.BlockSize())
+	w.count.rebuilt.Add(uint64(n - rec.Copied))
+	w.log.Debug("a span has new blocks", "file", s.File, "offset", s.Offset, "blocks", n, "rebuilt", n-rec.Copied)
 	return out
 }
 
@@ -166,9 +138,9 @@ type placing interface {
 }
 
 // put writes blocks, and swaps them into their span.
-func (m *Migrator) put(ctx context.Context, s *client.BlockSpan, r replacement, blocks map[int][]byte) error {
+func (w *Worker) put(ctx context.Context, s *client.BlockSpan, r replacement, blocks map[int][]byte) error {
 	avoid := slices.Clone(r.avoid)
-	if c, ok := m.c.(placing); ok && len(r.to) > 0 && len(r.to) == len(blocks) {
+	if c, ok := w.c.(placing); ok && len(r.to) > 0 && len(r.to) == len(blocks) {
 		err := c.ReplaceBlocksOn(ctx, s, blocks, r.to)
 		kind := eggs.KindOf(err)
 		if !r.repair || ctx.Err() != nil || kind != eggs.NoSpace && kind != eggs.BadDisk && kind != eggs.Timeout {
@@ -176,21 +148,21 @@ func (m *Migrator) put(ctx context.Context, s *client.BlockSpan, r replacement, 
 		}
 	}
 	if !r.repair {
-		return m.c.ReplaceBlocks(ctx, s, blocks, avoid)
+		return w.c.ReplaceBlocks(ctx, s, blocks, avoid)
 	}
 	// Leaving disks are never chosen; that of a bad block is only if there is no other.
 	for _, i := range slices.Sorted(maps.Keys(blocks)) {
 		avoid = append(avoid, eggs.DiskID(s.Blocks[i].Disk))
 	}
-	err := m.c.ReplaceBlocks(ctx, s, blocks, avoid)
+	err := w.c.ReplaceBlocks(ctx, s, blocks, avoid)
 	if eggs.KindOf(err) == eggs.NoSpace {
-		err = m.c.ReplaceBlocks(ctx, s, blocks, nil)
+		err = w.c.ReplaceBlocks(ctx, s, blocks, nil)
 	}
 	return err
 }
 
-func (m *Migrator) widen(ctx context.Context, s *client.BlockSpan, r replacement) error {
-	c, ok := m.c.(widening)
+func (w *Worker) widen(ctx context.Context, s *client.BlockSpan, r replacement) error {
+	c, ok := w.c.(widening)
 	if !ok {
 		return eggs.E("repair.Widen", eggs.Unsupported, "the client can't widen spans")
 	}
@@ -198,6 +170,49 @@ func (m *Migrator) widen(ctx context.Context, s *client.BlockSpan, r replacement
 		return err
 	}
 	size, _ := r.cost(s)
-	m.countSpan(s.Want.Blocks(), size)
+	w.countSpan(s.Want.Blocks(), size)
 	return nil
+}
+
+// widening is what a client that can widen spans has in addition to client.Operator.
+type widening interface {
+	Widen(ctx context.Context, b *client.BlockSpan) error
+}
+
+// reencode calls write, which gives a span n new blocks of size bytes in all, within the limits of rate and memory.
+func (w *Worker) reencode(ctx context.Context, b *client.BlockSpan, n int, size int64, write func() error) error {
+	release, err := w.reserve(ctx, size, b.Size+size)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err = write(); err == nil {
+		w.countSpan(n, size)
+	}
+	return err
+}
+
+// reserve waits until size bytes of new blocks may be written by the rate, and until there are memory bytes for the
+// work. release returns the memory.
+func (w *Worker) reserve(ctx context.Context, size, memory int64) (release func(), err error) {
+	if err := w.limit.wait(ctx, size); err != nil {
+		return nil, err
+	}
+	return w.reserveMemory(ctx, memory)
+}
+
+// reserveMemory waits for memory for blocks. A span that needs more than there is takes all.
+func (w *Worker) reserveMemory(ctx context.Context, memory int64) (release func(), err error) {
+	memory = min(memory, w.maxMemory)
+	if err := w.memory.Acquire(ctx, memory); err != nil {
+		return nil, &eggs.Error{Op: "repair.Wait", Kind: eggs.Canceled, Err: err}
+	}
+	return func() { w.memory.Release(memory) }, nil
+}
+
+// countSpan counts a span that got new blocks.
+func (w *Worker) countSpan(blocks int, bytes int64) {
+	w.count.spans.Add(1)
+	w.count.blocks.Add(uint64(blocks))
+	w.count.bytes.Add(uint64(bytes))
 }

@@ -14,14 +14,13 @@ import (
 	"eggsfs/wire"
 )
 
-// leaderOf returns a migrator that sends all work to one worker.
-func leaderOf(t *testing.T, c client.Operator, worker *repair.Migrator) *repair.Migrator {
-	return repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Seed: seed.Get(t),
-		Send: func(ctx context.Context, _ eggs.NodeID, r *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
-			return worker.Serve(ctx, r)
-		},
-	})
+// leaderOf returns a scheduler that sends all work to one worker.
+func leaderOf(t *testing.T, c client.Operator, worker *repair.Worker) *repair.Scheduler {
+	send := func(ctx context.Context, _ eggs.NodeID, r *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
+		return worker.Serve(ctx, r)
+	}
+	dispatcher := repair.NewDispatcher(repair.NewWorker(c, repair.WorkerConfig{}), send, seed.Get(t))
+	return repair.NewScheduler(c, repair.AllShards{}, dispatcher, repair.SchedulerConfig{Seed: seed.Get(t)})
 }
 
 // spareDisks returns the disks without a block of the span.
@@ -39,7 +38,7 @@ func spareDisks(w *memcluster.World, s *client.BlockSpan) (spare []*memcluster.D
 func TestServe(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, data := putBytes(t, c, "f", 60_000)
-	worker := newMigrator(c)
+	worker := newWorker(c)
 	request := func(to *memcluster.Disk) *wire.ReplaceBlocks {
 		return &wire.ReplaceBlocks{
 			File: uint64(id), Old: spansOf(t, c, id)[0].BlockIDs(), Positions: []uint32{1}, Disks: []uint64{uint64(to.ID)},
@@ -88,7 +87,7 @@ func TestServe(t *testing.T) {
 func TestWorkerMeetsDamage(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, _ := putBytes(t, c, "f", 60_000) // 4+2
-	worker := newMigrator(c)
+	worker := newWorker(c)
 	leader := leaderOf(t, c, worker)
 	s := spansOf(t, c, id)[0]
 	w.Disk(eggs.DiskID(s.Blocks[0].Disk)).Lose()
@@ -109,7 +108,7 @@ func TestWorkerMeetsDamage(t *testing.T) {
 	}
 }
 
-// TestMigrateMarkedSpan: a migrator that does not read the index of damaged files, as that of `eggs migrate`, also
+// TestMigrateMarkedSpan: a scheduler that does not read the index of damaged files, as that of `eggs migrate`, also
 // moves the blocks of a span that has a damaged one.
 func TestMigrateMarkedSpan(t *testing.T) {
 	for _, state := range []string{"draining", "retired"} {
@@ -124,7 +123,7 @@ func TestMigrateMarkedSpan(t *testing.T) {
 			require.NoError(t, err)
 			leaving := eggs.DiskID(blocks[1].Disk)
 			w.SetDisk(bg, c, leaving, state)
-			st, err := newMigrator(c).Once(bg, []eggs.DiskID{leaving})
+			st, err := newCommand(c).once([]eggs.DiskID{leaving})
 			require.NoError(t, err)
 			if n := on(t, c, []eggs.InodeID{id}, leaving); n != 0 || st.Blocks != 2 {
 				t.Errorf("%d blocks are left on the disk after %+v", n, st)
@@ -143,7 +142,7 @@ func TestLostSpanAmongOthers(t *testing.T) {
 	if len(spans) < 2 {
 		t.Fatal("the file has one span")
 	}
-	leader := leaderOf(t, c, newMigrator(c))
+	leader := leaderOf(t, c, newWorker(c))
 	spare := spareDisks(w, spans[0])
 	for i := range 3 { // only the first span uses these disks
 		require.NoError(t, leader.Move(bg, spansOf(t, c, id)[0], i, spare[i].ID))
@@ -161,7 +160,7 @@ func TestLostSpanAmongOthers(t *testing.T) {
 	if !slices.Equal(found, []int64{0}) {
 		t.Errorf("the shard lists the spans at %v as having two blocks on the disks", found)
 	}
-	if _, err := leader.Once(bg, nil); err == nil {
+	if err := leader.Once(bg, nil); err == nil {
 		t.Error("a lost span was repaired")
 	}
 	if n := on(t, c, []eggs.InodeID{id}, eggs.DiskID(spans[1].Blocks[0].Disk)); n != 0 {

@@ -175,7 +175,7 @@ var Races = slices.Concat([]Race{
 		linkedFile,
 	},
 	{
-		"block swap against a second migrator", "raftshard", "Scripts/swap",
+		"block swap against a second worker", "raftshard", "Scripts/swap",
 		"swapSpan condemns what it swapped out, in the same apply",
 		off("raftshard/swap.go", "t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)"),
 	},

@@ -14,7 +14,7 @@
 //	             leases, and answer lookups from their caches (holders.go)
 //	filesClient  writes, changes, copies, moves, deletes and restores files; knows where each of them must be
 //	dirsClient   makes, moves, removes and restores directories, where others do too
-//	maintenance  the real collector, usage reporter and migrator, on every node
+//	maintenance  the real collector, usage reporter and repair, on every node
 //	nemesis      deposes leaders, some without telling them; crashes nodes, which restart from their data, from a
 //	             snapshot or from nothing; sets clocks wrong; empties and retires disks
 //

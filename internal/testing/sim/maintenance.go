@@ -15,7 +15,7 @@ import (
 	"eggsfs/wire"
 )
 
-// maintenance is the background work of one node: the real collector, usage reporter and migrator, on the client
+// maintenance is the background work of one node: the real collector, usage reporter and repair, on the client
 // library.
 type maintenance struct {
 	*actor
@@ -53,12 +53,21 @@ func (n *node) startMaintenanceEvery(interval time.Duration, migrate bool) {
 	})
 	if migrate {
 		time.AfterFunc(first+interval/3, func() {
-			repair.NewMigrator(repair.MigratorConfig{
-				Client: k, Leads: n.leads, Interval: interval, Rate: -1, Facts: n.facts, GrowthDelay: 5 * interval,
+			worker := repair.NewWorker(k, repair.WorkerConfig{Rate: -1})
+			repair.NewScheduler(k, ledShards{leads: n.leads}, worker, repair.SchedulerConfig{
+				Interval: interval, Facts: n.facts, GrowthDelay: 5 * interval,
 			}).Run(ctx)
 		})
 	}
 }
+
+// ledShards limits a scheduler to the shards that its node leads. It learns all else by queries, which the seed orders.
+type ledShards struct {
+	repair.AllShards
+	leads func(eggs.ShardID) bool
+}
+
+func (s ledShards) Leads(id eggs.ShardID) bool { return s.leads(id) }
 
 // stopMaintenance stops it.
 func (n *node) stopMaintenance() {
@@ -111,7 +120,7 @@ func (k *maintenance) CDC(ctx context.Context, q *wire.CdcRequest) (r *wire.CdcR
 	return r, err
 }
 
-// Routes returns the cluster as this node sees it. The migrator spreads spans over failure domains by it.
+// Routes returns the cluster as this node sees it. Repair spreads spans over failure domains by it.
 func (k *maintenance) Routes() *wire.Routes { return k.node.clusterMap() }
 
 // EraseBlock erases a block.

@@ -50,7 +50,7 @@ func (r rewriteResult) String() string {
 
 func (m *model) runRewrite(p string, dryRun bool) (result rewriteResult) {
 	var mu sync.Mutex
-	r := repair.NewMigrator(repair.MigratorConfig{Client: m.client, Rate: -1}).NewRewriter(repair.RewriteConfig{
+	r := repair.NewRewriter(repair.NewWorker(m.client, repair.WorkerConfig{Rate: -1}), repair.RewriteConfig{
 		Client: m.client, DryRun: dryRun, Failed: func(p string, _ bool, err error) {
 			mu.Lock()
 			defer mu.Unlock()

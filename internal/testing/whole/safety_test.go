@@ -96,11 +96,11 @@ func (w *safetyRun) hiddenDamage() { w.damage(func(eggs.Parity) int { return 1 }
 
 func (w *safetyRun) scrubbedDamage() {
 	w.hiddenDamage()
-	scrubber := repair.NewScrubber(repair.ScrubberConfig{Client: w.client, Rate: -1, Bad: func(b *wire.BadBlock) {
+	verifier := repair.NewVerifier(w.client, repair.VerifierConfig{Rate: -1, Bad: func(b *wire.BadBlock) {
 		require.NoError(w.t, client.ReportBad(w.t.Context(), w.client, b))
 		w.removed[b.Block].met = true
 	}})
-	require.NoError(w.t, scrubber.All(w.t.Context()))
+	require.NoError(w.t, verifier.All(w.t.Context()))
 }
 
 // loss destroys a file, which a reader notices. The cluster is not healthy until the file is deleted.
