@@ -28,7 +28,7 @@ func (o Online) Header(ctx context.Context) (Header, error) {
 		return Header{}, err
 	}
 	facts := a.GetFacts()
-	if facts.GetProtocol() >= wire.KeyRolesVersion {
+	if listsKeys(facts) {
 		a, err = o.Client.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{}}})
 		if err != nil {
 			return Header{}, err
