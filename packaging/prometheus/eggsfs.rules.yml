@@ -1,4 +1,4 @@
-# Made by `make golden` from the list of metrics. docs/guide/operate.md says how to load it.
+# Made by `make golden` from the list of metrics. docs/guide/monitor.md says how to load it.
 groups:
   - name: eggsfs
     rules:

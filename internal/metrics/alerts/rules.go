@@ -9,7 +9,7 @@ import (
 // Rules returns the file for Prometheus.
 func Rules() string {
 	var b strings.Builder
-	b.WriteString("# Made by `make golden` from the list of metrics. docs/guide/operate.md says how to load it.\n" +
+	b.WriteString("# Made by `make golden` from the list of metrics. docs/guide/monitor.md says how to load it.\n" +
 		"groups:\n  - name: eggsfs\n    rules:\n")
 	writeExpr := func(what, name, expr string) {
 		fmt.Fprintf(&b, "      - %s: %s\n        expr: |-\n", what, name)

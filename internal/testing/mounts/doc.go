@@ -16,7 +16,7 @@
 // TestModel compares each result with a reference model:
 //
 //	kernel_test.go      the kernel of a mount: lookup counts, descriptors, cached sizes and pages, and /proc
-//	model_test.go       the reference model: what docs/guide/mount.md and docs/guide/changeable.md promise
+//	model_test.go       the reference model: what docs/guide/semantics.md and docs/guide/changeable.md promise
 //	conflicts_test.go   its rules for write conflicts and for the versions that readers keep
 //	operations_test.go  the generator: system calls, killed processes, stalled and killed mounts
 //	world_test.go       the cluster, outages during a call, and the checks of the cluster's state

@@ -11,8 +11,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// model is the reference: what docs/guide/mount.md and docs/guide/changeable.md promise. Its methods return the error
-// that the system call must return.
+// model is the reference: what docs/guide/semantics.md and docs/guide/changeable.md promise. Its methods return the
+// error that the system call must return.
 type model struct {
 	dirs   map[string]bool
 	files  map[string]*file // published files, by path
