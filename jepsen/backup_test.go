@@ -14,8 +14,8 @@ import (
 // by byte, from the blocks on the disks. Then two nodes start with the old metadata. They must remain a separate
 // cluster.
 func TestBackup(t *testing.T) {
-	inMemory(t)
-	c := start(t, 3, "--block-services", "4")
+	t.Parallel()
+	c := startInMemory(t, 3, "--block-services", "4")
 	src, safe := t.TempDir(), filepath.Join(t.TempDir(), "eggs.backup")
 	m, err := c.Mount()
 	require.NoError(t, err)

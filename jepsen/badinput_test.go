@@ -43,6 +43,7 @@ func refused(t *testing.T, want string, args ...string) {
 // TestBadInput: wrong flags, folders, keys and requests are refused, with the reason, and the cluster goes on. In the end
 // it is healthy: an idle follower that waits for the commit index was once reported as not ready.
 func TestBadInput(t *testing.T) {
+	t.Parallel()
 	c := start(t, 1)
 	n := c.Node(0)
 	pid := n.PID()
@@ -205,6 +206,7 @@ func strangers(t *testing.T, c *cluster.Cluster, addr string) {
 // TestForeignAndDamagedFolders: a node refuses to start on a folder that is damaged or belongs to another node, and says
 // so. No acknowledged file is lost.
 func TestForeignAndDamagedFolders(t *testing.T) {
+	t.Parallel()
 	c := start(t, 1)
 	mnt := mount(t, c)
 	kept := newLargeFiles(1)
@@ -272,6 +274,7 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 // TestFullDisk: when only the reserve is free, a writer gets ENOSPC and the cluster stays up. After files are removed and
 // collected there is space again.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	sh(t, "mount -t tmpfs -o size=200m none %s", dir)
 	t.Cleanup(func() { sh(t, "umount -l %s", dir) })

@@ -19,6 +19,7 @@ import (
 // ahead would expire deleted and unfinished files. Within seconds such a node must lead no group, and report why, while
 // clients continue. Once its clock is correct, the node leads again.
 func TestClockAnHourAhead(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	shift := filepath.Join(dir, "clock")
 	c, err := cluster.New(cluster.Config{

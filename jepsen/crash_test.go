@@ -14,6 +14,7 @@ import (
 // TestKillAllUnderLoad: all nodes are killed at once, under load. No acknowledged file is lost, and all replicas
 // converge.
 func TestKillAllUnderLoad(t *testing.T) {
+	t.Parallel()
 	c := start(t, 3)
 	l := library(t, c)
 	x := newLibraryLoad(t, l, "load", 16)
@@ -41,8 +42,8 @@ func TestKillAllUnderLoad(t *testing.T) {
 
 // TestFailover: one of three nodes is killed or paused. No operation fails, and operations resume after the failover.
 func TestFailover(t *testing.T) {
-	inMemory(t)
-	c := start(t, 3)
+	t.Parallel()
+	c := startInMemory(t, 3)
 	l := library(t, c)
 	var loads []*libraryLoad
 	for _, how := range []string{"SIGKILL", "SIGSTOP"} {

@@ -50,8 +50,8 @@ func same(t *testing.T, src, copied string) {
 // TestTreeSurvivesNodes: a tree that was copied in through one mount is byte-identical through another one. This holds
 // while any one node is dead, after its return, and after all nodes were killed at once.
 func TestTreeSurvivesNodes(t *testing.T) {
-	inMemory(t)
-	c := start(t, 3)
+	t.Parallel()
+	c := startInMemory(t, 3)
 	one, two := mount(t, c), mount(t, c)
 	src := tree(t, one)
 	fullAgain(t, c, wait.Limit) // a writer avoids a node that stalls, and the loss of another would then be too much
@@ -91,8 +91,8 @@ func waitUnfinished(t *testing.T, c *cluster.Cluster, name string) {
 // TestVisibility: nobody sees a file before it is closed, and from then on all mounts see it. A killed writer leaves no
 // name.
 func TestVisibility(t *testing.T) {
-	inMemory(t)
-	c := start(t, 3)
+	// Not parallel: a process that another test forks would hold the open file too.
+	c := startInMemory(t, 3)
 	one, two := mount(t, c), mount(t, c)
 	f, err := os.Create(one + "/slow")
 	require.NoError(t, err)
@@ -139,6 +139,7 @@ func TestVisibility(t *testing.T) {
 // TestQuota: on a mount, writes beyond a quota fail with EDQUOT, in the directory that has the quota and below it. df
 // shows the quota, and eggs du what is used.
 func TestQuota(t *testing.T) {
+	t.Parallel()
 	c := start(t, 1)
 	run(t, c, "mkdir", "-p", "/home/ann/a/b")
 	run(t, c, "policy", "set", "/home/ann", "quota=20MiB")

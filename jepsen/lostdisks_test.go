@@ -116,8 +116,8 @@ func (x *largeFiles) compare(t *testing.T, c *cluster.Cluster, what string) {
 // TestLostDisks: files survive the loss of all disks of one node, and of one more block of each span to a flipped bit.
 // When too few blocks are left a read fails, and never returns wrong bytes. Files that are lost for good can be removed.
 func TestLostDisks(t *testing.T) {
-	inMemory(t)
-	c := start(t, 3)
+	t.Parallel()
+	c := startInMemory(t, 3)
 	mnt := mount(t, c)
 	x := newLargeFiles(6)
 	x.write(t, mnt)

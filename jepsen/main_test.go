@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,15 +38,38 @@ func start(t *testing.T, n int, args ...string) *cluster.Cluster {
 	return startOf(t, binaries, n, args...)
 }
 
+// startInMemory is start in a tmpfs. Syncs then cost nothing and never wait for other tests' writes. A killed process
+// loses the same there as on a disk; losses of power are the fault harness's subject.
+func startInMemory(t *testing.T, n int, args ...string) *cluster.Cluster {
+	t.Helper()
+	needRoot(t)
+	dir := t.TempDir()
+	require.NoError(t, syscall.Mount("none", dir, "tmpfs", 0, "size=8g")) // mostly unused: nodes reserve 1 GiB
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+	return startBelow(t, dir, cluster.Config{Bin: binaries, Nodes: n, Args: args})
+}
+
 // startOf is start with the binaries in the folder bin.
 func startOf(t *testing.T, bin string, n int, args ...string) *cluster.Cluster {
+	t.Helper()
+	needRoot(t)
+	return startBelow(t, os.TempDir(), cluster.Config{Bin: bin, Nodes: n, Args: args})
+}
+
+func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("mounts need root here")
 	}
-	dir, err := os.MkdirTemp("", "eggs-e2e-")
+}
+
+// startBelow starts a cluster in a new folder of parent.
+func startBelow(t *testing.T, parent string, config cluster.Config) *cluster.Cluster {
+	t.Helper()
+	dir, err := os.MkdirTemp(parent, "eggs-e2e-")
 	require.NoError(t, err)
-	c, err := cluster.New(cluster.Config{Bin: bin, Dir: dir, Nodes: n, Args: args})
+	config.Dir = dir
+	c, err := cluster.New(config)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		c.Close()

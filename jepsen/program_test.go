@@ -14,6 +14,7 @@ import (
 // TestReleasedProgram: a program that was written for the released Go interface still compiles, in a module of
 // its own, and does what it did. Package released compares the interface name by name; this test runs it.
 func TestReleasedProgram(t *testing.T) {
+	t.Parallel()
 	program := buildProgram(t, "..")
 	c := start(t, 1, "--reserve", "1 MiB")
 	if out := runProgram(t, c, program, "new library"); out != "done" {

@@ -88,9 +88,9 @@ func fullAgain(t *testing.T, c *cluster.Cluster, limit time.Duration) time.Durat
 // disk whose folder was emptied is retired after the set time, and its blocks are rebuilt, though a node that repairs is
 // killed meanwhile. Then `eggs explain` says that every file has its full redundancy, and no block is left over.
 func TestRepair(t *testing.T) {
-	inMemory(t)
+	t.Parallel()
 	// At this rate the nodes' own scrub never reaches a block of more than 1 MiB.
-	c := start(t, 3, "--gc-interval", "2s", "--repair-rate", "4MiB", "--scrub-rate", "1")
+	c := startInMemory(t, 3, "--gc-interval", "2s", "--repair-rate", "4MiB", "--scrub-rate", "1")
 	o := library(t, c)
 	mnt := mount(t, c)
 	src := t.TempDir()
@@ -152,8 +152,8 @@ func TestRepair(t *testing.T) {
 // the node is back, `eggs explain` reports less than full redundancy until the blocks are spread over all three nodes.
 // Then any one node may be lost.
 func TestSpreadAgain(t *testing.T) {
-	inMemory(t)
-	c := start(t, 3, "--gc-interval", "2s")
+	t.Parallel()
+	c := startInMemory(t, 3, "--gc-interval", "2s")
 	mnt := mount(t, c)
 	src := t.TempDir()
 	c.Node(2).Kill()

@@ -13,6 +13,7 @@ import (
 // within one process; here times, names and bytes pass through the kernel and the binaries. Each method must restore
 // exactly the tree of that time, not a newer one.
 func TestSnapshots(t *testing.T) {
+	t.Parallel()
 	c := start(t, 1)
 	mnt, src := mount(t, c), t.TempDir()
 	sh(t, `mkdir -p %[1]s/sub/deep; echo inline >%[1]s/small; : >%[1]s/empty; ln -s small %[1]s/link

@@ -20,10 +20,10 @@ import (
 // automatically. From then on old binaries are refused, with the reason: as a new node; by the data folder; and, if the
 // folder has not recorded the protocol, by an entry in the log or state. All replicas have the same state.
 func TestUpgrade(t *testing.T) {
+	t.Parallel()
 	next := t.TempDir()
 	sh(t, "go build -ldflags '-s -w -X eggsfs/wire.ahead=+' -o %s/ eggsfs/cmd/eggsnode", next)
-	inMemory(t)
-	c := start(t, 3, "--block-services", "3", "--reserve", "1 MiB")
+	c := startInMemory(t, 3, "--block-services", "3", "--reserve", "1 MiB")
 	l := startMountLoad(t, c, 150*time.Millisecond)
 	old := protocol(t, c)
 	for _, n := range c.Nodes() {

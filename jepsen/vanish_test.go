@@ -37,8 +37,8 @@ func vanish(t *testing.T, folder string) {
 // at SIGTERM, without flooding its log. It does not restart without its state. The other nodes continue, and no
 // acknowledged file is lost. An empty node replaces it.
 func TestStateVanishes(t *testing.T) {
-	inMemory(t)
-	c := start(t, 3)
+	t.Parallel()
+	c := startInMemory(t, 3)
 	l := library(t, c)
 	x := newLibraryLoad(t, l, "load", 16)
 	stop := x.start(t, l, 8)
@@ -82,6 +82,7 @@ func TestStateVanishes(t *testing.T) {
 // TestFullToTheLastByte: other programs have filled the file system of one of three nodes, so that not even its log can
 // grow. The other nodes continue, and no acknowledged file is lost. When space is freed, the node recovers.
 func TestFullToTheLastByte(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	c, err := cluster.New(cluster.Config{Bin: binaries, Dir: dir, Nodes: 3, Args: []string{"--reserve", "16MiB"}})
 	require.NoError(t, err)
