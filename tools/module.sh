@@ -41,7 +41,7 @@ NEW=$module FOLDERS=${folders%|} perl -pi -e '
   # The same in what protoc has made: options, and the path in them, begin with their length.
   s{B(?:\\x..|\\?.)Z(?:\\x..|\\?.)eggsfs/(\w+)(?=b\\x06proto3)}{
     my $path = "$ENV{NEW}/$1"; sprintf "B\\x%02xZ\\x%02x%s", length($path) + 2, length($path), $path}e;
-' $(git -C "$OLDPWD" ls-files '*.go' '*.proto' '*.md' '*.sh' '*go.mod' Makefile)
+' $(git -C "$OLDPWD" ls-files '*.go' '*.proto' '*.md' '*.sh' '*go.mod' '*.mk' Makefile)
 
 echo "Compiling and vetting $module. The first time this takes minutes"
 go vet ./...

@@ -36,7 +36,7 @@ var (
 	presetOf   = regexp.MustCompile(` \(default:? ?("?)(.*?)"?\)$`)
 )
 
-// options reads the flags of a help text; those that every verb has are left out.
+// options reads the flags of a help text; those that every command has are left out.
 func options(help string) []option {
 	help, _, _ = strings.Cut(help, "\nGlobal Flags:\n")
 	_, help, _ = strings.Cut(help, "\nFlags:\n")
@@ -160,7 +160,7 @@ func reference(t *testing.T, bin string, names []string, help map[string]string)
 	w()
 	w("## eggs")
 	w()
-	w("| every verb has | default | |")
+	w("| every command has | default | |")
 	w("|---|---|---|")
 	for _, o := range options(help[""]) {
 		w("| ", code(o.name), " | ", cell(o.preset), " | ", cell(o.says), " |")
@@ -267,13 +267,12 @@ func TestReferenceHelp(t *testing.T) {
 	for _, name := range names {
 		help[strings.TrimSpace("eggss3 "+name)] = more[name]
 	}
-	targets, err := os.ReadFile(filepath.Join(root(t), "Makefile"))
-	require.NoError(t, err)
+	targets := read(t, "Makefile") + read(t, "tools/test.mk") + read(t, "tools/suites.mk")
 	seen := 0
 	pages(t, func(page, text string) {
 		for _, m := range command.FindAllStringSubmatch(text, -1) {
 			seen++
-			if why := misunderstood(help, string(targets), m[1]); why != "" {
+			if why := misunderstood(help, targets, m[1]); why != "" {
 				t.Errorf("%s: %q: %s", page, m[1], why)
 			}
 		}
@@ -296,11 +295,17 @@ func misunderstood(help map[string]string, makefile, command string) string {
 		if !strings.Contains(makefile, "\n"+words[1]+":") {
 			return "there is no such target"
 		}
+		for _, w := range words[2:] {
+			suite, ok := strings.CutPrefix(w, "SUITE=")
+			if ok && suite != "list" && !strings.Contains(makefile, "\n"+words[1]+"-"+suite+":") {
+				return "there is no suite " + suite
+			}
+		}
 		return ""
 	}
 	text, rest := help[words[0]], words[1:]
 	if words[0] == "eggs" {
-		for len(rest) > 0 && strings.HasPrefix(rest[0], "--") { // flags that every verb has, with a value each
+		for len(rest) > 0 && strings.HasPrefix(rest[0], "--") { // flags that every command has, with a value each
 			rest = rest[min(2, len(rest)):]
 		}
 		n := 0
@@ -308,7 +313,7 @@ func misunderstood(help map[string]string, makefile, command string) string {
 			n++
 		}
 		if n == 0 && len(rest) > 0 && rest[0] != "help" {
-			return "there is no such verb"
+			return "there is no such command"
 		}
 		text, rest = help[strings.Join(rest[:n], " ")], rest[n:]
 	}

@@ -1,0 +1,165 @@
+# Checks that take too long for make test. `make jepsen SUITE=sharing` runs the target jepsen-sharing.
+
+# What the sharing workloads of the fault harness run.
+NEEDS_SHARING := tools/needs.sh fusermount3 ip nft git && \
+  { /usr/bin/python3 -c 'import filelock' 2>/dev/null || tools/needs.sh python3-filelock; }
+
+# A target with a comment that starts with #- is a suite.
+SUITES := $(shell sed -nE 's/^([a-z0-9-]+):.*[#]- .*/\1/p' tools/suites.mk)
+.PHONY: jepsen sim bench long upgrade guards mutants fuzz $(SUITES)
+
+jepsen: DEFAULT = mixed
+jepsen: ## inject faults into real nodes and mounts, and check what clients saw (10 minutes, as root)
+sim: DEFAULT = metadata
+sim: ## run a simulation or a model test with many seeds (10 minutes)
+bench: DEFAULT = standard
+bench: ## run the benchmarks (30 minutes)
+long: DEFAULT = list
+long: ## run long tests with real programs, large trees or large clusters; needs SUITE
+
+jepsen sim bench long: CHOSEN = $(or $(SUITE),$(DEFAULT))
+jepsen sim bench long:
+	@if [ -n "$(filter $@-$(CHOSEN),$(SUITES))" ]; then $(MAKE) --no-print-directory $@-$(CHOSEN); else \
+	  [ "$(CHOSEN)" = list ] || echo "make $@: there is no suite $(CHOSEN)" >&2; \
+	  sed -nE 's/^$@-([a-z0-9-]+):.*[#]- (.*)/  SUITE=\1|\2/p' tools/suites.mk | awk -F'|' '{ printf "%-26s %s\n", $$1, $$2 }'; \
+	  [ "$(SUITE)" = list ]; fi
+
+upgrade: needs ## upgrade a cluster from each release, or FROM=commit, while clients work (10 minutes each, as root)
+	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run UpgradeFromRelease -count=1 -v -timeout 3600s
+
+guards: ## remove each guard against a race in turn, and check that its test fails (3 minutes)
+	$(GO) test -tags guards ./internal/testing/arch -run Guards -count=1 -v -timeout 3600s
+
+mutants: ## plant known bugs in the binaries, one by one, and check that the fault harness finds each (15 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@mkdir -p $(BIN)/mutants && $(GO) build -overlay=$$($(PATCHED)) -o $(BIN)/mutants/ ./cmd/...
+	@$(BIN)/mutants/eggsjepsen mutants $(JEPSEN)
+
+fuzz: ## fuzz the network decoders, a minute each
+	@for t in $$(grep -rhoE 'func (Fuzz[A-Za-z]+)' wire --include=*_test.go | cut -d' ' -f2); do \
+	  $(GO) test ./wire -run xxx -fuzz "^$$t$$" -fuzztime 60s || exit 1; done
+
+jepsen-mixed: build #- five nodes, all workloads, mixed faults; report in run/jepsen (about 10 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@$(BIN)/eggsjepsen run --nodes 5 --time 7m $(JEPSEN)
+
+jepsen-short: build #- three nodes, half a minute of faults (a minute and a half in all, as root); part of make test
+	@tools/needs.sh fusermount3 ip nft
+	@# The same faults each time: a gate does not depend on chance.
+	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --seed 280372 --nemesis kill-one,partition-leader,power-all,pause-one $(JEPSEN)
+
+jepsen-operator: build #- three nodes, 20 seeds of operator mistakes; reports in run/operator (half an hour, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@# 17s is the shortest time in which these seeds have each mistake four times. At this pace repair keeps up on 2 cores.
+	@$(BIN)/eggsjepsen run --nodes 3 --time 17s --pace 200ms --nemesis operator --seed 1 --runs 20 --out run/operator $(JEPSEN)
+
+jepsen-sharing: build #- programs share files between three mounts under faults; SEEDS (30), JOBS (4) at once (20 minutes, as root)
+	@$(NEEDS_SHARING)
+	@$(BIN)/eggsjepsen run --nodes 3 --time 90s --pace 500ms --workload sharing --nemesis sharing --one-write-behind --brief \
+	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/sharing $(JEPSEN)
+
+jepsen-datasets: build #- files of 16 KiB to 4 MiB under power loss, rot and full disks; SEEDS (30), JOBS (4) at once (15 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --pace 600ms --workload datasets --nemesis datasets --one-write-behind \
+	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/datasets $(JEPSEN)
+
+jepsen-copies: build #- files that share spans, with snapshot=0, lost disks and kills; SEEDS (30), JOBS (3) at once (15 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@$(BIN)/eggsjepsen run --nodes 5 --time 30s --pace 150ms --workload copies --one-write-behind \
+	  --nemesis replace,rot-blocks,kill-one,kill-mount,leaders,power-all \
+	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),3) --out run/copies $(JEPSEN)
+
+jepsen-growth: build #- five nodes that grow, shrink, lose a node and repair blocks; SEEDS (20), JOBS (2) at once (15 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@$(BIN)/eggsjepsen run --nodes 5 --time 40s --pace 400ms --workload files,ledger,blocks,undelete,replicas \
+	  --nemesis grow,replace,rot-blocks,unreadable-blocks,kill-one \
+	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),2) --out run/growth $(JEPSEN)
+
+jepsen-alerts: build #- inject the fault behind each alert, and check which alerts fire (4 minutes, as root)
+	@tools/needs.sh fusermount3 ip promtool
+	@$(BIN)/eggsjepsen alerts $(JEPSEN)
+
+jepsen-soak: build #- inject all kinds of seeded faults for SOAK (8h), until the first failure
+	@tools/needs.sh fusermount3 ip nft
+	@$(BIN)/eggsjepsen run --nodes 5 --time 2m --nemesis all --soak $(or $(SOAK),8h) --out run/soak $(JEPSEN)
+
+sim-metadata: #- simulate the metadata layer with SEEDS (2000) seeds; SEED=n replays one (10 minutes)
+	@$(GO) test ./internal/testing/sim -run TestSeeds -count=1 -timeout 7200s \
+	  -args $(if $(SEED),-seed $(SEED),-seeds $(or $(SEEDS),2000)) $(SIM)
+
+sim-mutants: #- plant known bugs in the metadata, one by one, and check that the simulation finds each (a minute)
+	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/sim -run TestMutants -count=1 -timeout 7200s -v -args $(SIM)
+
+sim-models: needs #- run the model tests of the client, leases, spool files and FUSE with more seeds than make test (minutes)
+	$(GO) test ./client -run TestModel -count=1 -timeout 2h -rapid.checks=200
+	$(GO) test ./internal/model/lease -run TestModel -count=1 -timeout 2h -seeds 500
+	$(GO) test ./internal/mount/spool -run Model -count=1 -timeout 2h -runs 100
+	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
+
+sim-mounts: #- check several mounts for RUNS (300) seeds of single calls and SHARING_RUNS (50) of concurrent ones; SEED=n repeats one (5 minutes)
+	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h \
+	  -args $(if $(SEED),-runs 1 -sharing-runs 1,-runs $(or $(RUNS),300) -sharing-runs $(or $(SHARING_RUNS),50))
+
+sim-mounts-mutants: #- plant known bugs in close, rename, write conflicts, locks and eviction, and check that the suite mounts finds each (2 minutes)
+	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/mounts -run TestMutants -count=1 -timeout 7200s -v
+
+sim-whole: #- simulate RUNS (20) in-process clusters with a fake clock and seeded faults; SEED=n replays one
+	EGGS_WHOLE_RUNS=$(or $(RUNS),20) EGGS_WHOLE_ONLY=$(SEED) $(GO) test ./internal/testing/whole -count=1 -v -timeout 24h
+
+sim-features: #- check random operations of all features against a model, for RUNS (200) seeds; SEED=n repeats one (25 minutes)
+	EGGS_MODEL_RUNS=$(if $(SEED),1,$(or $(RUNS),200)) EGGS_MODEL_FROM=$(or $(SEED),$(FROM)) EGGS_MODEL_OPS=$(OPS) \
+	  $(GO) test ./internal/testing/whole -run '^TestModel$$' -count=1 -v -timeout 24h
+
+sim-safety: #- check for RUNS (20) seeds that a healthy status means that all files are safe (a minute)
+	@for s in $$(seq $(or $(RUNS),20)); do EGGS_SEED=$$s $(GO) test ./internal/testing/whole -count=1 -run HealthyMeansSafe || exit 1; done
+
+bench-standard: build #- run the benchmarks against their targets; prints a table, writes bin/bench.json (30 minutes; BENCH_SHORT=1: 5)
+	@tools/needs.sh fusermount3 ip git tar
+	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench
+
+bench-large: build #- 100,000 and 1,000,000 files against 10,000: create and stat rates, memory of the servers (15 minutes)
+	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --million
+
+bench-peers: build #- compare a mount with go-fuse loopback, SeaweedFS and JuiceFS (25 minutes; needs weed, juicefs, redis-server)
+	@tools/needs.sh fusermount3 git tar
+	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --peers
+
+bench-s3: build #- compare eggss3 with versitygw over a folder and SeaweedFS's gateway (12 minutes; needs versitygw, weed)
+	@$(GO) build -C $(S3) -o $(abspath $(BIN))/ ./s3load
+	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts s3
+
+bench-grow: #- measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
+	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s
+
+bench-leases: #- measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
+	$(GO) test -tags grow ./jepsen -run TestMeasureHolders -count=1 -v -timeout 600s
+
+bench-small-blocks: #- put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)
+	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/blockstore/segment -run TestScale -count=1 -v -timeout 3600s
+
+long-s3: needs #- run the long tests of the S3 gateway, including versitygw's suite (minutes)
+	$(GO) test -C $(S3) -tags s3 ./blackbox -count=1 -timeout=3600s -v
+
+long-e2e: needs #- copy whole trees in, kill nodes, compare byte by byte, remove, look for leftovers (minutes)
+	$(GO) test -tags e2e ./jepsen -run 'FullTrees' -count=1 -timeout=3600s -v
+
+long-programs: needs #- git, SQLite, editors, numpy and others change files on a mount, in place (2 minutes, as root)
+	@tools/needs.sh git sqlite3 vim emacs nano expect gcc rsync
+	@/usr/bin/python3 -c 'import h5py, numpy' 2>/dev/null || tools/needs.sh python3-h5py python3-numpy
+	$(GO) test -tags programs ./fuse -run TestPrograms -count=1 -timeout=1800s -v
+
+long-programs-sharing: build #- SQLite, filelock, git, tail and others share files between two and three mounts (3 minutes, as root)
+	@$(NEEDS_SHARING)
+	@for mounts in 2 3; do for behind in false true; do \
+	  $(BIN)/eggsjepsen run --nodes 3 --time 8s --pace 100ms --workload sharing --nemesis none --brief --seed 1 \
+	    --mounts $$mounts --write-behind=$$behind --out run/programs $(JEPSEN) || exit 1; done; done
+
+long-grow: build long-scale #- the suite scale, and long tests of growing, shrinking, repair and a million files (about an hour, as root)
+	$(GO) test -tags grow ./client -run ListWhileChanging -count=1 -v -timeout 600s
+	$(GO) test -tags grow ./jepsen -run 'Grow|Repair' -count=1 -v -timeout 3600s
+	$(GO) test -tags grow ./internal/maintenance/fsck -run Million -count=1 -v -timeout 3600s
+
+long-scale: #- count the work of large clusters and shards, with made-up disks, nodes and clients (half an hour, 15 GB in TMPDIR)
+	$(GO) test -tags grow -p 1 -run '^TestScale.' -count=1 -v -timeout 3600s ./gossip \
+	  $(addprefix ./internal/,maintenance/backup maintenance/fsck maintenance/repair node model/placement raft/raftgroup \
+	    blockstore/scrub testing/whole)

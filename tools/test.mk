@@ -1,0 +1,95 @@
+# make test and its phases. docs/internals/testing.md explains them.
+
+# Only a hang may reach the timeout, which is for all tests of a package.
+TESTFLAGS ?= -timeout=30m
+# 1: the most expensive tests run a sample of their seeds, rounds and crash points (seed.Sample).
+SAMPLE    := 1
+# These tests run programs or scripts of the project. Go does not see those change, so it must not reuse the results.
+RUN_PROGRAMS := ./jepsen ./internal/testing/arch ./cmd/eggsnode
+# These tests wait much of the time. They start first, while others can use the processors.
+WAITING   := ./internal/metrics/alerts ./fuse ./client ./internal/raft/raftgroup ./internal/node ./internal/testing/whole
+OTHERS     = $(filter-out $(RUN_PROGRAMS),$(patsubst $(CURDIR)%,.%,$(shell $(GO) list -f '{{.Dir}}' ./...)))
+TAGS      := e2e,grow,guards,measure,mutants,programs,upgrade
+# Go skips the folder in ./... for its underscore.
+PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
+RESULTS   := $(abspath $(BIN))/test
+PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
+SUBMAKE   := $(MAKE) --no-print-directory
+
+.PHONY: test test-full explore race lint vet staticcheck golden needs
+.PHONY: phases phase-programs phase-packages phase-s3 phase-lint
+
+# All phases use the same flags, so that each package is compiled once. No package needs C, and the one that would use
+# it takes half a minute to compile. Programs compile and link faster without debug information.
+test lint: export CGO_ENABLED = 0
+test lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false -ldflags=-s
+test: LDFLAGS += -s
+# Compilers, linkers and linters spend much of their time collecting garbage. Tests keep the default: some bound memory.
+build test lint: export GOGC = 400
+
+# $(call gotest,NAME,ARGUMENTS) runs go test and records its results. -vet=off: lint does that.
+gotest = $(PHASE) $(1) $(TOOL) gotest.tools/gotestsum --format pkgname --format-hide-empty-pkg \
+  --jsonfile $(RESULTS)/$(1).json -- -vet=off -exec 'env -u GOGC' $(TESTFLAGS) $(2) && \
+  $(CURDIR)/tools/noskip.sh $(RESULTS)/$(1).json
+
+test: needs ## run the linters and every test that gates a change; a skipped test fails when root (5 minutes)
+	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
+	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
+	@$(PHASE) build $(SUBMAKE) build LDFLAGS='$(LDFLAGS)'
+	@EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_TEST_SAMPLE=$(SAMPLE) $(PHASE) all-tests $(SUBMAKE) -j4 phases
+	@echo; echo "The slowest tests:"
+	@cat $(RESULTS)/*.json | $(TOOL) gotest.tools/gotestsum tool slowest --num 20 --jsonfile -
+	@echo; cat $(RESULTS)/phases
+
+phases: phase-programs phase-packages phase-s3 phase-lint
+
+phase-programs:
+	@$(call gotest,programs,-count=1 $(RUN_PROGRAMS))
+	@$(PHASE) faults $(SUBMAKE) -o build jepsen-short
+
+phase-packages:
+	@$(call gotest,packages,-p 4 $(WAITING) $(OTHERS))
+
+phase-s3:
+	@cd $(S3) && $(call gotest,s3-clients,-count=1 ./blackbox)
+	@cd $(S3) && $(call gotest,s3,$$($(GO) list ./... | grep -v /blackbox))
+
+phase-lint:
+	@$(PHASE) vet $(SUBMAKE) vet
+	@$(PHASE) staticcheck $(SUBMAKE) staticcheck
+
+test-full: ## run make test with all seeds, rounds and crash points, and without cached results
+	@$(SUBMAKE) test SAMPLE=0 TESTFLAGS='$(TESTFLAGS) -count=1'
+
+explore: ## run test-full ROUNDS (10) times, each with a new seed and in a new order, until one fails (an hour)
+	@for round in $$(seq $(or $(ROUNDS),10)); do \
+	  seed=$$(( $$(od -An -N3 -tu4 /dev/urandom) + 2 )); flags="$(TESTFLAGS) -shuffle=$$seed"; \
+	  $(SUBMAKE) test-full EGGS_SEED=$$seed TESTFLAGS="$$flags" || \
+	    { echo "To repeat: make test-full EGGS_SEED=$$seed TESTFLAGS='$$flags'"; exit 1; }; \
+	done
+
+race: needs ## run the tests, or those of PKG, under the race detector (minutes)
+	$(GO) test -race -p 2 -count=1 $(TESTFLAGS) $(or $(PKG),./...)
+	$(if $(PKG),,$(GO) test -C $(S3) -race -count=1 $(TESTFLAGS) ./...)
+
+lint: vet staticcheck ## run vet, staticcheck and gofumpt; part of make test
+
+vet:
+	@$(GO) vet -tags $(TAGS) ./...
+	@# The planted bugs must compile.
+	@$(GO) build -overlay=$$($(PATCHED)) ./internal/node ./fuse
+	@$(GO) vet -C $(S3) -tags s3 ./...
+	@out=$$($(TOOL) mvdan.cc/gofumpt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); \
+	  if [ -n "$$out" ]; then echo "not gofumpt-ed:"; echo "$$out"; exit 1; fi
+
+staticcheck:
+	@$(TOOL) honnef.co/go/tools/cmd/staticcheck ./...
+	@cd $(S3) && $(TOOL) honnef.co/go/tools/cmd/staticcheck ./...
+
+golden: ## rewrite the golden files of the script tests, docs/reference.md and the example configuration files; review the diff
+	$(GO) test ./eggs ./wire ./raftshard ./cdc ./internal/testing/arch ./internal/metrics/alerts ./cmd/eggsnode -run 'Golden|Script|Help' -update
+	$(GO) test -C $(S3) . -run Golden -update
+
+needs:
+	@tools/needs.sh fusermount3 rsync git tar setfattr ip nft promtool systemd-analyze \
+	  /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic
