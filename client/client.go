@@ -87,9 +87,10 @@ type Client struct {
 	ctx     context.Context // canceled by Close
 	closing sync.Once
 
-	meta   namespace // the top metadata layer
-	leased *leased   // nil without leases
-	direct namespace // the bottom one, for reads that must bypass the lease cache
+	meta        namespace    // the top metadata layer
+	leased      *leased      // nil without leases
+	writeBehind *writeBehind // nil without write-behind
+	direct      namespace    // the bottom one, for reads that must bypass the lease cache
 
 	registrations *registration.Table
 	blockLeases   *blocklease.Pool
@@ -260,7 +261,7 @@ func (c *Client) Sync(ctx context.Context) error { return c.meta.sync(ctx) }
 // Flush is Sync for a caller that may be unable to pass the error on: the next Sync reports the loss again, and
 // ErrUnreportedLoss lasts until then.
 func (c *Client) Flush(ctx context.Context) error {
-	if b := c.behind(); b != nil {
+	if b := c.writeBehind; b != nil {
 		return b.awaitAll(ctx, false)
 	}
 	return nil

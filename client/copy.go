@@ -9,11 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/model/share"
-	"eggsfs/wire"
 )
-
-// SharesSpans reports whether all nodes are known to support files that share spans.
-func (c *Client) SharesSpans() bool { return c.rpc.Map().Routes.GetProtocol() >= wire.SharingVersion }
 
 // CreateCopy is Create of a file that begins with the content of a published one. It shares the source's blocks, except
 // for those with less parity or more data blocks than dir asks for, or in another storage class. Kind NotExist, also
@@ -60,8 +56,9 @@ func (c *Client) FindExtents(ctx context.Context, src *share.Source, r share.Ran
 // Retain keeps the content of a published file from the garbage collector, until the result is aborted. That is a file
 // under construction without a name, which shares all spans. It needs SharesSpans.
 func (c *Client) Retain(ctx context.Context, id eggs.InodeID) (Writer, error) {
-	w := &writer{c: c, shard: id.Shard(), keptAlive: time.Now(), charged: writerCharge{shared: true}}
-	w.spans = newSpanStream(w, effective{})
+	w := &writer{keptAlive: time.Now(), charged: writerCharge{shared: true}}
+	w.c, w.shard = c, id.Shard()
+	w.initContent(effective{})
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
 	src := &share.Source{ID: id}
 	extents, _, err := share.Find(ctx, c.Query, src, []share.Range{{Size: 1<<63 - 1}}, nil)

@@ -275,13 +275,13 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	if err != nil {
 		return Attr{}, failIn("Symlink", dir, name, err)
 	}
-	made, err := resultOf[*wire.Result_SymlinkMade](reply, 0)
+	made, err := resultOf(reply, 0, (*wire.Result).GetSymlinkMade)
 	if err != nil {
 		return Attr{}, failIn("Symlink", dir, name, err)
 	}
-	t := eggs.Time(made.SymlinkMade.Time)
+	t := eggs.Time(made.Time)
 	a := Attr{
-		ID: eggs.InodeID(made.SymlinkMade.Id), Mode: 0o777, UID: o.UID, GID: o.GID,
+		ID: eggs.InodeID(made.Id), Mode: 0o777, UID: o.UID, GID: o.GID,
 		Size: int64(len(target)), Mtime: t, Atime: t, Ctime: t, Symlink: target,
 	}
 	if o.Mtime != 0 {

@@ -88,14 +88,6 @@ func (d *direct) readDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 	return dirPage{entriesOf(p.GetEntries()), eggs.InodeID(p.GetOwner()), p.GetEnd()}, err
 }
 
-func (d *direct) link(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error) {
-	r, err := w.requestLink(ctx, w.linkVerbs)
-	if err == nil {
-		w.linked(eggs.Time(r.Time))
-	}
-	return eggs.InodeID(r.GetReplaced()), false, err
-}
-
 func (d *direct) unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error {
 	return d.c.apply(ctx, dir, unlinkVerb(dir, name, target))
 }
@@ -169,17 +161,23 @@ func (d *direct) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnsw
 }
 
 func (d *direct) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, error) {
-	acknowledged := ch.pending != nil
+	acknowledged, holder := ch.pending != nil, ch.holderID()
 	msg, err := d.c.rpc.Do(ctx, &rpc.Change{
 		Group: ch.shard.Group(), Method: wire.MethodShard, Session: ch.session, WriteBehind: acknowledged,
 		Build: func(session, sequence, lowest uint64) wire.Message {
 			return &wire.ShardRequest{
 				Shard: uint32(ch.shard), Session: session, Sequence: sequence, Lowest: lowest, Verbs: ch.verbs,
-				Holder: ch.local.holderID(), Answered: acknowledged,
+				Holder: holder, Answered: acknowledged,
 				Client: d.c.registrations.Client(), Registrations: ch.fence,
 			}
 		},
-		Reply: func() wire.Message { ch.local.sending(); return newShardReply() }, Refusal: shardRefusal,
+		Reply: func() wire.Message {
+			if ch.local != nil {
+				ch.local.sending()
+			}
+			return newShardReply()
+		},
+		Refusal: shardRefusal,
 	})
 	reply, _ := msg.(*wire.ShardReply)
 	if err == nil && len(reply.Results) != len(ch.verbs) {

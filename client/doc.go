@@ -38,7 +38,11 @@
 // Spans are attached to a file in order. One that starts before its predecessor is certified is uploaded to a scratch
 // file, and adopted later (span_attach.go). One request attaches all uploaded spans and initiates the next one, and the
 // last request also links the file. An inline file takes a single request, at Close, with an id that was leased in
-// advance (writer_close.go, idpool.go).
+// advance (idpool.go).
+//
+// A transientFile is the client's record of a file under construction, and sends the requests about it
+// (transient_file.go). Close chooses one of four upload paths (writer_close.go). If write-behind accepts the link, the
+// writer hands the record over to a pendingFile, and has no further part in it (writer_defer.go, pending_file.go).
 //
 // # Reading
 //
@@ -52,4 +56,8 @@
 // A block request that is answered with Busy is retried with backoff (internal/client/blockio). Busy never marks a
 // block as bad or a disk as failed, and never makes a span narrower. A read or write that finds no capacity in time
 // fails with Kind Timeout.
+//
+// # Older clusters
+//
+// compat.go has the checks of protocol versions, and the fallbacks.
 package client

@@ -22,14 +22,14 @@ func Lacks(c *Client, need int) bool {
 }
 
 // CutLeases closes the client's recall streams.
-func (c *Client) CutLeases() { leasedOf(c).holder.Load().close() }
+func (c *Client) CutLeases() { c.leased.holder.Load().close() }
 
 // RetireSession makes new changes in a group use another session, as after many unanswered requests.
 func (c *Client) RetireSession(g eggs.GroupID) { c.rpc.RetireSession(g) }
 
 // Deferred returns how many changes this client has acknowledged before they were sent, and how many of them were lost.
 func (c *Client) Deferred() (deferred, lost uint64) {
-	b := c.meta.metadata.(*writeBehind)
+	b := c.writeBehind
 	return b.acknowledged.Load(), b.failed.Load()
 }
 
@@ -51,12 +51,5 @@ func SetSlowAfter(c *Client, d time.Duration) { c.blocks.SetFixedDelay(d) }
 // ProbeNow makes the next read of each avoided disk probe it.
 func ProbeNow(c *Client) { c.blocks.ProbeNow() }
 
-func leasedOf(c *Client) *leased {
-	if b, ok := c.meta.metadata.(*writeBehind); ok {
-		return b.leased
-	}
-	return c.meta.metadata.(*leased)
-}
-
 // ReplaceHolder gives the client a new identity as a lease holder, as a change with an unknown outcome does.
-func (c *Client) ReplaceHolder() { leasedOf(c).holder.Load().replace() }
+func (c *Client) ReplaceHolder() { c.leased.holder.Load().replace() }

@@ -101,9 +101,9 @@ func (c *Client) leaseIDs(s *rpc.Session, count int) {
 	reply, err := c.commit(c.ctx, shardChange{shard: eggs.ShardID(s.Group), session: s}, verb)
 	var ids []uint64
 	if err == nil {
-		var r *wire.Result_IdsLeased
-		if r, err = resultOf[*wire.Result_IdsLeased](reply, 0); err == nil {
-			ids = r.IdsLeased.Ids
+		var r *wire.IdsLeased
+		if r, err = resultOf(reply, 0, (*wire.Result).GetIdsLeased); err == nil {
+			ids = r.Ids
 		}
 	}
 	if err == nil && len(ids) == 0 {

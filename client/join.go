@@ -153,11 +153,11 @@ func (c *Client) beginJoin(ctx context.Context, dir eggs.InodeID, name string, p
 	if err != nil {
 		return nil, err
 	}
-	r, err := resultOf[*wire.Result_Constructed](reply, 0)
+	r, err := resultOf(reply, 0, (*wire.Result).GetConstructed)
 	if err != nil {
 		return nil, err
 	}
-	j.id, j.cookie = eggs.InodeID(r.Constructed.Id), r.Constructed.Cookie
+	j.id, j.cookie = eggs.InodeID(r.Id), r.Cookie
 	return j, nil
 }
 

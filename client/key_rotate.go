@@ -111,7 +111,7 @@ func (r *keyRotation) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.save(next); err != nil || r.version < wire.KeySignersVersion {
+	if err := r.save(next); err != nil || !recordsKeySigners(r.version) {
 		return err
 	}
 	keys, err := r.c.listKeys(ctx)
@@ -164,9 +164,9 @@ func (r *keyRotation) listMembers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.version = facts.GetProtocol(); r.version < wire.KeyRolesVersion {
-		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and its key can be replaced "+
-			"from %d on: upgrade all nodes first", r.version, wire.KeyRolesVersion))
+	r.version = facts.GetProtocol()
+	if err := checkRotationVersion(r.version); err != nil {
+		return err
 	}
 	for _, n := range facts.Nodes {
 		if !n.Removed && !n.Lost {

@@ -86,8 +86,8 @@ func (n *leaseNode) watch() {
 	defer n.cancel()
 	once := sync.OnceFunc(func() { close(n.up) })
 	conn, err := n.h.c.rpc.Conn(n.ctx, n.id)
-	if err == nil && conn.Peer().GetMaxVersion() < wire.LeaseVersion {
-		err = eggs.E("client.WatchRecalls", eggs.Version, "the node leases no directories yet")
+	if err == nil {
+		err = checkLeaseVersion(conn.Peer())
 	}
 	if err == nil {
 		err = conn.Stream(n.ctx, wire.MethodWatchRecalls, &wire.WatchRecalls{Holder: n.h.id}, func(b []byte) error {

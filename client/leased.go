@@ -210,6 +210,9 @@ func (l *leased) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnsw
 }
 
 func (l *leased) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, error) {
+	if ch.local == nil && len(ch.touched) == 0 { // it changes nothing that can be leased
+		return l.metadata.commit(ctx, ch)
+	}
 	if ch.local == nil {
 		ch.local = l.beginChange(ch.touched)
 	}
@@ -219,51 +222,36 @@ func (l *leased) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, 
 }
 
 func (l *leased) transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
-	var local *localChange
-	if touched, known := lease.TouchedByCDC(r); known { // otherwise this client's leases are recalled like any other
-		local = l.beginChange(touched)
+	touched, known := lease.TouchedByCDC(r)
+	if !known || len(touched) == 0 { // this client's leases are recalled like any other
+		r.Holder = 0
+		return l.metadata.transact(ctx, r)
 	}
-	r.Holder = local.holderID()
+	local := l.beginChange(touched)
+	r.Holder = local.holder.id
 	reply, err := l.metadata.transact(ctx, r)
 	local.endTransaction(r, reply, err)
 	return reply, err
 }
 
-// localChange is a change by this client that the cache tracks until its reply arrives. A nil *localChange is valid.
+// localChange is a change by this client that the cache tracks until its reply arrives.
 type localChange struct {
 	holder *holder
 	*lease.LocalChange[Attr]
 	ack *registration.Acknowledgement // nil unless write-behind has applied it
 }
 
-// beginChange must be called before a change is sent. It returns nil if that touches nothing that can be leased.
+// beginChange must be called before a change is sent.
 func (l *leased) beginChange(touched []lease.Touch) *localChange {
-	if len(touched) == 0 {
-		return nil
-	}
 	h := l.holder.Load()
 	return &localChange{h, h.cache.Change(touched), nil}
 }
 
-func (o *localChange) holderID() uint64 {
-	if o == nil {
-		return 0
-	}
-	return o.holder.id
-}
-
 // sending is called before each attempt of the request.
-func (o *localChange) sending() {
-	if o != nil {
-		o.holder.cache.Resend(&o.Request)
-	}
-}
+func (o *localChange) sending() { o.holder.cache.Resend(&o.Request) }
 
 // end updates the cache from the lease in a shard's reply, which may be nil.
 func (o *localChange) end(shard eggs.ShardID, granted *wire.Lease, err error) {
-	if o == nil {
-		return
-	}
 	if granted == nil {
 		if eggs.KindOf(err) == eggs.Indeterminate { // first, so that no other goroutine leases what may still change
 			o.holder.replace()
@@ -284,7 +272,7 @@ func (o *localChange) end(shard eggs.ShardID, granted *wire.Lease, err error) {
 
 // endTransaction is end for an operation of the coordinator.
 func (o *localChange) endTransaction(r *wire.CdcRequest, reply *wire.CdcReply, err error) {
-	if o == nil || err != nil {
+	if err != nil {
 		o.end(0, nil, err)
 		return
 	}

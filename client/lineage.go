@@ -33,12 +33,12 @@ func (s Succession) Lineage(id eggs.InodeID) Lineage {
 func defaultLineage(id, first eggs.InodeID) Lineage { return Succession{First: first}.Lineage(id) }
 
 // lineageValue returns the value of fileattr.Lineage, or nil if the file needs none. mu is held.
-func (w *writer) lineageValue() []byte {
-	l := w.succession.Lineage(w.id)
-	if l == defaultLineage(w.id, w.succession.First) {
+func (f *transientFile) lineageValue() []byte {
+	l := f.succession.Lineage(f.id)
+	if l == defaultLineage(f.id, f.succession.First) {
 		return nil
 	}
-	return fileattr.Value(w.id, l.Emptied, l.Rewritten, l.LocalLocks)
+	return fileattr.Value(f.id, l.Emptied, l.Rewritten, l.LocalLocks)
 }
 
 func lineageOf(a *wire.Attr) (l Lineage) {

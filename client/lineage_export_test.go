@@ -1,10 +1,11 @@
 package client
 
-import "eggsfs/internal/model/fileattr"
-
-import "eggsfs/eggs"
+import (
+	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
+)
 
 // LineageXattr returns the hidden attribute that a version stores.
 func LineageXattr(id eggs.InodeID, s Succession) (name string, value []byte) {
-	return fileattr.Lineage, (&writer{id: id, succession: s}).lineageValue()
+	return fileattr.Lineage, (&transientFile{fileState: fileState{id: id, succession: s}}).lineageValue()
 }

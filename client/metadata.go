@@ -26,8 +26,6 @@ type metadata interface {
 	// cachedDir returns the directory that a name refers to if that is known without a request, and otherwise 0.
 	cachedDir(dir eggs.InodeID, name string) eggs.InodeID
 
-	// link gives a completely written file its name. deferred means that the link is still pending. w.wmu is held.
-	link(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error)
 	unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error
 	rename(ctx context.Context, r *wire.RenameFile) error
 	setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr, error)
@@ -65,7 +63,8 @@ func (c *Client) stackLayers() {
 		l := newLeased(c, c.direct.metadata)
 		c.meta, c.leased = namespace{l}, l
 		if c.o.WriteBehind {
-			c.meta = namespace{newWriteBehind(l)}
+			c.writeBehind = newWriteBehind(l)
+			c.meta = namespace{c.writeBehind}
 		}
 	}
 }

@@ -18,7 +18,7 @@ const (
 
 // shortageLasts reports whether a short wait will not bring as many disks as the span needs.
 func (u *spanUpload) shortageLasts(ctx context.Context) bool {
-	c, need := u.w.c, u.enc.Layout.Parity.Blocks()
+	c, need := u.file.c, u.enc.Layout.Parity.Blocks()
 	if c.shortages.Persists(need) {
 		return true
 	}
@@ -34,11 +34,11 @@ func (u *spanUpload) shortageLasts(ctx context.Context) bool {
 func (u *spanUpload) disksSoon(ctx context.Context) (n int) {
 	ctx, cancel := context.WithTimeout(ctx, factsWait)
 	defer cancel()
-	facts, err := u.w.c.facts(ctx)
+	facts, err := u.file.c.facts(ctx)
 	if err != nil {
 		return 2 * eggs.MaxParity // unknown
 	}
-	cluster := u.w.c.rpc.Map()
+	cluster := u.file.c.rpc.Map()
 	gone := make(map[uint64]bool)
 	for _, d := range facts.GetDisks() {
 		gone[d.Id] = d.Retired || d.NoWrite || d.Draining || d.SilentSince != 0
@@ -62,7 +62,7 @@ func (u *spanUpload) fits(d *wire.RouteDisk) bool {
 
 // usableDisks counts the disks that can take a block of the span now, without those to avoid.
 func (u *spanUpload) usableDisks(avoid []eggs.DiskID) (n int) {
-	cluster := u.w.c.rpc.Map()
+	cluster := u.file.c.rpc.Map()
 	for _, d := range cluster.Routes.Disks {
 		id := eggs.DiskID(d.Id)
 		if cluster.Reachable(id) && u.fits(d) && !slices.Contains(avoid, id) {
@@ -75,14 +75,14 @@ func (u *spanUpload) usableDisks(avoid []eggs.DiskID) (n int) {
 // narrow re-encodes the span for fewer disks. It returns false if the span cannot become narrower.
 func (u *spanUpload) narrow(failed []eggs.DiskID) (ok bool, err error) {
 	most := u.enc.Layout.Parity.Blocks() - 1 // the leader has just refused that many
-	p, ok := u.class.Parity.Fit(min(most, u.usableDisks(u.w.c.blocks.Unwritable())))
+	p, ok := u.class.Parity.Fit(min(most, u.usableDisks(u.file.c.blocks.Unwritable())))
 	if !ok {
 		p, ok = u.class.Parity.Fit(min(most, u.usableDisks(failed)))
 	}
 	if !ok {
 		return false, nil
 	}
-	l, err := erasure.Plan(u.size, p, u.w.spans.cell())
+	l, err := erasure.Plan(u.size, p, u.file.content.cell())
 	if err != nil {
 		return false, err
 	}
@@ -92,7 +92,7 @@ func (u *spanUpload) narrow(failed []eggs.DiskID) (ok bool, err error) {
 	}
 	u.enc.Release()
 	u.enc = enc
-	u.w.c.log.Debug("a span is written narrower than its policy", "file", u.w.ID(), "offset", u.off, "parity", p,
+	u.file.c.log.Debug("a span is written narrower than its policy", "file", u.file.ID(), "offset", u.off, "parity", p,
 		"policy", u.class.Parity)
 	return true, nil
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -13,19 +12,6 @@ import (
 type versionOptions struct {
 	lock   eggs.ObjectLock
 	origin eggs.Time
-}
-
-// CheckObjectLocks fails with Kind Version while a node is too old for object locks and the deletion of versions.
-func (c *Client) CheckObjectLocks(ctx context.Context) error {
-	if c.rpc.Map().Routes.GetProtocol() >= wire.ObjectLockVersion {
-		return nil
-	}
-	facts, err := c.facts(ctx)
-	if v := facts.GetProtocol(); err == nil && v < wire.ObjectLockVersion {
-		err = eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and object locks and the "+
-			"deletion of versions need %d: upgrade all nodes first", v, wire.ObjectLockVersion))
-	}
-	return err
 }
 
 // Move is a rename of a file that gets an object lock with its new name.

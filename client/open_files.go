@@ -39,7 +39,7 @@ func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 	o.mu.Unlock()
 	for _, w := range all {
 		w.mu.Lock()
-		if w.state == writing && now.Sub(w.keptAlive) > keepAliveAfter {
+		if !w.ended && now.Sub(w.keptAlive) > keepAliveAfter {
 			w.keptAlive = now
 			due = append(due, w)
 		}

@@ -45,12 +45,9 @@ func (c *Client) orderNames(ctx context.Context, dir eggs.InodeID) error {
 		if err != nil {
 			return err
 		}
-		r, err := resultOf[*wire.Result_NamesOrdered](reply, 0)
-		if err != nil || r.NamesOrdered.GetEnd() {
+		r, err := resultOf(reply, 0, (*wire.Result).GetNamesOrdered)
+		if err != nil || r.GetEnd() {
 			return err
 		}
 	}
 }
-
-// errOldProtocol is returned by operations that need a newer protocol than some node supports.
-var errOldProtocol = eggs.E("", eggs.Unsupported, "a node of the cluster is too old for this: upgrade all of them")

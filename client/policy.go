@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -189,15 +188,7 @@ func (c *Client) defaults() eggs.Policies {
 		applyTags(&p, &wire.Policies{Span: cluster.Routes.DefaultSpans}, tagSpan) // absent before protocol 7
 		return p
 	}
-	domains := make(map[string]bool) // older nodes do not report the totals
-	disks := 0
-	for _, d := range cluster.Routes.Disks {
-		if d.Capacity > 0 || d.Writable {
-			disks++
-			domains[d.Domain] = true
-		}
-	}
-	return eggs.DefaultPolicies(len(domains), disks)
+	return defaultsByDisks(cluster.Routes)
 }
 
 // SetPolicy replaces the directory's own tags that are present in p. clear names tags that it shall inherit again. A
@@ -227,17 +218,4 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 		}})
 	}
 	return fail("SetPolicy", dir, "", err)
-}
-
-// checkFilesVersion fails with Kind Version while shards may be led by nodes that ignore the tag files.
-func (c *Client) checkFilesVersion(ctx context.Context) error {
-	facts, err := c.facts(ctx)
-	if err != nil {
-		return err
-	}
-	if v := facts.GetProtocol(); v < wire.ChangeableVersion {
-		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and files can be made changeable "+
-			"from %d on: upgrade all nodes first", v, wire.ChangeableVersion))
-	}
-	return nil
 }

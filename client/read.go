@@ -52,7 +52,9 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 		}
 		return nil, fail("Open", id, "", kind)
 	}
-	c.behind().cachePending(id)
+	if c.writeBehind != nil {
+		c.writeBehind.cachePending(id)
+	}
 	r, err := c.reads.Open(ctx, id)
 	if err != nil {
 		return nil, err

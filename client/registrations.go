@@ -56,7 +56,7 @@ var errLocalLocks = eggs.E("", eggs.Unsupported, "locks need a cluster of protoc
 
 // SharesLocks implements Locker.
 func (c *Client) SharesLocks() bool {
-	return c.registrations.Supported() && (c.o.Key == nil || c.o.Key.Holder().Role != auth.Reader)
+	return c.hasRegistrations() && (c.o.Key == nil || c.o.Key.Holder().Role != auth.Reader)
 }
 
 // SetLocks implements Locker.

@@ -21,16 +21,17 @@ func queryRefusal(m wire.Message) *wire.Error { return m.(*wire.ShardAnswer).Err
 func cdcRefusal(m wire.Message) *wire.Error   { return m.(*wire.CdcReply).Error }
 func cdcQRefusal(m wire.Message) *wire.Error  { return m.(*wire.CdcAnswer).Error }
 
-// resultOf returns the i-th result of a reply, which must be of type R.
-func resultOf[R any](r *wire.ShardReply, i int) (R, error) {
-	var none R
+// resultOf returns the i-th result of a reply. get is the getter for the type that it must have.
+func resultOf[R any](r *wire.ShardReply, i int, get func(*wire.Result) *R) (*R, error) {
+	var result *R
 	if i < len(r.Results) {
-		if x, ok := any(r.Results[i].GetResult()).(R); ok {
-			return x, nil
-		}
+		result = get(r.Results[i])
 	}
-	return none, eggs.E("client.Shard", eggs.Corrupt,
-		fmt.Sprintf("the answer lacks %T at %d of %d", none, i, len(r.Results)))
+	if result == nil {
+		return nil, eggs.E("client.Shard", eggs.Corrupt,
+			fmt.Sprintf("the answer lacks %T at %d of %d", result, i, len(r.Results)))
+	}
+	return result, nil
 }
 
 // shardChange is a request that modifies a shard.
@@ -47,7 +48,15 @@ type shardChange struct {
 
 	touched []lease.Touch          // what the verbs modify; set by Client.commit
 	fence   []*wire.RegistrationId // what it relies on; set by Client.commit
-	local   *localChange           // tracks the change in the lease cache; set by the layers
+	local   *localChange           // tracks the change in the lease cache; set by the layers, may stay nil
+}
+
+// holderID returns the lease holder whose cache tracks the change, or 0.
+func (ch shardChange) holderID() uint64 {
+	if ch.local == nil {
+		return 0
+	}
+	return ch.local.holder.id
 }
 
 // commit sends a change through all layers, exactly once. It fences a change of names, unless that only archives.

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -25,14 +24,8 @@ const (
 // time in proportion to the files on these disks. It fails with Kind Version below protocol 7.
 func (c *Client) CountSafety(ctx context.Context, down, gone []eggs.DiskID) (*wire.Safety, []eggs.InodeID, error) {
 	const op = "CountSafety"
-	facts, err := c.facts(ctx)
-	if err != nil {
+	if err := c.checkSafetyVersion(ctx); err != nil {
 		return nil, nil, fail(op, 0, "", err)
-	}
-	if v := facts.GetProtocol(); v < wire.SafetyVersion {
-		return nil, nil, fail(op, 0, "", eggs.E("", eggs.Version, fmt.Sprintf(
-			"the cluster uses protocol %d, and files are counted from %d on: upgrade all nodes first",
-			v, wire.SafetyVersion)))
 	}
 	var mu sync.Mutex
 	var unreadable []eggs.InodeID

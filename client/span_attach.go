@@ -9,43 +9,35 @@ import (
 
 // markInitiated records where the span is stored, and which spans the same request has attached.
 func (u *spanUpload) markInitiated(reply *wire.ShardReply, attach []*spanUpload) error {
-	w := u.w
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	u.file.mu.Lock()
+	defer u.file.mu.Unlock()
 	if u.inScratch && u.cookie == nil {
-		r, err := resultOf[*wire.Result_Constructed](reply, len(reply.Results)-2)
+		r, err := resultOf(reply, len(reply.Results)-2, (*wire.Result).GetConstructed)
 		if err != nil {
 			return err
 		}
-		u.scratch, u.cookie = eggs.InodeID(r.Constructed.Id), r.Constructed.Cookie
+		u.scratch, u.cookie = eggs.InodeID(r.Id), r.Cookie
 	}
-	w.spans.markAttached(attach)
-	if !slices.Contains(w.spans.unattached, u) {
-		w.spans.unattached = append(w.spans.unattached, u)
+	s := &u.file.content
+	s.markAttached(attach)
+	if !slices.Contains(s.unattached, u) {
+		s.unattached = append(s.unattached, u)
 	}
 	return nil
 }
 
-// markAttached records that the shard has attached the next spans. w.mu is held.
-func (s *spanStream) markAttached(spans []*spanUpload) {
-	for _, u := range spans {
-		s.attached = u.off + u.size
-	}
-	s.unattached = s.unattached[len(spans):]
-}
-
-// attachVerbs attach spans whose blocks are written: each is certified, and adopted if it is in a scratch file. w.mu is
+// attachVerbs attach spans whose blocks are written: each is certified, and adopted if it is in a scratch file. mu is
 // held.
-func (s *spanStream) attachVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
+func (f *transientFile) attachVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
 	for _, u := range spans {
-		certify := &wire.CertifySpan{File: s.w.fileRef(), Cookie: s.w.cookie, Offset: uint64(u.off), Proofs: u.proofs}
+		certify := &wire.CertifySpan{File: f.fileRef(), Cookie: f.cookie, Offset: uint64(u.off), Proofs: u.proofs}
 		if u.inScratch {
 			certify.File, certify.Cookie, certify.Offset = uint64(u.scratch), u.cookie, 0
 		}
 		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_CertifySpan{CertifySpan: certify}})
 		if u.inScratch {
 			verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_AdoptSpan{AdoptSpan: &wire.AdoptSpan{
-				File: uint64(s.w.id), Cookie: s.w.cookie, Offset: uint64(u.off),
+				File: uint64(f.id), Cookie: f.cookie, Offset: uint64(u.off),
 				Scratch: uint64(u.scratch), ScratchCookie: u.cookie,
 			}}})
 		}
@@ -53,12 +45,12 @@ func (s *spanStream) attachVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
 	return verbs
 }
 
-// pendingVerbs construct the file if necessary, attach spans, and add the queue, which follows them. w.mu is held.
-func (s *spanStream) pendingVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
-	if s.w.cookie == nil {
-		verbs = append(verbs, s.w.attrs.construct(s.w.dir, s.w.name))
+// pendingVerbs construct the file if necessary, attach spans, and add the queue, which follows them. mu is held.
+func (f *transientFile) pendingVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
+	if f.cookie == nil {
+		verbs = append(verbs, f.attrs.construct(f.dir, f.name))
 	}
-	return slices.Concat(verbs, s.attachVerbs(spans), s.queue.Verbs(s.w.fileRef(), s.w.cookie))
+	return slices.Concat(verbs, f.attachVerbs(spans), f.content.queue.Verbs(f.fileRef(), f.cookie))
 }
 
 // attachSpans waits for all uploads, and gives the shard all that has left the buffer, so that it can be read. w.wmu is
@@ -75,7 +67,7 @@ func (s *spanStream) attachSpans() error {
 	if len(spans)+queued == 0 {
 		return nil
 	}
-	reply, err := s.w.request(s.w.ctx, func() []*wire.Verb { return s.pendingVerbs(spans) })
+	reply, err := s.w.request(s.w.ctx, func() []*wire.Verb { return s.w.pendingVerbs(spans) })
 	if err == nil {
 		err = s.w.constructed(reply)
 	}

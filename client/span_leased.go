@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/blocklease"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
@@ -19,27 +18,21 @@ func (c *Client) newBlockLeases() *blocklease.Pool {
 	})
 }
 
-// publishLeased writes a file of one span to leased blocks, and links it in one commit. The bytes stay in the buffer.
-// Unless done is set, nothing has changed and the caller uploads them as usual. wmu is held.
-func (w *writer) publishLeased(ctx context.Context) (replaced eggs.InodeID, done bool, err error) {
-	s, size := &w.spans, int64(w.spans.fill)
-	// A write-behind link could not fall back, and a span of zeros becomes a hole.
-	if w.c.o.WriteBehind || w.isForeign() || s.start > 0 || size == 0 || size > wire.MaxOpenBlock || s.inline(s.fill) ||
-		blockio.OnlyZeros(nil, [][]byte{s.buf.Bytes[:size]}) {
+// publishLeased is uploadLeased. The bytes stay in the buffer. Unless done is set, nothing has changed and the caller
+// uploads them as usual. wmu is held.
+func (w *writer) publishLeased(ctx context.Context, l erasure.Layout) (replaced eggs.InodeID, done bool, err error) {
+	s, size := &w.spans, int64(w.content.fill)
+	if w.charge(w.ctx, size, false) != nil {
 		return 0, false, nil
 	}
-	u := &spanUpload{w: w, size: size, class: s.class(size)}
-	l, err := erasure.Plan(size, u.class.Parity, s.cell())
-	if err != nil || l.BlockSize() > wire.MaxOpenBlock || w.charge(w.ctx, size, false) != nil {
-		return 0, false, nil
-	}
+	u := &spanUpload{file: &w.transientFile, size: size, class: s.class(size)}
 	kind := blocklease.Kind{Shard: w.shard, Parity: l.Parity, Class: u.class.Class, ByDefault: s.byDefault}
 	slot := w.c.blockLeases.Take(kind, l.BlockSize(), w.c.blocks.Unwritable())
 	if slot == nil {
 		return 0, false, nil
 	}
 	defer func() { slot.Done(done && err == nil) }()
-	if u.enc, err = erasure.Encode(l, s.buf.Bytes[:size]); err != nil {
+	if u.enc, err = erasure.Encode(l, s.buffered()); err != nil {
 		return 0, false, nil
 	}
 	defer u.enc.Release()
@@ -57,7 +50,7 @@ func (w *writer) publishLeased(ctx context.Context) (replaced eggs.InodeID, done
 	}
 	s.setLeased(&wire.AddLeasedSpan{Span: u.describe(), Lease: slot.Lease, Proofs: proofs})
 	defer s.setLeased(nil)
-	replaced, _, err = w.link(ctx)
+	replaced, err = w.link(ctx)
 	return replaced, !refusesSlot(err), err
 }
 

@@ -79,7 +79,7 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 	var wg sync.WaitGroup
 	for i, cert := range certs {
 		wg.Go(func() {
-			proof, perr := u.w.c.blocks.Put(blockCtx[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i])
+			proof, perr := u.file.c.blocks.Put(blockCtx[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i])
 			proofs[i] = proof
 			if perr != nil && context.Cause(blockCtx[i]) == errStalled && !blockio.IsBusy(perr) {
 				perr = &eggs.Error{
@@ -95,13 +95,13 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 			defer mu.Unlock()
 			failures.add(diskOf(cert), perr)
 			if ctx.Err() == nil && !blockio.IsBusy(perr) && !(cert.Open && refusesSlot(perr)) {
-				u.w.c.blocks.AvoidWrites(diskOf(cert), perr)
+				u.file.c.blocks.AvoidWrites(diskOf(cert), perr)
 			}
 		})
 	}
 	wg.Wait()
 	if failures.err == nil {
-		u.w.c.blocks.SpanWritten()
+		u.file.c.blocks.SpanWritten()
 	}
 	return proofs, failures
 }
@@ -118,13 +118,13 @@ func (p *blockPuts) ended(i int, written bool) {
 		p.timer.Stop()
 	case p.half == 0 && 2*len(p.left) <= len(p.certs) && len(p.left) > 0:
 		p.half = took
-		wait := p.u.w.c.blocks.StallDelay(max(p.u.stallAfter(), stallFactor*took) - took)
+		wait := p.u.file.c.blocks.StallDelay(max(p.u.stallAfter(), stallFactor*took) - took)
 		p.due = time.Now().Add(wait)
 		p.timer = time.AfterFunc(wait, p.stalled)
 	}
 	if d := diskOf(p.certs[i]); written && p.half > 0 && took > max(minSlow, stallFactor*p.half) && p.u.canSpare(d) {
-		p.u.w.c.blocks.AvoidSlowWrites(d)
-		p.u.w.c.log.Info("a disk is slow, new blocks avoid it", "disk", d, "took", took, "others", p.half)
+		p.u.file.c.blocks.AvoidSlowWrites(d)
+		p.u.file.c.log.Info("a disk is slow, new blocks avoid it", "disk", d, "took", took, "others", p.half)
 	}
 }
 
@@ -136,7 +136,7 @@ func (p *blockPuts) stalled() {
 	if len(p.left) == 0 {
 		return
 	}
-	b := p.u.w.c.blocks
+	b := p.u.file.c.blocks
 	avoid := b.Unwritable()
 	for i := range p.left {
 		avoid = append(avoid, diskOf(p.certs[i]))
@@ -156,8 +156,8 @@ func (p *blockPuts) stalled() {
 // canSpare reports whether spans like this one can avoid a disk and still be spread as widely, because its failure
 // domain has enough others.
 func (u *spanUpload) canSpare(d eggs.DiskID) bool {
-	cluster := u.w.c.rpc.Map()
-	avoid := append(u.w.c.blocks.Unwritable(), d)
+	cluster := u.file.c.rpc.Map()
+	avoid := append(u.file.c.blocks.Unwritable(), d)
 	left, domain := make(map[string]int), ""
 	for _, x := range cluster.Routes.Disks {
 		id := eggs.DiskID(x.Id)

@@ -1,12 +1,12 @@
 package client
 
 import (
+	"context"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/erasure"
-	"eggsfs/internal/model/share"
-	"eggsfs/wire"
 )
 
 // Limits of spans that are being written.
@@ -21,56 +21,52 @@ const (
 	firstBuffer  = 16 << 10 // bytes of a new file's buffer; it grows fourfold
 )
 
-// spanStream is the content of a file under construction. It buffers appended bytes, cuts them into spans, and uploads
-// those in the background. An uploaded span becomes part of the file when a later request attaches it.
+// spanStream fills the content of a writer's file. It buffers appended bytes, cuts them into spans, and uploads those
+// in the background. An uploaded span becomes part of the file when a later request attaches it.
 type spanStream struct {
-	w         *writer
-	policy    eggs.Policies
-	byDefault bool // policy.Span is the default
-	spanMax   int
+	*fileContent // w.content
+	w            *writer
+	spanMax      int
 
 	// Guarded by w.wmu.
+	limit    int             // bytes at which the span is full
 	last     *spanUpload     // nil before the first span
 	previous *spanUpload     // the one before last
 	reader   *reader         // reads the attached spans; nil until needed
-	reserved *backlog.Buffer // see reserveBuffer
-
-	// Guarded by w.mu.
-	buf        *erasure.Buffer
-	start      int64         // offset of buf in the file
-	fill       int           // bytes in buf
-	limit      int           // bytes at which the span is full
-	counted    bool          // in Client.streams
-	adopts     bool          // the cluster supports uploading spans to scratch files
-	unattached []*spanUpload // initiated but not attached, in order
-	attached   int64         // bytes that the shard's file has
-	holes      []Hole        // in order
-	queue      share.Queue   // follows unattached; changing it takes w.wmu too
-
-	leased *wire.AddLeasedSpan // the blocks that hold the buffered bytes, during publishLeased; guarded by w.mu
+	reserved *backlog.Buffer // see reserveBuffer; may be nil
 }
 
-func newSpanStream(w *writer, f effective) spanStream {
+// initContent gives a new writer an empty file with the policies of its directory.
+func (w *writer) initContent(f effective) {
 	spanMax := eggs.MaxInline
 	if n := len(f.p.Span); n > 0 {
 		spanMax = int(max(min(f.p.Span[n-1].MaxSize, maxWriteSpan), eggs.PageSize))
 	}
-	return spanStream{w: w, policy: f.p, byDefault: f.defaultSpans, spanMax: spanMax, limit: spanMax}
+	w.content = fileContent{policy: f.p, byDefault: f.defaultSpans}
+	w.spans = spanStream{fileContent: &w.content, w: w, spanMax: spanMax, limit: spanMax}
 }
 
-// size returns the bytes appended so far. w.mu or w.wmu is held.
-func (s *spanStream) size() int64 { return s.start + int64(s.fill) }
-
-// release frees the buffer. w.mu and w.wmu are held.
-func (s *spanStream) release() {
-	if s.counted {
-		s.counted = false
-		s.w.c.streams.Add(-1)
+// reserveBuffer waits until the first span may grow to n bytes, if the client has write-behind. w.wmu is held.
+func (s *spanStream) reserveBuffer(n int) {
+	switch c := s.w.c; {
+	case c.writeBehind == nil:
+	case s.start > 0 || n > backlog.MaxFile: // streams share writeMemory
+		s.endReservation()
+	case s.reserved != nil:
+		s.reserved.Grow()
+	case n > backlog.FreeBuffer:
+		ctx, cancel := context.WithTimeout(s.w.ctx, c.finiteTimeout())
+		defer cancel()
+		s.reserved = c.writeBehind.buffers.Acquire(ctx)
 	}
-	s.reserved.Release()
-	s.start, s.fill = s.size(), 0
-	s.buf.Release()
-	s.buf = nil
+}
+
+// endReservation undoes reserveBuffer. w.wmu is held.
+func (s *spanStream) endReservation() {
+	if s.reserved != nil {
+		s.reserved.Release()
+		s.reserved = nil
+	}
 }
 
 // sendTail uploads the buffered bytes as a short span, unless they fit inline. w.wmu is held.
@@ -139,11 +135,6 @@ func (s *spanStream) fullBuffer() int {
 	return int(max(size, l.Padded()))
 }
 
-// class is the policy's choice for a span of size bytes.
-func (s *spanStream) class(size int64) eggs.SpanClass { return spanClass(s.policy, size) }
-
-func (s *spanStream) cell() uint32 { return cellSize(s.policy) }
-
 // spanClass returns the class of a span of size bytes. One that is larger than the policy's spans has the last class.
 func spanClass(p eggs.Policies, size int64) eggs.SpanClass {
 	for _, k := range p.Span {
@@ -162,11 +153,6 @@ func cellSize(p eggs.Policies) uint32 {
 		return 1 << 20
 	}
 	return p.Stripe.CellSize
-}
-
-// inline reports whether a last span of n bytes is stored in the shard.
-func (s *spanStream) inline(n int) bool {
-	return n <= int(min(s.policy.Inline.MaxSize, eggs.MaxInline))
 }
 
 // sendSpan starts the upload of the buffered bytes. w.wmu is held.
@@ -201,7 +187,7 @@ func (s *spanStream) startUpload(class eggs.SpanClass, l erasure.Layout, encode 
 	}
 	prev := s.last
 	u := &spanUpload{
-		w: s.w, off: s.start, size: l.Size, class: class, encode: encode, buf: s.buf,
+		file: &s.w.transientFile, off: s.start, size: l.Size, class: class, encode: encode, buf: s.buf,
 		initiated: make(chan struct{}), written: make(chan struct{}), done: make(chan struct{}),
 	}
 	s.w.mu.Lock()
@@ -210,31 +196,10 @@ func (s *spanStream) startUpload(class eggs.SpanClass, l erasure.Layout, encode 
 	s.fill = 0
 	s.w.mu.Unlock()
 	s.previous, s.last = prev, u
-	if !s.w.c.spawn(func() { u.run(l, prev) }) {
+	if !s.w.c.spawn(func() { u.run(s.w.ctx, l, prev) }) {
 		u.err = eggs.E("client.Write", eggs.Canceled, "the client is closed")
 		close(u.initiated)
 		close(u.done)
 	}
 	return nil
-}
-
-// markSaved records that the shard has all spans and the buffered bytes. w.wmu is held.
-func (s *spanStream) markSaved() {
-	s.w.mu.Lock()
-	defer s.w.mu.Unlock()
-	s.start += int64(s.fill)
-	s.attached, s.fill, s.unattached = s.start, 0, nil
-	s.queue.Sent()
-}
-
-// cacheSmall caches the content of an inline file, since programs often read it soon. w.wmu is held.
-func (s *spanStream) cacheSmall() {
-	if s.start > 0 || s.fill > 0 && !s.inline(s.fill) || len(s.holes) > 0 {
-		return
-	}
-	var content []byte
-	if s.buf != nil {
-		content = s.buf.Bytes[:s.fill]
-	}
-	s.w.c.reads.KeepInline(s.w.ID(), content)
 }

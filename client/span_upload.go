@@ -17,7 +17,7 @@ const maxRelocations = 8
 
 // spanUpload is the upload of one span.
 type spanUpload struct {
-	w         *writer
+	file      *transientFile
 	off, size int64
 	class     eggs.SpanClass   // of the policy
 	enc       *erasure.Encoded // narrower than class if there are too few disks
@@ -25,7 +25,7 @@ type spanUpload struct {
 	initiated chan struct{}   // closed when it has its disks, or has failed
 	done      chan struct{}   // closed when it and all earlier spans are written, or have failed
 	written   chan struct{}   // closed when its blocks are written
-	buf       *erasure.Buffer // nil once the upload has ended; guarded by w.mu
+	buf       *erasure.Buffer // nil once the upload has ended; guarded by file.mu
 
 	pending *pendingOp          // the write-behind link that waits for it; nil: a caller does
 	granted []*wire.Certificate // see takeGranted
@@ -33,7 +33,7 @@ type spanUpload struct {
 	outage  blockio.Outage
 	refused []eggs.DiskID // they answered a block of it with an error
 
-	// Where the span is stored until it is attached. Guarded by w.mu.
+	// Where the span is stored until it is attached. Guarded by file.mu.
 	inScratch bool // because an earlier span is not attached yet
 	scratch   eggs.InodeID
 	cookie    []byte // of scratch, once constructed
@@ -60,8 +60,8 @@ func isClosed(c <-chan struct{}) bool {
 
 // readBuffered reads from the span while it is in memory. After that it returns 0.
 func (u *spanUpload) readBuffered(p []byte, off int64) int {
-	u.w.mu.Lock()
-	defer u.w.mu.Unlock()
+	u.file.mu.Lock()
+	defer u.file.mu.Unlock()
 	if u.buf == nil {
 		return 0
 	}
@@ -69,11 +69,11 @@ func (u *spanUpload) readBuffered(p []byte, off int64) int {
 }
 
 // run encodes the span, uploads it while the one before is in flight, and frees its memory.
-func (u *spanUpload) run(l erasure.Layout, prev *spanUpload) {
+func (u *spanUpload) run(ctx context.Context, l erasure.Layout, prev *spanUpload) {
 	enc, err := u.encode(l)
 	if u.enc = enc; err == nil {
 		if err = u.awaitTurn(prev); err == nil {
-			err = u.transfer(u.w.ctx)
+			err = u.transfer(ctx)
 		}
 	}
 	if err == nil {
@@ -82,11 +82,13 @@ func (u *spanUpload) run(l erasure.Layout, prev *spanUpload) {
 	if enc := u.enc; enc != nil {
 		enc.Release()
 	}
-	u.w.mu.Lock()
+	u.file.mu.Lock()
 	buf := u.buf
 	u.buf = nil
-	u.w.mu.Unlock()
-	buf.Release()
+	u.file.mu.Unlock()
+	if buf != nil { // a hole has none
+		buf.Release()
+	}
 	if prev != nil {
 		if <-prev.done; prev.err != nil {
 			err = prev.err
@@ -105,9 +107,9 @@ func (u *spanUpload) awaitTurn(prev *spanUpload) error {
 		return nil
 	}
 	<-prev.initiated
-	u.w.mu.Lock()
-	adopts := u.w.spans.adopts
-	u.w.mu.Unlock()
+	u.file.mu.Lock()
+	adopts := u.file.content.adopts
+	u.file.mu.Unlock()
 	if !adopts {
 		<-prev.done
 	}
@@ -120,7 +122,7 @@ func (u *spanUpload) awaitTurn(prev *spanUpload) error {
 // transfer initiates the span and writes its blocks. When disks fail it retries on others.
 func (u *spanUpload) transfer(ctx context.Context) error {
 	relocations := 0
-	u.outage = u.w.c.blocks.NewOutage()
+	u.outage = u.file.c.blocks.NewOutage()
 	defer u.outage.End()
 	var failed, busy []eggs.DiskID
 	for try := 0; ; try++ {
@@ -145,9 +147,9 @@ func (u *spanUpload) transfer(ctx context.Context) error {
 		if relocations > maxRelocations || try >= maxRelocations && !u.outage.Pause(ctx, failures.err) {
 			return failures.final("client.Write")
 		}
-		u.w.c.replaced.Add(1)
+		u.file.c.replaced.Add(1)
 		if try < maxRelocations {
-			u.w.c.log.Warn("a span's disks failed, others are chosen", "file", u.w.ID(),
+			u.file.c.log.Warn("a span's disks failed, others are chosen", "file", u.file.ID(),
 				"offset", u.off, "disks", failures.bad, "busy", failures.busy, "err", failures.err)
 		}
 		failed = slices.Compact(slices.Sorted(slices.Values(append(failed, failures.bad...))))
@@ -165,7 +167,7 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 	if granted != nil {
 		return granted, nil
 	}
-	c := u.w.c
+	c := u.file.c
 	for try := 0; ; try++ {
 		all := c.blocks.Unwritable()
 		own := slices.DeleteFunc(slices.Clone(failed), func(d eggs.DiskID) bool { return !slices.Contains(all, d) })
@@ -176,7 +178,7 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 			avoid = all
 		}
 		var attach []*spanUpload
-		reply, err := u.w.requestFor(ctx, u.pending, func() (verbs []*wire.Verb) {
+		reply, err := u.file.requestFor(ctx, u.pending, func() (verbs []*wire.Verb) {
 			verbs, attach = u.initiateVerbs(avoid, replace || stale)
 			return verbs
 		})
@@ -211,23 +213,23 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 }
 
 // initiateVerbs construct the file if necessary, attach the earlier spans that are written, and initiate this one. If
-// an earlier span is still in flight, this one goes to a scratch file. w.mu is held.
+// an earlier span is still in flight, this one goes to a scratch file. file.mu is held.
 func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*wire.Verb, attach []*spanUpload) {
-	w := u.w
-	if w.cookie == nil {
-		verbs = append(verbs, w.attrs.construct(w.dir, w.name))
+	f := u.file
+	if f.cookie == nil {
+		verbs = append(verbs, f.attrs.construct(f.dir, f.name))
 	}
 	if !replace {
-		for _, span := range w.spans.unattached {
+		for _, span := range f.content.unattached {
 			if !isClosed(span.written) {
 				break
 			}
 			attach = append(attach, span)
 		}
-		verbs = append(verbs, w.spans.attachVerbs(attach)...)
-		u.inScratch = len(attach) < len(w.spans.unattached)
+		verbs = append(verbs, f.attachVerbs(attach)...)
+		u.inScratch = len(attach) < len(f.content.unattached)
 	}
-	file, cookie, offset := w.fileRef(), w.cookie, u.off
+	file, cookie, offset := f.fileRef(), f.cookie, u.off
 	if u.inScratch {
 		file, cookie, offset = uint64(u.scratch), u.cookie, 0
 		if u.cookie == nil {
@@ -235,7 +237,7 @@ func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*
 		}
 	}
 	init := u.describe()
-	init.File, init.Cookie, init.Offset, init.After, init.Replace = file, cookie, uint64(offset), uint64(w.id), replace
+	init.File, init.Cookie, init.Offset, init.After, init.Replace = file, cookie, uint64(offset), uint64(f.id), replace
 	if p := u.class.Parity; p != u.enc.Layout.Parity {
 		init.WantD, init.WantP = uint32(p.D), uint32(p.P)
 	}
@@ -251,23 +253,23 @@ func (u *spanUpload) describe() *wire.InitiateSpan {
 	return &wire.InitiateSpan{
 		Size: uint64(u.size), Crc: u.enc.CRC, D: uint32(l.Parity.D), P: uint32(l.Parity.P), Stripes: uint32(l.Stripes),
 		CellSize: l.CellSize, Class: uint32(u.class.Class), BlockCrcs: u.enc.BlockCRCs, StripeCrcs: u.enc.StripeCRCs,
-		ByDefault: u.w.spans.byDefault,
+		ByDefault: u.file.content.byDefault,
 	}
 }
 
 // parseInitiated records the cookies and attached spans of a reply, and returns its certificates.
 func (u *spanUpload) parseInitiated(reply *wire.ShardReply, attach []*spanUpload) ([]*wire.Certificate, error) {
-	if err := u.w.constructed(reply); err != nil {
+	if err := u.file.constructed(reply); err != nil {
 		return nil, err
 	}
 	if err := u.markInitiated(reply, attach); err != nil {
 		return nil, err
 	}
-	r, err := resultOf[*wire.Result_SpanInitiated](reply, len(reply.Results)-1)
+	r, err := resultOf(reply, len(reply.Results)-1, (*wire.Result).GetSpanInitiated)
 	if err != nil {
 		return nil, err
 	}
-	certs := r.SpanInitiated.GetCertificates()
+	certs := r.Certificates
 	if len(certs) != u.enc.Layout.Parity.Blocks() {
 		return nil, eggs.E("client.Write", eggs.Corrupt, "the answer has too few certificates")
 	}

@@ -88,27 +88,17 @@ func (c *Client) Moved(ctx context.Context, dir eggs.InodeID, name string, first
 }
 
 // conditional reports whether the shard must check that the name has a certain target, or none. mu is held.
-func (w *writer) conditional() bool {
-	return w.mustReplace != 0 || w.succession.Replaces != 0 || w.succession.New && !w.succession.MayDefer
-}
-
-// succeed adds the succession to the file's LinkFile verb. mu is held.
-func (w *writer) succeed(v *wire.LinkFile) {
-	s := w.succession
-	v.Follows = uint64(s.Follows)
-	v.IfAbsent = v.IfAbsent || s.New
-	if s.Replaces != 0 {
-		v.Replaces = uint64(s.Replaces)
-	}
+func (f *transientFile) conditional() bool {
+	return f.mustReplace != 0 || f.succession.Replaces != 0 || f.succession.New && !f.succession.MayDefer
 }
 
 // firstValue returns the value of fileattr.First, or nil for a first version. mu is held.
-func (w *writer) firstValue() []byte {
-	first := w.succession.First
-	if first == 0 || first == w.id {
+func (f *transientFile) firstValue() []byte {
+	first := f.succession.First
+	if first == 0 || first == f.id {
 		return nil
 	}
-	return fileattr.Value(w.id, first)
+	return fileattr.Value(f.id, first)
 }
 
 // identityVerb returns a verb that gives a version of a changeable file its own inode number when it is restored under
@@ -134,12 +124,12 @@ func (c *Client) identityVerb(ctx context.Context, dir eggs.InodeID, v Version, 
 	if err != nil {
 		return nil, err
 	}
-	spent, err := resultOf[*wire.Result_Constructed](reply, 0)
+	spent, err := resultOf(reply, 0, (*wire.Result).GetConstructed)
 	if err != nil {
 		return nil, err
 	}
 	return xattrVerb(&wire.SetXattr{
-		Id: uint64(v.Target), Name: fileattr.First, Value: fileattr.Value(v.Target, spent.Constructed.Id),
+		Id: uint64(v.Target), Name: fileattr.First, Value: fileattr.Value(v.Target, spent.Id),
 	}), nil
 }
 

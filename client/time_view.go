@@ -251,7 +251,11 @@ func (p *timeView) SetPolicy(_ context.Context, dir eggs.InodeID, _ *wire.Polici
 	return fail("SetPolicy", dir, "", eggs.ReadOnly)
 }
 
-func (p *timeView) Create(_ context.Context, dir eggs.InodeID, name string, _ CreateOptions) (Writer, error) {
+func (p *timeView) Create(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (Writer, error) {
+	return p.CreateFile(ctx, dir, name, o)
+}
+
+func (p *timeView) CreateFile(_ context.Context, dir eggs.InodeID, name string, _ CreateOptions) (FileWriter, error) {
 	return nil, fail("Create", dir, name, eggs.ReadOnly)
 }
 

@@ -48,7 +48,7 @@ type writeBehind struct {
 	last          map[lease.Touch]*pendingOp // the latest operation on a name or on an inode's attributes
 	next          []*pendingOp               // the batch that is being collected
 	unstarted     []*pendingOp               // links whose upload has not started
-	uploading     map[eggs.InodeID]*spanUpload
+	uploading     map[eggs.InodeID]*pendingFile
 	running       bool
 	renewing      bool
 	bytes         int
@@ -62,25 +62,24 @@ type writeBehind struct {
 
 // pendingOp is a change that is acknowledged but not committed.
 type pendingOp struct {
-	what   string
-	dir    eggs.InodeID    // the parent directory, or the directory whose attributes change
-	file   eggs.InodeID    // the inode that it creates, renames or modifies; 0: none
-	w      *writer         // of the file that it creates; nil: none
-	set    *pendingSetAttr // set if it only changes attributes
-	local  *localChange
-	run    func(context.Context, *pendingOp) error
-	name   string       // the name by which wasApplied checks the outcome; "": none
-	to     eggs.InodeID // what name refers to afterwards; 0: anything but the file that unlink removes
-	unlink *wire.Verb   // set if it removes a name
-	after  []*pendingOp // operations that must be committed first
-	bytes  int
-	since  time.Time
+	what    string
+	dir     eggs.InodeID    // the parent directory, or the directory whose attributes change
+	file    eggs.InodeID    // the inode that it creates, renames or modifies; 0: none
+	created *pendingFile    // nil unless it links a new file
+	set     *pendingSetAttr // set if it only changes attributes
+	local   *localChange
+	run     func(context.Context, *pendingOp) error
+	name    string       // the name by which wasApplied checks the outcome; "": none
+	to      eggs.InodeID // what name refers to afterwards; 0: anything but the file that unlink removes
+	unlink  *wire.Verb   // set if it removes a name
+	after   []*pendingOp // operations that must be committed first
+	bytes   int
+	since   time.Time
 
 	sent     bool // guarded by writeBehind.mu, as is the next
 	followed bool // it sets a directory's attributes, and a change of its entries has been queued since
 
 	upload  *backlog.Upload // of the file that it creates; nil: the content is inline, or stored already
-	span    *spanUpload     // set with upload
 	barrier backlog.Barrier // the earlier links, if it removes or replaces a file
 	link    *backlog.Link   // of the file that it creates; nil: barriers ignore it
 
@@ -100,7 +99,7 @@ func newWriteBehind(below *leased) *writeBehind {
 		overdue: map[eggs.GroupID]int{}, finished: make(chan struct{}), waiting: make(chan struct{}, 1),
 		leaseRequests: newLRU[eggs.InodeID, time.Time](maxPendingOps),
 		uploads:       backlog.NewUploads(), buffers: backlog.NewBuffers(),
-		uploadSlots: make(chan struct{}, maxUploads), uploading: map[eggs.InodeID]*spanUpload{},
+		uploadSlots: make(chan struct{}, maxUploads), uploading: map[eggs.InodeID]*pendingFile{},
 	}
 	below.dirty = b
 	return b

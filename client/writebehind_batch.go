@@ -132,7 +132,7 @@ func (b *writeBehind) wasApplied(ctx context.Context, op *pendingOp) bool {
 	}
 	ans, err := b.leased.metadata.query(ctx, &wire.ShardQuery{
 		Shard:  uint32(op.dir.Shard()),
-		Holder: op.local.holderID(), // it may have been replaced, and a recall of its lease would wait for op
+		Holder: op.local.holder.id, // it may have been replaced, and a recall of its lease would wait for op
 		Query:  &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: uint64(op.dir), Name: op.name}},
 	})
 	target := eggs.InodeID(ans.GetLookup().GetTarget()) // 0: the name does not exist
@@ -147,7 +147,9 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	if !op.claimed.Load() { // it failed before it was sent
 		op.local.end(0, nil, err)
 	}
-	op.upload.Release(err == nil)
+	if op.upload != nil {
+		op.upload.Release(err == nil)
+	}
 	if err != nil {
 		b.failed.Add(1)
 		b.c.log.Error("an acknowledged change is lost",
@@ -155,7 +157,9 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	op.link.End(err)
+	if op.link != nil {
+		op.link.End(err)
+	}
 	if err != nil {
 		b.losses.Add(op.dir, err)
 	}

@@ -39,12 +39,6 @@ func joinable[K comparable](ops []*pendingOp, key func(*pendingOp) K) (parts [][
 	return parts
 }
 
-func (w *writer) session() *rpc.Session {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.sess
-}
-
 // initiateJoined constructs files and initiates their spans in one request. If that fails, transfer does it for each.
 func (b *writeBehind) initiateJoined(ops []*pendingOp) {
 	if len(ops) == 0 {
@@ -53,26 +47,15 @@ func (b *writeBehind) initiateJoined(ops []*pendingOp) {
 	var verbs []*wire.Verb
 	avoid := b.c.blocks.Unwritable()
 	for _, op := range ops {
-		op.w.mu.Lock()
-		own, _ := op.span.initiateVerbs(avoid, false) // Construct and InitiateSpan
-		op.w.mu.Unlock()
-		own[1].GetInitiateSpan().After = 0 // the leader need not look for earlier spans
-		verbs = append(verbs, own...)
+		verbs = append(verbs, op.created.initiateVerbs(avoid)...)
 	}
-	w := ops[0].w
-	reply, err := b.c.commit(b.c.ctx, shardChange{shard: w.shard, session: w.session(), pending: ops[0]}, verbs...)
+	p := ops[0].created
+	reply, err := b.c.commit(b.c.ctx, shardChange{shard: p.shard, session: p.session(), pending: ops[0]}, verbs...)
 	if err != nil {
 		return
 	}
 	for i, op := range ops {
-		op.span.granted, _ = op.span.parseInitiated(&wire.ShardReply{Results: reply.Results[2*i:][:2]}, nil)
-		op.w.mu.Lock()
-		// Unless they have changed, the link needs no SetAttr for the times.
-		a, sent := &op.w.attrs, verbs[2*i].GetConstruct()
-		if a.Mtime != 0 && a.Atime != 0 && int64(a.Mtime) == sent.Mtime && int64(a.Atime) == sent.Atime {
-			a.mtimeSet, a.atimeSet, a.mtimeSent, a.atimeSent = false, false, false, false
-		}
-		op.w.mu.Unlock()
+		op.created.initiated(verbs[2*i].GetConstruct(), reply.Results[2*i:][:2])
 	}
 }
 
@@ -94,7 +77,7 @@ func (b *writeBehind) join(batch []*pendingOp) {
 	for _, op := range batch {
 		stored := op.upload == nil || isClosed(op.upload.Ended()) && op.upload.Err() == nil
 		follows := slices.ContainsFunc(op.after, func(e *pendingOp) bool { return !isClosed(e.done) })
-		if (op.w != nil || op.isUnlink()) && stored && op.barrier.Passed() && !follows {
+		if (op.created != nil || op.isUnlink()) && stored && op.barrier.Passed() && !follows {
 			op.sent, ready = true, append(ready, op)
 		}
 	}
@@ -105,15 +88,15 @@ func (b *writeBehind) join(batch []*pendingOp) {
 		dir     eggs.InodeID
 		unlink  bool
 	}
-	acrossDirs := b.c.rpc.Map().Routes.GetProtocol() >= wire.SmallFilesVersion // older leaders describe only one
+	acrossDirs := b.c.joinsAcrossDirs()
 	for _, part := range joinable(ready, func(op *pendingOp) key {
 		switch {
 		case op.isUnlink():
 			return key{nil, op.local.holder, op.dir, true}
 		case acrossDirs:
-			return key{op.w.session(), op.local.holder, 0, false}
+			return key{op.created.session(), op.local.holder, 0, false}
 		}
-		return key{op.w.session(), op.local.holder, op.dir, false}
+		return key{op.created.session(), op.local.holder, op.dir, false}
 	}) {
 		if len(part) == 1 {
 			continue
@@ -135,9 +118,7 @@ func (b *writeBehind) join(batch []*pendingOp) {
 				if op.isUnlink() {
 					return err
 				}
-				op.w.wmu.Lock()
-				defer op.w.wmu.Unlock()
-				return op.w.endLink(ctx, op, false, err)
+				return op.created.end(ctx, op, false, err)
 			}
 		}
 	}
@@ -148,19 +129,14 @@ func (op *pendingOp) verbs() ([]*wire.Verb, *registration.Claim) {
 	if op.isUnlink() {
 		return []*wire.Verb{op.unlink}, nil
 	}
-	op.w.mu.Lock()
-	defer op.w.mu.Unlock()
-	if op.w.hasReservedName() {
-		return op.w.linkVerbs(), op.w.claim
-	}
-	return op.w.linkVerbs(), nil
+	return op.created.joinedVerbs()
 }
 
 // commitJoined links or unlinks files in one request. refused means that it has certainly had no effect.
 func (b *writeBehind) commitJoined(ops []*pendingOp) (refused bool, err error) {
 	ch := shardChange{shard: ops[0].dir.Shard(), pending: ops[0], local: ops[0].local}
-	if w := ops[0].w; w != nil {
-		ch.shard, ch.session = w.shard, w.session()
+	if p := ops[0].created; p != nil {
+		ch.shard, ch.session = p.shard, p.session()
 	}
 	changes := make([]registration.Change, len(ops))
 	for i, op := range ops {

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"bytes"
 	"testing"
 
 	"eggsfs/client"
@@ -34,6 +35,47 @@ func TestUnlinkedPendingFileStaysReadable(t *testing.T) {
 					if x.ok(err); string(data) != "file" || a.Size != 4 {
 						t.Fatalf("the file has %q and size %d", data, a.Size)
 					}
+				}
+			})
+		})
+	}
+}
+
+// TestClosedWriterLeavesPendingFileAlone: a deferred Close hands the file over to write-behind. The writer still
+// describes it, but no longer changes it, and does not wait for its link.
+func TestClosedWriterLeavesPendingFileAlone(t *testing.T) {
+	for how, size := range map[string]int{"inline": 100, "deferred upload": 100 << 10} {
+		t.Run(how, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
+				x := newWriteBehindTest(t)
+				x.put("first")
+				x.ok(x.wb.Sync(bg))
+				w, err := x.wb.CreateFile(bg, x.dir, "file", client.CreateOptions{Mode: 0o644, Exclusive: true})
+				x.ok(err)
+				want := content(size)
+				_, err = w.Write(want)
+				x.ok(err)
+				release := x.hold()
+				mustClose(t, w)
+				if a := w.Attr(); x.wb.Pending() != 1 || a.Size != int64(size) || a.Transient {
+					t.Fatalf("%d changes are pending, and the writer reports %+v", x.wb.Pending(), a)
+				}
+				mode := uint32(0o600)
+				w.SetAttr(client.SetAttr{Mode: &mode})
+				w.SetXattrs(map[string][]byte{"user.late": nil})
+				w.Rename("late")
+				w.Detach()
+				w.Abort()
+				release()
+				x.ok(x.wb.Sync(bg))
+				x.ok(w.LinkErr())
+				e, err := x.other.Lookup(bg, x.dir, "file")
+				if x.ok(err); e.Target != w.ID() || e.Attr.Mode != 0o644 || len(e.Attr.Xattrs) > 0 {
+					t.Errorf("the name has %+v", e.Attr)
+				}
+				got, err := contentOf(x.other, e.Target)
+				if x.ok(err); !bytes.Equal(got, want) {
+					t.Errorf("the file has %d other bytes", len(got))
 				}
 			})
 		})

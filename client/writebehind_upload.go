@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
-	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/lease"
@@ -28,73 +27,15 @@ const (
 	maxLocalRead = 1 << 20
 )
 
-// behind returns the write-behind layer, or nil.
-func (c *Client) behind() *writeBehind {
-	b, _ := c.meta.metadata.(*writeBehind)
-	return b
+// deferredUpload is the upload that precedes a deferred link. The zero value is none.
+type deferredUpload struct {
+	admitted *backlog.Upload
+	layout   erasure.Layout
 }
 
-// reserveBuffer waits until the first span may grow to n bytes. w.wmu is held.
-func (s *spanStream) reserveBuffer(n int) {
-	switch c := s.w.c; {
-	case c.behind() == nil:
-	case s.start > 0 || n > backlog.MaxFile: // streams share writeMemory
-		s.reserved.Release()
-		s.reserved = nil
-	case s.reserved != nil:
-		s.reserved.Grow()
-	case n > backlog.FreeBuffer:
-		ctx, cancel := context.WithTimeout(s.w.ctx, c.finiteTimeout())
-		defer cancel()
-		s.reserved = c.behind().buffers.Acquire(ctx)
-	}
-}
-
-// deferUpload is link for a file whose content is still in its buffer. Unless deferred, the caller must upload and link
-// it. b may be nil. w.wmu is held.
-func (b *writeBehind) deferUpload(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error) {
-	s, size := &w.spans, int64(w.spans.fill)
-	if b == nil || s.start > 0 || s.inline(s.fill) || size > backlog.MaxFile || !b.mayDefer(w) {
-		return 0, false, nil
-	}
-	w.mu.Lock()
-	constructed := w.cookie != nil
-	w.mu.Unlock()
-	if constructed { // initiateJoined constructs each of its files
-		return 0, false, nil
-	}
-	data, class, cluster := s.buf.Bytes[:size], s.class(size), b.c.rpc.Map()
-	l, err := erasure.Plan(size, class.Parity, s.cell())
-	if err != nil || size >= minHole && blockio.OnlyZeros(nil, [][]byte{data}) ||
-		!backlog.HasRoom(cluster.Routes.Disks, cluster.Reachable, b.c.blocks.Unwritable(), class) {
-		return 0, false, nil
-	}
-	admitted := b.uploads.Admit(ctx, backlog.Cost(l.Parity.Blocks(), int64(l.BlockSize())), b.hurry)
-	if admitted == nil {
-		return 0, false, nil
-	}
-	if admitted.Oversized {
-		if err = s.sendSpan(); err == nil {
-			<-s.last.done
-		}
-		admitted.Release(err == nil && s.last.err == nil)
-		return 0, false, err
-	}
-	replaced, deferred, err = b.tryLink(ctx, w, func(op *pendingOp) {
-		op.upload, op.bytes = admitted, cap(data)+int(l.Parity.P)*int(l.BlockSize())
-		op.span = &spanUpload{
-			w: w, size: size, class: class, buf: s.buf, pending: op, initiated: make(chan struct{}),
-			encode: func(l erasure.Layout) (*erasure.Encoded, error) { return erasure.Encode(l, data) },
-		}
-		w.mu.Lock()
-		s.buf, s.start, s.fill, w.pinned = nil, size, 0, true
-		w.mu.Unlock()
-		b.unstarted, b.uploading[w.id] = append(b.unstarted, op), op.span
-	})
-	if !deferred {
-		admitted.Release(false)
-	}
-	return replaced, deferred, err
+// admitUpload waits until the backlog admits the upload of a span. It returns nil if that will not happen soon.
+func (b *writeBehind) admitUpload(ctx context.Context, l erasure.Layout) *backlog.Upload {
+	return b.uploads.Admit(ctx, backlog.Cost(l.Parity.Blocks(), int64(l.BlockSize())), b.hurry)
 }
 
 // startUploads starts all pending uploads, also those of later batches, since a removal may be waiting for them.
@@ -103,7 +44,7 @@ func (b *writeBehind) startUploads() {
 	ops := b.unstarted
 	b.unstarted = nil
 	b.mu.Unlock()
-	for _, part := range joinable(ops, func(op *pendingOp) *rpc.Session { return op.w.session() }) {
+	for _, part := range joinable(ops, func(op *pendingOp) *rpc.Session { return op.created.session() }) {
 		if !b.c.spawn(func() { b.upload(part) }) {
 			b.upload(part) // it fails, since the client is closed
 		}
@@ -113,11 +54,7 @@ func (b *writeBehind) startUploads() {
 // upload encodes and initiates the spans of one session, and starts to write their blocks.
 func (b *writeBehind) upload(ops []*pendingOp) {
 	ops = slices.DeleteFunc(ops, func(op *pendingOp) bool {
-		u := op.span
-		l, err := erasure.Plan(u.size, u.class.Parity, u.w.spans.cell())
-		if err == nil {
-			u.enc, err = u.encode(l)
-		}
+		err := op.created.encodeSpan()
 		if err != nil {
 			b.endUpload(op, err)
 		}
@@ -127,7 +64,7 @@ func (b *writeBehind) upload(ops []*pendingOp) {
 	for _, op := range ops {
 		b.uploadSlots <- struct{}{}
 		transfer := func() {
-			b.endUpload(op, op.span.transfer(b.c.ctx))
+			b.endUpload(op, op.created.span.transfer(b.c.ctx))
 			<-b.uploadSlots
 		}
 		if !b.c.spawn(transfer) {
@@ -138,17 +75,9 @@ func (b *writeBehind) upload(ops []*pendingOp) {
 
 // endUpload frees the memory of a span, and publishes its outcome.
 func (b *writeBehind) endUpload(op *pendingOp, err error) {
-	u := op.span
-	if u.enc != nil {
-		u.enc.Release()
-	}
-	u.w.mu.Lock()
-	u.buf.Release()
-	u.buf, u.encode = nil, nil
-	id := u.w.id
-	u.w.mu.Unlock()
+	op.created.releaseSpan()
 	b.mu.Lock()
-	delete(b.uploading, id)
+	delete(b.uploading, op.file)
 	b.mu.Unlock()
 	if err != nil {
 		err = fmt.Errorf("%s in directory %v: the content was not stored: %w", op.what, op.dir, err)
@@ -163,7 +92,7 @@ func (u *spanUpload) takeGranted() (certs []*wire.Certificate, replace bool) {
 	if certs == nil {
 		return nil, false
 	}
-	avoid := u.w.c.blocks.Unwritable()
+	avoid := u.file.c.blocks.Unwritable()
 	failed := func(c *wire.Certificate) bool { return slices.Contains(avoid, diskOf(c)) }
 	if slices.ContainsFunc(certs, failed) && (u.usableDisks(avoid) >= len(certs) || u.narrowsAround(avoid)) {
 		return nil, true
@@ -182,7 +111,7 @@ func (u *spanUpload) narrowsAround(avoid []eggs.DiskID) (ok bool) {
 }
 
 // hard reports whether the upload waits for the end of an outage. A pending one has no caller who could retry.
-func (u *spanUpload) hard() bool { return u.pending != nil || u.w.c.rpc.Hard() }
+func (u *spanUpload) hard() bool { return u.pending != nil || u.file.c.rpc.Hard() }
 
 // stallAfter is the least time after which a write counts as stalled.
 func (u *spanUpload) stallAfter() time.Duration {
@@ -192,21 +121,13 @@ func (u *spanUpload) stallAfter() time.Duration {
 	return minStall
 }
 
-// cachePending lets the next Open read a file from memory while its upload is pending. b may be nil.
+// cachePending lets the next Open read a file from memory while its upload is pending.
 func (b *writeBehind) cachePending(id eggs.InodeID) {
-	if b == nil {
-		return
-	}
 	b.mu.Lock()
-	u := b.uploading[id]
+	p := b.uploading[id]
 	b.mu.Unlock()
-	if u == nil || u.size > maxLocalRead {
-		return
-	}
-	u.w.mu.Lock()
-	defer u.w.mu.Unlock()
-	if u.buf != nil {
-		b.c.reads.KeepInline(id, u.buf.Bytes[:u.size])
+	if p != nil && p.span.size <= maxLocalRead {
+		p.cacheSpan()
 	}
 }
 

@@ -9,7 +9,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
-	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/share"
 	"eggsfs/wire"
 )
 
@@ -21,57 +22,51 @@ const (
 	scrapTimeout   = 5 * time.Second // if the request fails, the file expires at its deadline
 )
 
-// writer implements Writer. Its content is a spanStream, its attributes are pendingAttrs, and a claim keeps its
+// writer implements Writer. It owns a transientFile, whose content a spanStream fills. A claim keeps the file's
 // directory and, if it was created exclusively, its name.
 type writer struct {
-	c           *Client
-	dir         eggs.InodeID
-	shard       eggs.ShardID
-	keepOpen    bool         // see CreateOptions.KeepOpen
-	mustReplace eggs.InodeID // see CreateOptions.Replaces
-	version     versionOptions
-	ctx         context.Context
-	cancel      context.CancelFunc
-	spans       spanStream // guarded by wmu and mu; see there
+	transientFile
+	keepOpen bool // see CreateOptions.KeepOpen
+	ctx      context.Context
+	cancel   context.CancelFunc
 
 	// wmu serializes appending, saving and closing. It is locked before mu.
 	wmu     sync.Mutex
+	spans   spanStream
 	charged writerCharge
 
-	// mu guards the rest. It is never held while waiting for the network.
-	mu          sync.Mutex
-	state       writerState
-	err         error // the first error; it is permanent
-	linkErr     error // of a deferred link
-	sess        *rpc.Session
-	id          eggs.InodeID
-	cookie      []byte // nil until the shard has constructed the file
-	idMaybeUsed bool   // a request that uses id has an unknown outcome
-	pinned      bool   // no other file may get id
-	isHolder    bool   // other files may share its own spans
-	name        string
-	attrs       pendingAttrs
-	claim       *registration.Claim // of its name, or of an earlier or later one; may be nil
-	ifAbsent    bool                // see CreateOptions.IfAbsent
-	freeSince   eggs.Time           // see CreateOptions.FreeSince
-	succession  Succession
-	replacing   eggs.InodeID // in state linkPending: the file that has the name until the link is committed
-	keptAlive   time.Time    // time of the last keepAlive
+	// Guarded by mu.
+	ended     bool         // it is closed or aborted
+	err       error        // the first error; it is permanent
+	pending   *pendingFile // what a deferred Close has handed to write-behind; setting it takes wmu too
+	isHolder  bool         // other files may share its own spans
+	keptAlive time.Time    // time of the last keepAlive
 }
 
-type writerState uint8
-
-const (
-	writing     writerState = iota
-	linkPending             // Close has returned, and write-behind will link the file
-	closed
-	aborted
-)
+// FileWriter is a Writer with all the methods that the writers of a Client have. It is for the mount, and may grow:
+// other packages implement it only by embedding one.
+type FileWriter interface {
+	Archiver
+	Deferrer
+	Mover
+	Pinner
+	Reserver
+	Successor
+	share.Provider
+	share.Writer
+	// WriteZeros appends n zeros. A long run of them is not sent and becomes a hole.
+	WriteZeros(n int64) error
+	// WriteShared is Write without a copy, for the first bytes of a file. If it reports false, it has done nothing.
+	WriteShared(b *erasure.Buffer) bool
+}
 
 // Create starts a file that gets its name at Close.
-func (c *Client) Create(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (
-	Writer, error,
-) {
+func (c *Client) Create(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (Writer, error) {
+	return c.CreateFile(ctx, dir, name, o)
+}
+
+// CreateFile is Create for a caller that needs more than a Writer.
+func (c *Client) CreateFile(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (FileWriter, error) {
 	w, err := c.create(ctx, dir, name, o)
 	if err != nil {
 		return nil, failIn("Create", dir, name, err)
@@ -95,11 +90,10 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{
-		c: c, dir: dir, shard: dir.Shard(), name: name, keepOpen: o.KeepOpen, keptAlive: time.Now(),
-		mustReplace: o.Replaces, ifAbsent: o.IfAbsent, freeSince: o.FreeSince,
+	w := &writer{keepOpen: o.KeepOpen, keptAlive: time.Now(), transientFile: transientFile{c: c, fileState: fileState{
+		dir: dir, shard: dir.Shard(), name: name, mustReplace: o.Replaces, ifAbsent: o.IfAbsent, freeSince: o.FreeSince,
 		version: versionOptions{o.ObjectLock, o.Origin},
-	}
+	}}}
 	if o.Beside != 0 && c.SharesSpans() {
 		w.shard = o.Beside.Shard()
 	}
@@ -111,17 +105,17 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	if err := w.beginCharge(ctx, f, o.Charge); err != nil {
 		return nil, err
 	}
-	w.spans = newSpanStream(w, f)
+	w.initContent(f)
 	w.attrs = newPendingAttrs(o)
 	w.shareClaim(o.Continues)
 	if err := w.renew(ctx); err != nil {
-		w.claim.Leave()
+		w.leaveClaim()
 		w.endCharge()
 		return nil, err
 	}
 	if o.Exclusive && !w.hasReservedName() || w.claim == nil && !o.Unregistered {
 		if err := w.register(ctx, registration.Target{Dir: dir, Name: name, Exclusive: o.Exclusive}); err != nil {
-			w.claim.Leave()
+			w.leaveClaim()
 			returnID(w.sess, w.id)
 			w.endCharge()
 			return nil, err
@@ -130,125 +124,6 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
 	c.files.addWriter(w)
 	return w, nil
-}
-
-// renew gets a session and, if the file is not constructed yet, an id that is leased in it.
-func (w *writer) renew(ctx context.Context) error {
-	ctx, cancel := w.c.limit(ctx)
-	defer cancel()
-	for try := 0; ; try++ {
-		s, err := w.nextSession(ctx)
-		if err != nil {
-			return err
-		}
-		w.mu.Lock()
-		constructed := w.cookie != nil
-		w.mu.Unlock()
-		var id eggs.InodeID
-		if !constructed {
-			id, err = w.c.takeID(ctx, s)
-		}
-		if eggs.KindOf(err) == eggs.BadSession && try < 3 {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		w.mu.Lock()
-		w.sess = s
-		if !constructed {
-			w.id, w.attrs.ID = id, id
-		}
-		w.mu.Unlock()
-		return nil
-	}
-}
-
-// nextSession returns the session for the file's next request. A new writer that shares a name which is reserved in a
-// session uses that one, since the shard refuses the name to all others.
-func (w *writer) nextSession(ctx context.Context) (*rpc.Session, error) {
-	w.mu.Lock()
-	c, first := w.claim, w.sess == nil
-	w.mu.Unlock()
-	if first && c != nil && c.Session != nil && !c.Session.Dead() {
-		return c.Session, nil
-	}
-	return w.c.rpc.Session(ctx, w.shard.Group())
-}
-
-// request sends verbs in the file's session. If the session expired before they were applied, it gets a new session,
-// and a new id unless the file is constructed. It then calls verbs again.
-func (w *writer) request(ctx context.Context, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
-	return w.requestFor(ctx, nil, verbs)
-}
-
-// requestFor is request on behalf of a pending write-behind change, if that is not nil. Such a file cannot move to
-// another session, because programs already know its id.
-func (w *writer) requestFor(ctx context.Context, op *pendingOp, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
-	for try := 0; ; try++ {
-		w.mu.Lock()
-		ch, v := shardChange{shard: w.shard, session: w.sess, pending: op}, verbs()
-		if len(v) > 0 && v[len(v)-1].GetLinkFile() != nil && w.hasReservedName() {
-			ch.claim = w.claim
-		}
-		w.mu.Unlock()
-		reply, err := w.c.commit(ctx, ch, v...)
-		if err != nil && !notApplied(reply, err) {
-			w.mu.Lock()
-			w.idMaybeUsed = true
-			w.mu.Unlock()
-		}
-		if eggs.KindOf(err) != eggs.BadSession || try == 2 || op != nil {
-			return reply, err
-		}
-		if err := w.renew(ctx); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// notApplied reports whether a failed request certainly had no effect: the shard refused it, or was never reached.
-func notApplied(reply *wire.ShardReply, err error) bool {
-	switch k := eggs.KindOf(err); k {
-	case eggs.Indeterminate, eggs.Corrupt:
-		return false
-	default:
-		return reply != nil || rpc.Retryable(k) || k == eggs.BadSession || k == eggs.Evicted || k == eggs.Exist
-	}
-}
-
-// fileRef identifies the file in a verb. 0 means the file that the same request constructs. mu is held.
-func (w *writer) fileRef() uint64 {
-	if w.cookie == nil {
-		return 0
-	}
-	return uint64(w.id)
-}
-
-// constructed stores the cookie from the reply to a request that began with Construct.
-func (w *writer) constructed(reply *wire.ShardReply) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.cookie != nil {
-		return nil
-	}
-	r, err := resultOf[*wire.Result_Constructed](reply, 0)
-	if err != nil {
-		return err
-	}
-	if eggs.InodeID(r.Constructed.Id) != w.id || len(r.Constructed.Cookie) == 0 {
-		return eggs.E("client.Write", eggs.Corrupt, "another file was constructed")
-	}
-	w.cookie, w.spans.adopts = r.Constructed.Cookie, r.Constructed.Adopts
-	return nil
-}
-
-// ID is the file's inode. It changes only if the session that leased it is lost before the first request about the
-// file, which takes an hour without requests.
-func (w *writer) ID() eggs.InodeID {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.id
 }
 
 // Size is the bytes appended so far.
@@ -287,7 +162,7 @@ func (w *writer) usable() error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.state != writing {
+	if w.ended {
 		return eggs.E("client.Write", eggs.ReadOnly, "the file is closed")
 	}
 	return w.err
@@ -313,12 +188,10 @@ func (w *writer) Attr() Attr {
 }
 
 // SetAttr changes what the file will have at Close.
-func (w *writer) SetAttr(s SetAttr) { w.setAttrAt(s, eggs.TimeOf(time.Now())) }
-
-func (w *writer) setAttrAt(s SetAttr, now eggs.Time) {
+func (w *writer) SetAttr(s SetAttr) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.attrs.set(s, now, w.state == linkPending)
+	w.attrs.set(s, eggs.TimeOf(time.Now()))
 }
 
 // SetXattrs replaces the extended attributes that the file will have at Close.

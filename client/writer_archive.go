@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
 
-	"eggsfs/eggs"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
@@ -50,19 +48,9 @@ func (w *writer) save(ctx context.Context) error {
 	if err := w.charge(ctx, w.spans.size(), false); err != nil {
 		return err
 	}
-	return w.sendContent(ctx)
-}
-
-// sendContent attaches the uploaded spans, and adds the buffered bytes as an inline span. wmu is held.
-func (w *writer) sendContent(ctx context.Context) error {
-	reply, err := w.request(ctx, w.contentVerbs)
-	if err == nil {
-		err = w.constructed(reply)
-	}
-	if err != nil {
+	if err := w.sendContent(ctx); err != nil {
 		return w.setError(err) // the shard may or may not have these bytes
 	}
-	w.spans.markSaved()
 	return nil
 }
 
@@ -84,9 +72,6 @@ type Archiver interface {
 
 var _ Archiver = (*writer)(nil)
 
-// archiveTries bounds the retries of archiveByRelink while other clients change the name.
-const archiveTries = 4
-
 // Archive keeps what was written as an unfinished version.
 func (w *writer) Archive(ctx context.Context) error {
 	w.wmu.Lock()
@@ -103,78 +88,34 @@ func (w *writer) Archive(ctx context.Context) error {
 	return failIn("Archive", w.ID(), w.name, err)
 }
 
-// archiveAfter archives a file whose write-behind link was refused, in the background. Its requests would wait for
-// that operation, so they start when it is done. It reports whether it has taken over the writer. wmu is held.
-func (w *writer) archiveAfter(done <-chan struct{}) bool {
-	return w.spans.size() > 0 && w.c.spawn(func() {
-		<-done
-		w.wmu.Lock()
-		defer w.wmu.Unlock()
-		defer w.end(aborted)
-		err := w.sendContent(w.ctx)
-		if err == nil {
-			err = w.archive(w.ctx)
-		}
-		if err != nil {
-			w.c.log.Warn("a refused file could not be archived", "dir", w.dir, "name", w.name, "err", err)
-		}
-	})
+// sendContent attaches the uploaded spans, and adds the buffered bytes as an inline span. The caller owns the
+// file.
+func (f *transientFile) sendContent(ctx context.Context) error {
+	reply, err := f.request(ctx, f.contentVerbs)
+	if err == nil {
+		err = f.constructed(reply)
+	}
+	if err != nil {
+		return err
+	}
+	f.markSaved()
+	return nil
 }
 
-// archive makes the saved file a snapshot of its name. wmu is held.
-func (w *writer) archive(ctx context.Context) error {
-	if !w.c.registrations.Supported() {
-		return w.archiveByRelink(ctx)
+// archive makes the saved file a snapshot of its name. The caller owns the file.
+func (f *transientFile) archive(ctx context.Context) error {
+	if !f.c.hasRegistrations() {
+		return f.archiveByRelink(ctx)
 	}
-	_, err := w.requestLink(ctx, func() []*wire.Verb { return w.unfinishedVerbs(&wire.LinkFile{Archive: true}) })
+	_, err := f.requestLink(ctx, func() []*wire.Verb { return f.unfinishedVerbs(&wire.LinkFile{Archive: true}) })
 	return err
 }
 
-// archiveByRelink is archive for older nodes: it links the file and unlinks it again, in one atomic request. Quotas
-// and reservations can refuse that.
-func (w *writer) archiveByRelink(ctx context.Context) error {
-	for try := 1; ; try++ {
-		now, err := w.c.direct.lookupName(ctx, w.dir, w.name)
-		if err != nil && !errors.Is(err, eggs.NotExist) {
-			return err
-		}
-		if now.Target != 0 && !w.spans.adopts { // an earlier version ignores LinkFile.replaces
-			return eggs.E("", eggs.Unsupported, "the cluster is of an earlier version")
-		}
-		_, err = w.request(ctx, func() []*wire.Verb { return w.relinkVerbs(now) })
-		changed := errors.Is(err, eggs.Conflict) || errors.Is(err, eggs.Exist)
-		if !changed || try == archiveTries {
-			return err
-		}
-	}
-}
-
 // unfinishedVerbs complete the file, mark it as unfinished, and end with link, for the file's name. mu is held.
-func (w *writer) unfinishedVerbs(link *wire.LinkFile) []*wire.Verb {
-	link.File, link.Cookie, link.Dir, link.Name = w.fileRef(), w.cookie, uint64(w.dir), w.name
+func (f *transientFile) unfinishedVerbs(link *wire.LinkFile) []*wire.Verb {
+	link.File, link.Cookie, link.Dir, link.Name = f.fileRef(), f.cookie, uint64(f.dir), f.name
 	verbs := []*wire.Verb{xattrVerb(&wire.SetXattr{
-		Id: link.File, Cookie: w.cookie, Name: fileattr.Unfinished, Value: fileattr.Value[uint64](w.id),
+		Id: link.File, Cookie: f.cookie, Name: fileattr.Unfinished, Value: fileattr.Value[uint64](f.id),
 	})}
-	for _, v := range w.linkVerbs() {
-		if v.GetLinkFile() == nil {
-			verbs = append(verbs, v)
-		}
-	}
-	return append(verbs, linkVerb(link))
-}
-
-// relinkVerbs link the unfinished file in place of the name's current target, and restore that. mu is held.
-func (w *writer) relinkVerbs(now Entry) []*wire.Verb {
-	verbs := w.unfinishedVerbs(&wire.LinkFile{IfAbsent: now.Target == 0, Replaces: uint64(now.Target)})
-	if now.Target == 0 {
-		verbs = append(verbs, unlinkVerb(w.dir, w.name, w.id))
-		// LinkFile has ended the reservation of the name, which another writer may still need.
-		if v := w.c.registrations.Renewal(w.dir, w.name, w.claim); v != nil {
-			verbs = append(verbs, v)
-		}
-		return verbs
-	}
-	return append(verbs, &wire.Verb{Verb: &wire.Verb_Undelete{Undelete: &wire.Undelete{
-		Dir: uint64(w.dir), Name: w.name, Time: int64(now.Time), Target: uint64(now.Target), To: w.name, Replace: true,
-	}}})
+	return append(append(verbs, f.completeVerbs()...), linkVerb(link))
 }

@@ -5,7 +5,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
-	"eggsfs/wire"
 )
 
 // Reserver is a Writer that can move its reservation to another name. The writers of a Client implement it.
@@ -56,7 +55,7 @@ func (w *writer) Move(ctx context.Context, dir eggs.InodeID, name string) error 
 }
 
 // Detach ends the writer's claim.
-func (w *writer) Detach() { w.replaceClaim(nil).Release(w.c.ctx) }
+func (w *writer) Detach() { w.replaceClaim(w.c.ctx, nil) }
 
 // Unreserve releases the reserved name, also for the writers that share it.
 func (w *writer) Unreserve() {
@@ -71,24 +70,14 @@ func (w *writer) register(ctx context.Context, to registration.Target) (err erro
 		return err
 	}
 	for try := 0; ; try++ {
-		own := to.Dir.Shard() == w.shard
-		switch {
-		case !to.Exclusive || w.c.registrations.Supported():
-			to.Session = nil
-		case own:
-			w.mu.Lock()
-			to.Session = w.sess
-			w.mu.Unlock()
-		default:
-			if to.Session, err = w.c.rpc.Session(ctx, to.Dir.Shard().Group()); err != nil {
-				return err
-			}
+		if to.Session, err = w.reservingSession(ctx, to); err != nil {
+			return err
 		}
 		c, err := w.c.registrations.Claim(ctx, to)
 		if err == nil {
-			w.replaceClaim(c).Release(ctx)
+			w.replaceClaim(ctx, c)
 		}
-		if eggs.KindOf(err) != eggs.BadSession || !own || try == 2 {
+		if eggs.KindOf(err) != eggs.BadSession || to.Dir.Shard() != w.shard || try == 2 {
 			return err
 		}
 		if err := w.renew(ctx); err != nil {
@@ -97,20 +86,23 @@ func (w *writer) register(ctx context.Context, to registration.Target) (err erro
 	}
 }
 
-// replaceClaim returns the claim that the writer does not keep: the old one, or c if it is no longer open.
-func (w *writer) replaceClaim(c *registration.Claim) *registration.Claim {
+// replaceClaim gives the writer a claim, or none, and releases its old one. A writer that has ended releases c instead.
+func (w *writer) replaceClaim(ctx context.Context, c *registration.Claim) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.state == writing {
+	if !w.ended {
 		c, w.claim = w.claim, c
 	}
-	return c
+	w.mu.Unlock()
+	if c != nil {
+		c.Release(ctx)
+	}
 }
 
-func (w *writer) currentClaim() *registration.Claim {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.claim
+// leaveClaim ends the writer's share of its claim.
+func (w *writer) leaveClaim() {
+	if c := w.currentClaim(); c != nil {
+		c.Leave()
+	}
 }
 
 // shareClaim gives a new writer the claim of an earlier one, if that fits its name.
@@ -122,34 +114,4 @@ func (w *writer) shareClaim(earlier Writer) {
 	if c := e.currentClaim(); c != nil && c.Dir == w.dir && (!c.Exclusive || c.Name == w.name) && c.Share() {
 		w.claim = c
 	}
-}
-
-// hasReservedName reports whether the name that the file will get is the one that it has reserved. mu is held.
-func (w *writer) hasReservedName() bool { return w.claim.Reserves(w.dir, w.name) }
-
-// markExclusive tells the shard whether a link is exclusive, or only assumes that its name is free. mu is held.
-func (w *writer) markExclusive(link *wire.LinkFile) {
-	reserved := w.hasReservedName()
-	link.IfAbsent = link.IfAbsent || reserved || w.ifAbsent
-	if w.c.registrations.Supported() {
-		exclusive := reserved || w.ifAbsent || w.succession.Exclusive && w.state != linkPending
-		link.AssumesFree, link.KeepReserved = link.IfAbsent && !exclusive, !reserved
-	}
-}
-
-// link gives the file its name. The shard cannot tell this client's reservations from those of a file that must be new
-// and has none, so the client does. wmu is held.
-func (w *writer) link(ctx context.Context) (replaced eggs.InodeID, deferred bool, err error) {
-	w.mu.Lock()
-	name, unreserved := w.name, w.ifAbsent && !w.hasReservedName()
-	w.mu.Unlock()
-	if !unreserved {
-		return w.c.meta.link(ctx, w)
-	}
-	end, err := w.c.registrations.Exclude(ctx, w.dir, name)
-	if err != nil {
-		return 0, false, err
-	}
-	defer end()
-	return w.c.direct.link(ctx, w)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/backlog"
+	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
@@ -12,9 +14,8 @@ import (
 func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
-	deferred := false
 	if err = w.usable(); err == nil {
-		replaced, deferred, err = w.publish(ctx)
+		replaced, err = w.publish(ctx)
 	}
 	if err != nil {
 		if unknown := eggs.KindOf(err) == eggs.Indeterminate; unknown || !w.keepOpen {
@@ -23,104 +24,164 @@ func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
 		}
 		return 0, failIn("Close", w.ID(), w.name, err)
 	}
-	w.charged.file.Linked(w.spans.size())
-	if deferred {
-		w.currentClaim().Deferred()
+	w.charged.file.Linked(w.content.size())
+	if w.pending != nil { // it has the content and the claim
+		w.end()
 		return replaced, nil
 	}
-	w.end(closed)
-	w.currentClaim().Linked(ctx, w.dir, w.name)
+	w.cacheSmall()
+	w.end()
+	w.endClaim(ctx)
 	return replaced, nil
 }
 
-// publish uploads the remaining bytes and links the file. deferred means that the link is still pending. wmu is held.
-func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, deferred bool, err error) {
+// publish stores the remaining bytes and links the file, or leaves that to write-behind. wmu is held.
+func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, err error) {
 	if err := eggs.CheckName(w.name); err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	if err := w.checkIdentityFits(); err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	stop := context.AfterFunc(ctx, w.cancel) // cancels the uploads
 	defer stop()
-	w.spans.reserved.Close(2 * w.spans.fill) // with parity
-	defer w.spans.reserved.Release()
-	if replaced, deferred, err = w.c.behind().deferUpload(ctx, w); deferred || err != nil {
-		return replaced, deferred, err
+	if reserved := w.spans.reserved; reserved != nil {
+		reserved.Close(2 * w.content.fill) // with parity
+		defer reserved.Release()
 	}
-	if replaced, done, err := w.publishLeased(ctx); done {
-		return replaced, false, err
+	done := false
+	switch path, layout := w.chooseUpload(); path {
+	case uploadInline:
+		return w.chargeAndLink(ctx)
+	case uploadLeased:
+		replaced, done, err = w.publishLeased(ctx, layout)
+	case uploadDeferred:
+		replaced, done, err = w.publishDeferred(ctx, layout)
+	case uploadStreamed:
 	}
+	if done {
+		return replaced, err
+	}
+	return w.publishStreamed(ctx)
+}
+
+// uploadPath is how Close stores the bytes that are still in the buffer.
+type uploadPath uint8
+
+const (
+	// uploadInline sends the whole file to the shard, in the request that links it.
+	uploadInline uploadPath = iota
+	// uploadLeased writes a file of one span to leased blocks, and links it in one commit.
+	uploadLeased
+	// uploadDeferred returns at once. Write-behind uploads the file's one span, and then links it.
+	uploadDeferred
+	// uploadStreamed asks the shard for disks, writes the blocks, and links the file with a second commit. It works for
+	// any file, so the two paths before fall back to it.
+	uploadStreamed
+)
+
+// chooseUpload returns the upload path, and for a leased or deferred upload the layout of the span. wmu is held.
+func (w *writer) chooseUpload() (uploadPath, erasure.Layout) {
+	s, size := &w.content, int64(w.content.fill)
+	switch {
+	case s.start > 0:
+		return uploadStreamed, erasure.Layout{}
+	case size == 0 || s.inline(s.fill):
+		return uploadInline, erasure.Layout{}
+	}
+	l, err := erasure.Plan(size, s.class(size).Parity, s.cell())
+	switch {
+	case err != nil: // sendSpan reports it
+	case w.c.writeBehind != nil: // it leases no blocks, since a deferred link could not fall back
+		if w.mayDeferUpload() {
+			return uploadDeferred, l
+		}
+	case w.mayLeaseBlocks(l):
+		return uploadLeased, l
+	}
+	return uploadStreamed, erasure.Layout{}
+}
+
+// mayLeaseBlocks reports whether the buffer fits leased blocks. A span of zeros needs none: it becomes a hole.
+func (w *writer) mayLeaseBlocks(l erasure.Layout) bool {
+	data := w.content.buffered()
+	return !w.isForeign() && len(data) <= wire.MaxOpenBlock && l.BlockSize() <= wire.MaxOpenBlock &&
+		!blockio.OnlyZeros(nil, [][]byte{data})
+}
+
+// mayDeferUpload reports whether write-behind can take the buffer, and will probably store it.
+func (w *writer) mayDeferUpload() bool {
+	data := w.content.buffered()
+	if len(data) > backlog.MaxFile || !w.mayDeferLink() {
+		return false
+	}
+	w.mu.Lock()
+	constructed := w.cookie != nil // initiateJoined constructs each of its files
+	w.mu.Unlock()
+	if constructed || len(data) >= minHole && blockio.OnlyZeros(nil, [][]byte{data}) {
+		return false
+	}
+	cluster, class := w.c.rpc.Map(), w.content.class(int64(len(data)))
+	return backlog.HasRoom(cluster.Routes.Disks, cluster.Reachable, w.c.blocks.Unwritable(), class)
+}
+
+// publishStreamed uploads the last span unless it fits inline, waits for all spans, and links the file.
+func (w *writer) publishStreamed(ctx context.Context) (replaced eggs.InodeID, err error) {
 	if err := w.spans.sendTail(); err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	if u := w.spans.last; u != nil {
-		<-u.done
-		if u.err != nil {
-			return 0, false, u.err
+		if <-u.done; u.err != nil {
+			return 0, u.err
 		}
 	}
-	if err := w.charge(ctx, w.spans.size(), true); err != nil {
-		return 0, false, err
+	return w.chargeAndLink(ctx)
+}
+
+// chargeAndLink checks the quotas for the last time, and links the file.
+func (w *writer) chargeAndLink(ctx context.Context) (replaced eggs.InodeID, err error) {
+	if err := w.charge(ctx, w.content.size(), true); err != nil {
+		return 0, err
 	}
 	return w.link(ctx)
 }
 
-// contentVerbs construct the file if necessary, add what has left the buffer, and add the buffered bytes as an inline
-// or leased span. mu is held.
-func (w *writer) contentVerbs() []*wire.Verb {
-	verbs := w.spans.pendingVerbs(w.spans.unattached)
-	if w.spans.fill == 0 {
-		return verbs
+// link gives the file its name, or leaves that to write-behind. All its blocks are written. wmu is held.
+func (w *writer) link(ctx context.Context) (replaced eggs.InodeID, err error) {
+	w.mu.Lock()
+	name, unreserved := w.name, w.ifAbsent && !w.hasReservedName()
+	w.mu.Unlock()
+	switch {
+	case unreserved: // the shard cannot tell this client's reservations from those of such a file, so the client does
+		end, err := w.c.registrations.Exclude(ctx, w.dir, name)
+		if err != nil {
+			return 0, err
+		}
+		defer end()
+	case w.c.writeBehind != nil && w.mayDeferLink():
+		if replaced, deferred, err := w.deferLink(ctx, deferredUpload{}); deferred || err != nil {
+			return replaced, err
+		}
 	}
-	if v := w.spans.leased; v != nil {
-		v.Span.File, v.Span.Cookie = w.fileRef(), w.cookie
-		return append(verbs, &wire.Verb{Verb: &wire.Verb_AddLeasedSpan{AddLeasedSpan: v}})
+	r, err := w.requestLink(ctx, w.linkVerbs)
+	if err != nil {
+		return 0, err
 	}
-	data := w.spans.buf.Bytes[:w.spans.fill]
-	return append(verbs, &wire.Verb{Verb: &wire.Verb_AddInline{AddInline: &wire.AddInline{
-		File: w.fileRef(), Cookie: w.cookie, Offset: uint64(w.spans.start), Data: data, Crc: erasure.CRC(data),
-	}}})
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.attrs.linked(eggs.Time(r.Time))
+	return eggs.InodeID(r.Replaced), nil
 }
 
 // linkVerbs complete and link the file in one request. mu is held.
 func (w *writer) linkVerbs() []*wire.Verb {
-	verbs, file := w.contentVerbs(), w.fileRef()
-	if set := w.attrs.unsent(file, w.cookie); set.Set != 0 {
-		verbs = append(verbs, setAttrVerb(set))
-	}
-	xattrs := w.storedXattrs()
-	for name := range w.attrs.sent {
-		if _, kept := xattrs[name]; !kept {
-			verbs = append(verbs, xattrVerb(&wire.SetXattr{Id: file, Cookie: w.cookie, Name: name, Remove: true}))
-		}
-	}
-	verbs = append(verbs, xattrVerbs(file, w.cookie, xattrs)...)
-	link := &wire.LinkFile{
-		File: file, Cookie: w.cookie, Dir: uint64(w.dir), Name: w.name, Replaces: uint64(w.mustReplace),
-		ObjectLock: wire.ObjectLockOf(w.version.lock), Origin: int64(w.version.origin), FreeSince: int64(w.freeSince),
-	}
-	if w.state == linkPending {
-		link.IfAbsent, link.Replaces, link.Ctime = w.replacing == 0, uint64(w.replacing), int64(w.attrs.Ctime)
-		link.DirTime = int64(w.attrs.dirTime)
-	}
-	w.succeed(link)
-	w.markExclusive(link)
-	return append(verbs, linkVerb(link))
+	link := w.newLink()
+	w.markExclusive(link, w.succession.Exclusive)
+	return append(w.completeVerbs(), linkVerb(link))
 }
 
-// linked records that the shard has linked the file at t.
-func (w *writer) linked(t eggs.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.attrs.linked(t)
-}
-
-// end frees what the writer holds. wmu is held.
-func (w *writer) end(state writerState) {
-	if state == closed {
-		w.spans.cacheSmall()
-	}
+// end frees what the writer holds, except for its claim. wmu is held.
+func (w *writer) end() {
 	w.cancel()
 	w.endCharge()
 	w.c.files.removeWriter(w)
@@ -128,20 +189,15 @@ func (w *writer) end(state writerState) {
 		w.spans.reader.Close()
 		w.spans.reader = nil
 	}
+	w.spans.endReservation()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.state = state
-	w.spans.release()
+	w.ended = true
+	w.releaseContent()
 }
 
 // Abort discards the file, unless Close has returned.
 func (w *writer) Abort() {
-	w.mu.Lock()
-	pending := w.state == linkPending
-	w.mu.Unlock()
-	if pending {
-		return // write-behind holds wmu until the cluster answers
-	}
 	w.cancel() // cancels the uploads
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
@@ -152,60 +208,21 @@ func (w *writer) Abort() {
 // otherwise the file expires at its deadline. wmu is held.
 func (w *writer) abandon(scrap bool) {
 	w.mu.Lock()
-	state, isHolder := w.state, w.isHolder
+	ended, isHolder := w.ended, w.isHolder
 	w.mu.Unlock()
-	if state != writing {
+	if ended {
 		return
 	}
 	w.cancel()
 	if w.spans.last != nil {
 		<-w.spans.last.done
 	}
-	w.end(aborted)
-	w.currentClaim().Leave()
+	w.end()
+	w.leaveClaim()
 	switch verbs := w.scrapVerbs(scrap); {
 	case isHolder: // repair and the safety counts cover its shared spans only once it is scrapped
 		w.scrapper(verbs)()
 	case len(verbs) > 0:
 		w.c.spawn(w.scrapper(verbs))
 	}
-}
-
-// scrapper returns a function that sends scrapVerbs on a best-effort basis.
-func (w *writer) scrapper(verbs []*wire.Verb) func() {
-	w.mu.Lock()
-	s, id := w.sess, w.id
-	w.mu.Unlock()
-	return func() {
-		ctx, cancel := context.WithTimeout(w.c.ctx, scrapTimeout)
-		defer cancel()
-		for _, v := range verbs {
-			if _, err := w.c.commit(ctx, shardChange{shard: w.shard, session: s}, v); err != nil {
-				w.c.log.Debug("an abandoned file is left to its deadline", "file", id, "err", err)
-			}
-		}
-	}
-}
-
-// scrapVerbs discard the file and its scratch files. An id that was certainly not used is returned to the pool, since a
-// session may have only a limited number of unused ones.
-func (w *writer) scrapVerbs(scrap bool) (verbs []*wire.Verb) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if scrap && w.cookie != nil {
-		verbs = append(verbs, scrapVerb(w.id, w.cookie))
-	}
-	for _, u := range w.spans.unattached {
-		if u.inScratch {
-			verbs = append(verbs, scrapVerb(u.scratch, u.cookie))
-		}
-	}
-	switch {
-	case w.cookie != nil || w.idMaybeUsed:
-	case w.pinned:
-		w.c.spendID(w.sess, w.id)
-	default:
-		returnID(w.sess, w.id)
-	}
-	return verbs
 }

@@ -26,7 +26,7 @@ func (w *writer) ReadAt(p []byte, off int64) (int, error) {
 // readSome reads from the hole, buffer or span that contains off.
 func (w *writer) readSome(p []byte, off int64) (int, error) {
 	w.mu.Lock()
-	if w.state != writing {
+	if w.ended {
 		w.mu.Unlock()
 		return 0, eggs.E("client.ReadAt", eggs.Invalid, "the writer has ended")
 	}

@@ -16,7 +16,9 @@ func (w *writer) WriteShared(b *erasure.Buffer) bool {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s.buf.Release()
+	if s.buf != nil {
+		s.buf.Release()
+	}
 	s.buf, s.fill = b.Share(), n // all its bytes are in use, so that grow copies it before an append
 	w.attrs.touch()
 	return true

@@ -23,30 +23,30 @@ func XattrBytes(xattrs map[string][]byte) (n int) {
 
 // checkIdentityFits refuses a version of a changeable file that would become a different file, because the user's
 // attributes leave no space for its identity.
-func (w *writer) checkIdentityFits() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if n := XattrBytes(w.attrs.Xattrs); n > MaxChangeableXattrBytes && w.firstValue() != nil {
+func (f *transientFile) checkIdentityFits() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if n := XattrBytes(f.attrs.Xattrs); n > MaxChangeableXattrBytes && f.firstValue() != nil {
 		return eggs.E("", eggs.TooLarge, fmt.Sprintf(
 			"the extended attributes have %d bytes; the limit of a changeable file is %d", n, MaxChangeableXattrBytes))
 	}
 	return nil
 }
 
-// storedXattrs returns the user's extended attributes and the hidden ones that fit beside them. w.mu is held.
-func (w *writer) storedXattrs() map[string][]byte {
-	all, free := w.attrs.Xattrs, eggs.MaxXattrBytes-XattrBytes(w.attrs.Xattrs)
+// storedXattrs returns the user's extended attributes and the hidden ones that fit beside them. mu is held.
+func (f *transientFile) storedXattrs() map[string][]byte {
+	all, free := f.attrs.Xattrs, eggs.MaxXattrBytes-XattrBytes(f.attrs.Xattrs)
 	add := func(name string, value []byte) {
 		if size := len(name) + len(value); value != nil && size <= free {
 			all, free = maps.Collect(maps.All(all)), free-size
 			all[name] = value
 		}
 	}
-	add(fileattr.First, w.firstValue())
-	add(fileattr.Special, fileattr.SpecialValue(w.id, w.attrs.Special))
-	add(fileattr.Link, fileattr.LinkValue(w.id, w.attrs.HardLink))
-	add(fileattr.Lineage, w.lineageValue()) // a file is complete without these two
-	add(fileattr.Holes, fileattr.HolesValue(w.id, w.spans.holes))
+	add(fileattr.First, f.firstValue())
+	add(fileattr.Special, fileattr.SpecialValue(f.id, f.attrs.Special))
+	add(fileattr.Link, fileattr.LinkValue(f.id, f.attrs.HardLink))
+	add(fileattr.Lineage, f.lineageValue()) // a file is complete without these two
+	add(fileattr.Holes, fileattr.HolesValue(f.id, f.content.holes))
 	return all
 }
 

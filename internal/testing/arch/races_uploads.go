@@ -40,7 +40,7 @@ var uploadRaces = []Race{
 	{
 		"crash between the removal of a file and the link of its copy", "client", "TestRemovalWaitsForLink",
 		"barriers wait for the links of earlier files",
-		cut("client/writebehind_ops.go", "w.spans.size() > 0 {", "w.spans.size() > 0 && !OFF {"),
+		cut("client/writebehind_ops.go", "p.content.size() > 0 {", "p.content.size() > 0 && !OFF {"),
 	},
 	{
 		"recall of a removal while another shard is down", "client", "TestRemovalWaitsForLink",

@@ -9,14 +9,13 @@ import (
 )
 
 // pendingAttrs are the attributes of a file under construction, and which of them the shard still lacks. They are
-// guarded by writer.mu.
+// guarded by transientFile.mu.
 type pendingAttrs struct {
 	Attr                                   // without Size and Holes
 	mtimeSet, atimeSet   bool              // the time is explicit; otherwise the shard chooses it
 	mtimeSent, atimeSent bool              // Construct carried an explicit time
 	changed              uint32            // which of setMode, setUID and setGID have changed since Construct
 	sent                 map[string][]byte // the extended attributes that the shard has: see requestLink
-	dirTime              eggs.Time         // the directory's mtime and ctime after a deferred link
 }
 
 func newPendingAttrs(o CreateOptions) pendingAttrs {
@@ -27,13 +26,16 @@ func newPendingAttrs(o CreateOptions) pendingAttrs {
 	}}
 }
 
-// set applies s. With frozen both times stay explicit, because programs may have seen them.
-func (a *pendingAttrs) set(s SetAttr, now eggs.Time, frozen bool) {
+// set applies s.
+func (a *pendingAttrs) set(s SetAttr, now eggs.Time) {
 	s.apply(&a.Attr, now)
-	a.mtimeSet = frozen || (a.mtimeSet || s.Mtime != nil) && !s.MtimeNow
-	a.atimeSet = frozen || (a.atimeSet || s.Atime != nil) && !s.AtimeNow
+	a.mtimeSet = (a.mtimeSet || s.Mtime != nil) && !s.MtimeNow
+	a.atimeSet = (a.atimeSet || s.Atime != nil) && !s.AtimeNow
 	a.changed |= setAttrOf(0, s).Set & (setMode | setUID | setGID)
 }
+
+// freezeTimes makes both times explicit, because programs may see them before the shard does.
+func (a *pendingAttrs) freezeTimes() { a.mtimeSet, a.atimeSet = true, true }
 
 // touch records a write.
 func (a *pendingAttrs) touch() {

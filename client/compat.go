@@ -1,0 +1,165 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/client/rpc"
+	"eggsfs/wire"
+)
+
+// This file has the checks and fallbacks for clusters of older protocols.
+
+// protocol returns the cluster's protocol according to the cluster map, which may lag behind.
+func (c *Client) protocol() uint32 { return c.rpc.Map().Routes.GetProtocol() }
+
+// errOldProtocol is returned by operations that need a newer protocol than some node supports.
+var errOldProtocol = eggs.E("", eggs.Unsupported, "a node of the cluster is too old for this: upgrade all of them")
+
+// SharesSpans reports whether all nodes are known to support files that share spans.
+func (c *Client) SharesSpans() bool { return c.protocol() >= wire.SharingVersion }
+
+// CheckObjectLocks fails with Kind Version while a node is too old for object locks and the deletion of versions.
+func (c *Client) CheckObjectLocks(ctx context.Context) error {
+	if c.protocol() >= wire.ObjectLockVersion {
+		return nil
+	}
+	facts, err := c.facts(ctx)
+	if v := facts.GetProtocol(); err == nil && v < wire.ObjectLockVersion {
+		err = eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and object locks and the "+
+			"deletion of versions need %d: upgrade all nodes first", v, wire.ObjectLockVersion))
+	}
+	return err
+}
+
+// checkFilesVersion fails with Kind Version while shards may be led by nodes that ignore the tag files.
+func (c *Client) checkFilesVersion(ctx context.Context) error {
+	facts, err := c.facts(ctx)
+	if err != nil {
+		return err
+	}
+	if v := facts.GetProtocol(); v < wire.ChangeableVersion {
+		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and files can be made changeable "+
+			"from %d on: upgrade all nodes first", v, wire.ChangeableVersion))
+	}
+	return nil
+}
+
+// checkSafetyVersion fails with Kind Version while shards do not count unsafe files.
+func (c *Client) checkSafetyVersion(ctx context.Context) error {
+	facts, err := c.facts(ctx)
+	if err != nil {
+		return err
+	}
+	if v := facts.GetProtocol(); v < wire.SafetyVersion {
+		return eggs.E("", eggs.Version, fmt.Sprintf(
+			"the cluster uses protocol %d, and files are counted from %d on: upgrade all nodes first",
+			v, wire.SafetyVersion))
+	}
+	return nil
+}
+
+// checkLeaseVersion fails with Kind Version for a node that grants no leases.
+func checkLeaseVersion(peer *wire.Hello) error {
+	if peer.GetMaxVersion() < wire.LeaseVersion {
+		return eggs.E("client.WatchRecalls", eggs.Version, "the node leases no directories yet")
+	}
+	return nil
+}
+
+// checkRotationVersion fails with Kind Version if the key of a cluster cannot be rotated while its nodes run.
+func checkRotationVersion(protocol uint32) error {
+	if protocol < wire.KeyRolesVersion {
+		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and its key can be replaced "+
+			"from %d on: upgrade all nodes first", protocol, wire.KeyRolesVersion))
+	}
+	return nil
+}
+
+// recordsKeySigners reports whether the coordinator records which cluster key has signed a key with a role.
+func recordsKeySigners(protocol uint32) bool { return protocol >= wire.KeySignersVersion }
+
+// defaultsByDisks is Client.defaults for older nodes, which do not report the totals of disks and failure domains.
+func defaultsByDisks(routes *wire.Routes) eggs.Policies {
+	domains := make(map[string]bool)
+	disks := 0
+	for _, d := range routes.Disks {
+		if d.Capacity > 0 || d.Writable {
+			disks++
+			domains[d.Domain] = true
+		}
+	}
+	return eggs.DefaultPolicies(len(domains), disks)
+}
+
+// joinsAcrossDirs reports whether one request may link files in several directories. The reply of an older leader
+// describes only one.
+func (c *Client) joinsAcrossDirs() bool { return c.protocol() >= wire.SmallFilesVersion }
+
+// hasRegistrations reports whether the cluster has registrations. Without them an exclusive name is reserved in a
+// session, and shards know neither AssumesFree, KeepReserved nor Archive.
+func (c *Client) hasRegistrations() bool { return c.registrations.Supported() }
+
+// reservingSession returns registration.Target.Session: nil, except for an exclusive name without registrations.
+func (f *transientFile) reservingSession(ctx context.Context, to registration.Target) (*rpc.Session, error) {
+	switch {
+	case !to.Exclusive || f.c.hasRegistrations():
+		return nil, nil
+	case to.Dir.Shard() == f.shard:
+		return f.session(), nil
+	}
+	return f.c.rpc.Session(ctx, to.Dir.Shard().Group())
+}
+
+// nextSession returns the session for the file's next request. A new writer that shares a name which is reserved in a
+// session uses that one, since the shard refuses the name to all others.
+func (f *transientFile) nextSession(ctx context.Context) (*rpc.Session, error) {
+	f.mu.Lock()
+	c, first := f.claim, f.sess == nil
+	f.mu.Unlock()
+	if first && c != nil && c.Session != nil && !c.Session.Dead() {
+		return c.Session, nil
+	}
+	return f.c.rpc.Session(ctx, f.shard.Group())
+}
+
+// archiveTries bounds the retries of archiveByRelink while other clients change the name.
+const archiveTries = 4
+
+// archiveByRelink is archive for older nodes: it links the file and unlinks it again, in one atomic request. Quotas
+// and reservations can refuse that.
+func (f *transientFile) archiveByRelink(ctx context.Context) error {
+	for try := 1; ; try++ {
+		now, err := f.c.direct.lookupName(ctx, f.dir, f.name)
+		if err != nil && !errors.Is(err, eggs.NotExist) {
+			return err
+		}
+		if now.Target != 0 && !f.content.adopts { // an earlier version ignores LinkFile.replaces
+			return eggs.E("", eggs.Unsupported, "the cluster is of an earlier version")
+		}
+		_, err = f.request(ctx, func() []*wire.Verb { return f.relinkVerbs(now) })
+		changed := errors.Is(err, eggs.Conflict) || errors.Is(err, eggs.Exist)
+		if !changed || try == archiveTries {
+			return err
+		}
+	}
+}
+
+// relinkVerbs link the unfinished file in place of the name's current target, and restore that. mu is held.
+func (f *transientFile) relinkVerbs(now Entry) []*wire.Verb {
+	verbs := f.unfinishedVerbs(&wire.LinkFile{IfAbsent: now.Target == 0, Replaces: uint64(now.Target)})
+	if now.Target == 0 {
+		verbs = append(verbs, unlinkVerb(f.dir, f.name, f.id))
+		// LinkFile has ended the reservation of the name, which another writer may still need.
+		if v := f.c.registrations.Renewal(f.dir, f.name, f.claim); v != nil {
+			verbs = append(verbs, v)
+		}
+		return verbs
+	}
+	return append(verbs, &wire.Verb{Verb: &wire.Verb_Undelete{Undelete: &wire.Undelete{
+		Dir: uint64(f.dir), Name: f.name, Time: int64(now.Time), Target: uint64(now.Target), To: f.name, Replace: true,
+	}}})
+}

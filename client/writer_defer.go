@@ -1,0 +1,92 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/model/erasure"
+)
+
+// Deferrer is a Writer whose Close may return before the file is linked. The writers of a Client implement it.
+type Deferrer interface {
+	Writer
+	// LinkErr returns why the file was lost after a successful Close, or nil. It is final after a Sync, even if that
+	// succeeds because another caller's Sync has reported the loss.
+	LinkErr() error
+}
+
+var _ Deferrer = (*writer)(nil)
+
+// LinkErr returns the error of a deferred link.
+func (w *writer) LinkErr() error {
+	w.mu.Lock()
+	p := w.pending
+	w.mu.Unlock()
+	if p == nil {
+		return nil
+	}
+	return p.linkErr()
+}
+
+// mayDeferLink reports whether the lease cache can decide the file's link. Otherwise only the shard can. wmu is held.
+func (w *writer) mayDeferLink() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
+	mayBeRejected = mayBeRejected || w.version != (versionOptions{}) || w.isForeign() || w.content.queue.Len() > 0
+	mayBeRejected = mayBeRejected || w.hasReservedName() && w.c.registrations.Acknowledge(w.dir, w.claim) == nil
+	return !mayBeRejected && (!w.ifAbsent || w.hasReservedName())
+}
+
+// publishDeferred is uploadDeferred. Unless done is set, the caller must upload what is left and link the file. wmu is
+// held.
+func (w *writer) publishDeferred(ctx context.Context, l erasure.Layout) (replaced eggs.InodeID, done bool, err error) {
+	admitted := w.c.writeBehind.admitUpload(ctx, l)
+	if admitted == nil {
+		return 0, false, nil
+	}
+	if admitted.Oversized { // its upload measures the cluster
+		if err = w.spans.sendSpan(); err == nil {
+			<-w.spans.last.done
+		}
+		admitted.Release(err == nil && w.spans.last.err == nil)
+		return 0, err != nil, err
+	}
+	replaced, deferred, err := w.deferLink(ctx, deferredUpload{admitted, l})
+	if !deferred {
+		admitted.Release(false)
+	}
+	return replaced, deferred || err != nil, err
+}
+
+// deferLink offers the file to write-behind. Unless deferred, the writer is unchanged. wmu is held.
+func (w *writer) deferLink(ctx context.Context, upload deferredUpload) (
+	replaced eggs.InodeID, deferred bool, err error,
+) {
+	w.mu.Lock()
+	offer := linkOffer{dir: w.dir, name: w.name, exclusive: w.hasReservedName() || w.succession.New, upload: upload}
+	w.mu.Unlock()
+	p, err := w.c.writeBehind.tryLink(ctx, offer, func() *pendingFile { return w.handOver(offer.name) })
+	if p == nil {
+		return 0, false, err
+	}
+	if p.claim != nil {
+		p.claim.Deferred()
+	}
+	return p.replaces, true, nil
+}
+
+// handOver ends the writer, and moves its file to a pendingFile that will get name. The writer keeps only what ID, Size
+// and Attr report. wmu is held.
+func (w *writer) handOver(name string) *pendingFile {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.name = name // a concurrent Rename is too late
+	w.attrs.freezeTimes()
+	w.attrs.linked(eggs.TimeOf(time.Now()))
+	w.pending = &pendingFile{transientFile: transientFile{c: w.c, fileState: w.fileState}}
+	w.content.takeBuffer()
+	w.ended, w.claim, w.content.unattached, w.content.counted = true, nil, nil, false
+	return w.pending
+}
