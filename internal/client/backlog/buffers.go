@@ -30,7 +30,7 @@ type Buffers struct {
 	held map[*Buffer]struct{}
 }
 
-// Buffer is the right to buffer up to MaxFile bytes of one file. The methods of a nil *Buffer do nothing.
+// Buffer is the right to buffer up to MaxFile bytes of one file.
 type Buffer struct {
 	of           *Buffers
 	bytes        int
@@ -71,32 +71,26 @@ func (s *Buffers) tryAdd(b *Buffer, force bool) (wait time.Duration) {
 
 // Grow records a write.
 func (b *Buffer) Grow() {
-	if b != nil {
-		b.of.mu.Lock()
-		defer b.of.mu.Unlock()
-		b.grown = time.Now()
-		b.of.held[b] = struct{}{}
-	}
+	b.of.mu.Lock()
+	defer b.of.mu.Unlock()
+	b.grown = time.Now()
+	b.of.held[b] = struct{}{}
 }
 
 // Close records that the file is being closed, and holds that many bytes until Release.
 func (b *Buffer) Close(bytes int) {
-	if b != nil {
-		defer b.of.gate.wake()
-		b.of.mu.Lock()
-		defer b.of.mu.Unlock()
-		b.bytes, b.closing = bytes, true
-		b.of.held[b] = struct{}{}
-	}
+	defer b.of.gate.wake()
+	b.of.mu.Lock()
+	defer b.of.mu.Unlock()
+	b.bytes, b.closing = bytes, true
+	b.of.held[b] = struct{}{}
 }
 
 // Release ends the buffer. It may be repeated, and Grow resumes the buffer after a close that has failed.
 func (b *Buffer) Release() {
-	if b != nil {
-		defer b.of.gate.wake()
-		b.of.mu.Lock()
-		defer b.of.mu.Unlock()
-		b.bytes, b.closing = MaxFile, false
-		delete(b.of.held, b)
-	}
+	defer b.of.gate.wake()
+	b.of.mu.Lock()
+	defer b.of.mu.Unlock()
+	b.bytes, b.closing = MaxFile, false
+	delete(b.of.held, b)
 }

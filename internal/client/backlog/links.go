@@ -80,11 +80,8 @@ func (q *Links) Queue(g eggs.GroupID, inline int64) *Link {
 	return l
 }
 
-// End records that the file is durable under its name, or that it never will be. End of a nil *Link does nothing.
+// End records that the file is durable under its name, or that it never will be.
 func (l *Link) End(err error) {
-	if l == nil {
-		return
-	}
 	q := l.of
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -109,11 +109,8 @@ func (q *Uploads) untilLate(now time.Time) time.Duration {
 
 // Release returns the upload's share of the window. If it was stored, the recent rate of all uploads is the
 // measure for the window. That rate is a lower bound unless the cluster is saturated, so only an upload that took too
-// long shrinks the window. Release of a nil *Upload does nothing.
+// long shrinks the window.
 func (u *Upload) Release(stored bool) {
-	if u == nil {
-		return
-	}
 	q := u.of
 	defer q.gate.wake()
 	q.mu.Lock()

@@ -20,15 +20,6 @@ func PriorityOf(ctx context.Context) wire.BlockRequest_Priority {
 	return p
 }
 
-// priority returns the priority to send. Nodes of an older cluster may not know priorities, and would admit nothing.
-func (c *Client) priority(ctx context.Context) wire.BlockRequest_Priority {
-	p := PriorityOf(ctx)
-	if p != wire.BlockRequest_CLIENT && c.rpc.Map().Routes.GetProtocol() < wire.LargeClusterVersion {
-		return wire.BlockRequest_CLIENT
-	}
-	return p
-}
-
 // awaitAdmission waits until the disk's queue has admitted the request that was sent. It returns the reply if the
 // request was refused instead.
 func (b *blockConn) awaitAdmission() (refusal *wire.BlockReply, err error) {

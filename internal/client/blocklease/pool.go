@@ -100,7 +100,7 @@ func New(cfg Config) *Pool {
 // ends a slot with Done.
 func (p *Pool) Take(kind Kind, blockSize uint32, avoid []eggs.DiskID) *Slot {
 	cluster := p.cfg.Map()
-	if cluster.Routes.GetProtocol() < wire.SmallFilesVersion {
+	if !leasesBlocks(cluster.Routes) {
 		return nil
 	}
 	disks, now := p.usableDisks(cluster, avoid), time.Now()

@@ -84,7 +84,7 @@ func (c *Cut) open(p *pin, q *wire.HoldViews, answered chan<- error, take func(g
 			if err := held.UnmarshalVT(body); err != nil {
 				return &eggs.Error{Kind: eggs.Invalid, Err: err}
 			}
-			held.Indexes = append(held.Indexes, make([]uint64, len(held.Groups))...) // an old node sends none
+			padIndexes(held)
 			c.update(func() {
 				p.id = held.Cut
 				for i, g := range held.Groups {
@@ -146,7 +146,7 @@ func (c *Cut) pinLeaders(ctx context.Context, groups []uint32, flushed bool) (le
 
 // pinFollowers asks the other voters for their views, and waits at most for patience. The cut is complete without them.
 func (c *Cut) pinFollowers(ctx context.Context, facts *wire.Facts, patience time.Duration) {
-	if facts.GetProtocol() < wire.LargeClusterVersion {
+	if !followersPinViews(facts) {
 		return
 	}
 	alive := map[uint64]bool{}

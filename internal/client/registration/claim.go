@@ -5,7 +5,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/rpc"
-	"eggsfs/wire"
 )
 
 // Target is the name that an unpublished file is to get.
@@ -20,8 +19,7 @@ type Target struct {
 }
 
 // Claim keeps a directory from being removed while a file is being written in it. An exclusive one also keeps the name
-// from other exclusive operations. The successive writers of a file share one. A nil *Claim is valid, and keeps
-// nothing.
+// from other exclusive operations. The successive writers of a file share one.
 type Claim struct {
 	Target
 	t *Table
@@ -39,11 +37,13 @@ type Claim struct {
 }
 
 // Claim registers in a directory, and decides an exclusive name. Kind Exist, or the shard's refusal of a removed
-// directory.
+// directory. Without registrations only an exclusive name needs a claim, and the result is nil for any other.
 func (t *Table) Claim(ctx context.Context, to Target) (*Claim, error) {
 	if to.Session == nil && !t.Supported() {
 		return nil, nil
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	d := t.enter(to.Dir)
 	defer t.leave(d)
 	c := &Claim{Target: to, t: t, d: d, writers: 1}
@@ -140,37 +140,6 @@ func (c *Claim) decide(ctx context.Context) (decided bool, err error) {
 	return true, nil
 }
 
-// reserveInSession reserves a noted name in a cluster without registrations. mu is held.
-func (c *Claim) reserveInSession(ctx context.Context) error {
-	c.sending = true
-	err := c.t.unlocked(func() error { return c.t.cfg.Namespace.Commit(ctx, c.Session, c.reserveVerb()) })
-	c.sending, c.recorded = false, err == nil || eggs.KindOf(err) == eggs.Indeterminate
-	if c.ended && err == nil {
-		return errClosed
-	}
-	return err
-}
-
-func (c *Claim) reserveVerb() *wire.Verb {
-	return &wire.Verb{Verb: &wire.Verb_Reserve{Reserve: &wire.Reserve{Dir: uint64(c.Dir), Name: c.Name}}}
-}
-
-// releaseInSession ends a reservation at the shard, and then in the table: in the other order it could end the
-// reservation of the next writer.
-func (c *Claim) releaseInSession() {
-	t := c.t
-	ctx, cancel := t.cfg.Limit(t.ctx)
-	defer cancel()
-	release := &wire.Verb{Verb: &wire.Verb_Release{Release: &wire.Release{Dir: uint64(c.Dir), Name: c.Name}}}
-	if err := t.cfg.Namespace.Commit(ctx, c.Session, release); err != nil {
-		t.cfg.Logger.Warn("a name stays reserved until its session expires", "dir", c.Dir, "name", c.Name, "err", err)
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c.sending, c.recorded = false, false
-	c.end()
-}
-
 // end removes the claim from the table, and has the shard drop its name. mu is held.
 func (c *Claim) end() {
 	d := c.d
@@ -206,7 +175,7 @@ func (c *Claim) fail(err error) {
 
 // Reserves reports whether the claim is an exclusive one of that name.
 func (c *Claim) Reserves(dir eggs.InodeID, name string) bool {
-	return c != nil && c.Exclusive && c.Dir == dir && c.Name == name
+	return c.Exclusive && c.Dir == dir && c.Name == name
 }
 
 // Share adds a writer. It reports false if the claim has ended. One that was lost is shared, so that its file fails.
@@ -219,9 +188,6 @@ func (c *Claim) Share() bool {
 
 // Leave removes a writer. The last one ends the claim, without waiting for the shard.
 func (c *Claim) Leave() {
-	if c == nil {
-		return
-	}
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
 	if c.writers--; c.writers == 0 {
@@ -231,9 +197,6 @@ func (c *Claim) Leave() {
 
 // Release ends the claim for all its writers. The name is free when it returns, unless ctx ends first.
 func (c *Claim) Release(ctx context.Context) {
-	if c == nil {
-		return
-	}
 	t, d := c.t, c.d
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -264,9 +227,6 @@ func (c *Claim) Linked(ctx context.Context, dir eggs.InodeID, name string) {
 // Deferred follows a link that write-behind has acknowledged. From now on the lease cache has the name, and the claim
 // no longer excludes this client's own operations. It excludes those of others until Linked.
 func (c *Claim) Deferred() {
-	if c == nil {
-		return
-	}
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
 	c.unnote()
@@ -275,6 +235,8 @@ func (c *Claim) Deferred() {
 // Exclude keeps an exclusive operation that the shard decides apart from this client's exclusive claims, since the
 // shard lets a client pass its own delegation and reservations. The caller must call end afterwards. Kind Exist.
 func (t *Table) Exclude(ctx context.Context, dir eggs.InodeID, name string) (end func(), err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	d := t.enter(dir)
 	defer t.leave(d)
 	c := &Claim{Target: Target{Dir: dir, Name: name, Exclusive: true}, t: t, d: d, writers: 1}
@@ -285,14 +247,4 @@ func (t *Table) Exclude(ctx context.Context, dir eggs.InodeID, name string) (end
 		g.decided = t.cfg.Clock()
 	}
 	return c.Leave, nil
-}
-
-// Renewal returns the verb that reserves a name again if a claim other than except has it in a session, or nil.
-func (t *Table) Renewal(dir eggs.InodeID, name string, except *Claim) *wire.Verb {
-	d := t.enter(dir)
-	defer t.leave(d)
-	if c := d.names[name]; c != nil && c != except && c.Session != nil && c.granted && !c.ended {
-		return c.reserveVerb()
-	}
-	return nil
 }

@@ -85,9 +85,6 @@ type lockRequest struct {
 	err      error
 }
 
-var errUnsupported = eggs.E("", eggs.Unsupported,
-	fmt.Sprintf("the cluster's protocol is below %d: upgrade all its nodes", wire.RegistrationVersion))
-
 // SetLocks replaces the client's locks of one kind on a name, unless another client's lock conflicts. Calls for one
 // name and kind must not overlap. After an error the old ranges stand, unless the new ones only weaken them.
 func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, l FileLocks) (
@@ -100,6 +97,8 @@ func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kin
 		return nil, err
 	}
 	key := lockKey{name, kind}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	d := t.enter(dir)
 	defer t.leave(d)
 	l, weaker := l.replacing(d.locks[key])

@@ -26,6 +26,8 @@ func (t *Table) beginMkdir() uint64 {
 
 // endMkdir enters the registration that a mkdir has made. reply may be nil.
 func (t *Table) endMkdir(number uint64, reply *wire.CdcReply) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	d := t.enter(eggs.InodeID(reply.GetId()))
 	defer t.leave(d)
 	m := t.mkdirs[number]

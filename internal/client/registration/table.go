@@ -136,22 +136,6 @@ func New(c Config) *Table {
 // ID identifies the client.
 func (t *Table) ID() ClientID { return t.cfg.ID }
 
-// Supported reports whether the cluster has registrations. It never becomes false again.
-func (t *Table) Supported() bool {
-	if !t.supported.Load() && t.cfg.RPC.Map().Routes.GetProtocol() >= wire.RegistrationVersion {
-		t.supported.Store(true)
-	}
-	return t.supported.Load()
-}
-
-// Client is the value of the field client in requests: 0 for a cluster that does not know it.
-func (t *Table) Client() uint64 {
-	if !t.Supported() {
-		return 0
-	}
-	return uint64(t.cfg.ID)
-}
-
 // Empty reports whether the client neither has nor needs a registration.
 func (t *Table) Empty() bool {
 	t.mu.Lock()
@@ -159,9 +143,8 @@ func (t *Table) Empty() bool {
 	return len(t.dirs) == 0
 }
 
-// enter locks mu, and returns the entry of a directory, which stays in the table until leave.
+// enter returns the entry of a directory, which stays in the table until leave. mu is held.
 func (t *Table) enter(id eggs.InodeID) *directory {
-	t.mu.Lock()
 	d := t.dirs[id]
 	if d == nil {
 		d = &directory{
@@ -174,12 +157,11 @@ func (t *Table) enter(id eggs.InodeID) *directory {
 	return d
 }
 
-// leave ends enter, and unlocks mu.
+// leave ends enter. mu is held.
 func (t *Table) leave(d *directory) {
 	d.users--
 	d.used = t.cfg.Clock()
 	t.update(d)
-	t.mu.Unlock()
 }
 
 // unlocked calls f without mu, which is held.
@@ -364,6 +346,8 @@ func (t *Table) Vacate(ctx context.Context, dir eggs.InodeID) error {
 	if err := t.cfg.Namespace.Flush(ctx, dir); err != nil {
 		return err
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	d := t.enter(dir)
 	defer t.leave(d)
 	r := d.reg

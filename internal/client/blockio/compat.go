@@ -1,0 +1,16 @@
+package blockio
+
+import (
+	"context"
+
+	"eggsfs/wire"
+)
+
+// priority returns the priority to send. Nodes of an older cluster may not know priorities, and would admit nothing.
+func (c *Client) priority(ctx context.Context) wire.BlockRequest_Priority {
+	p := PriorityOf(ctx)
+	if p != wire.BlockRequest_CLIENT && c.rpc.Map().Routes.GetProtocol() < wire.LargeClusterVersion {
+		return wire.BlockRequest_CLIENT
+	}
+	return p
+}
