@@ -35,7 +35,7 @@ func NewAttr(a *client.Attr, timeout time.Duration) Attr {
 // attr converts the current attributes of a node, and records what they say of set-group-id directories.
 func (fs *FS) attr(a *client.Attr, timeout time.Duration) Attr {
 	fs.setgid.update(a)
-	linker{fs}.noteShown(a)
+	fs.noteShown(a)
 	out := NewAttr(a, timeout)
 	if out.Blocks == 0 && a.Size > 0 && fs.mayHaveDirtyPages(a.ID) {
 		out.Blocks = 1 // "tar -S" does not read a file without blocks
@@ -256,7 +256,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		f = h.file
 	}
 	if f != nil && (size == nil || h == nil) { // ftruncate(2) is a change like a write
-		switch done, err := (placeholder{f}).beforeSetAttr(s, size != nil); {
+		switch done, err := f.setPlaceholderAttr(s, size != nil); {
 		case err != nil:
 			return Attr{}, err
 		case done:

@@ -39,7 +39,7 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 	newest, err := c.newest(ctx)
 	switch {
 	case newest == nil || newest.ID == f.id || newest.ID.Kind() != eggs.KindFile:
-	case !(placeholder{f}).mayAdopt(newest): // reads and the publish report it
+	case !f.mayAdopt(newest): // reads and the publish report it
 	case !s.unpublished:
 		c.follow(newest, relocked)
 	default:

@@ -27,7 +27,7 @@ type changeable struct {
 
 func (f *changeable) onFirstChange(e event) error {
 	if f.isPlaceholder() {
-		return placeholder{f.file}.onFirstChange(e)
+		return f.changePlaceholder(e)
 	}
 	// The file got such attributes before it became changeable, or from another kind of client.
 	if n := client.XattrBytes(f.currentAttr().Xattrs); n > f.xattrLimit() {
@@ -40,7 +40,7 @@ func (f *changeable) onFirstChange(e event) error {
 		f.body.Reset()
 		return nil
 	}
-	return f.body.Load(sharingFile{f.file}.wholeSize())
+	return f.body.Load(f.wholeSize())
 }
 
 // placeWrite moves an append to the end of the file, if another mount has changed the size that the kernel knows.
@@ -111,7 +111,7 @@ func (f *changeable) revert() {
 
 // onFsync publishes, unless the file is a stream that an old cluster would have to get again each time.
 func (f *changeable) onFsync() error {
-	if f.body.Streaming() && !(sharingFile{f.file}).hasCheapVersions() {
+	if f.body.Streaming() && !f.hasCheapVersions() {
 		return f.saveUnfinished()
 	}
 	return f.commit()
@@ -151,7 +151,7 @@ func (f *changeable) commit() error {
 	f.fs.names.put(f.node, f.info().at)
 	f.committed(next.First, start)
 	f.setLineage(next.Lineage(f.id))
-	sharingFile{f.file}.checkReplaced(next)
+	f.checkReplaced(next)
 	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
 	return nil
 }
@@ -208,7 +208,7 @@ func (f *changeable) onLookup(ctx context.Context, at dentry, version *client.At
 func (f *changeable) refresh(ctx context.Context) error {
 	mappers, err := f.advance(ctx, false)
 	// Without io: a mapper may be waiting for it.
-	if len(mappers) > 0 && !f.fs.procs.Mapped(mappers, sharingFile{f.file}.ino()) {
+	if len(mappers) > 0 && !f.fs.procs.Mapped(mappers, f.ino()) {
 		_, err = f.advance(ctx, true)
 	}
 	return err

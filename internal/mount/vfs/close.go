@@ -79,8 +79,8 @@ func (f *file) markLeft(h *Handle, pid uint32, held procfs.Holder) {
 func (f *file) inspect(h *Handle, pid uint32, start time.Time, mapped bool) (c procfs.CloseInfo, wait bool) {
 	c = f.fs.procs.Inspect(procfs.Close{
 		PID: pid, Opener: f.opener, Writers: f.writersNow(), Holders: f.holders, ForksAtOpen: f.forksAtOpen,
-		Ino: sharingFile{f}.ino(), Writes: h.mayWrite(), Mapped: mapped, Empty: f.body.Size() == 0,
-		Torn: f.state == torn, Node: sharingFile{f}.nodeIfLinks(),
+		Ino: f.ino(), Writes: h.mayWrite(), Mapped: mapped, Empty: f.body.Size() == 0,
+		Torn: f.state == torn, Node: f.nodeIfLinks(),
 	})
 	if c.Child != 0 && !slices.Contains(f.holders, c.Child) && len(f.holders) < maxWriters {
 		f.holders = append(f.holders, c.Child)

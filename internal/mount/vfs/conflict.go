@@ -20,9 +20,6 @@ const (
 	maxConflictPause = 200 * time.Millisecond
 	// maxLinkWait is longer than a failover of the coordinator.
 	maxLinkWait = 30 * time.Second
-	// maxFreeTries is how often a first version may be refused although its name looks free. Below protocol 8 another
-	// mount's reservation has that effect. The version then takes the name unconditionally, as any plain create does.
-	maxFreeTries = 3
 )
 
 // The reasons for which changes are not applied to another mount's version.
@@ -73,7 +70,7 @@ func (f *changeable) sendVersion() (*client.Succession, error) {
 
 // keepStream turns a stream into an overlay, which survives any failure of its commit. io is held.
 func (f *changeable) keepStream() error {
-	if !f.body.Streaming() || !(sharingFile{f.file}).hasCheapVersions() {
+	if !f.body.Streaming() || !f.hasCheapVersions() {
 		return nil
 	}
 	return f.body.ToOverlay()
@@ -97,8 +94,8 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 			First: f.node, New: f.isExclusive() || newest == nil && !f.displaces, MayDefer: plain && !f.isExclusive(),
 			Empties: true, SharedLocks: shared && !plain,
 		}, nil
-	case !(placeholder{f.file}).mayAdopt(newest):
-		return nil, placeholder{f.file}.denied()
+	case !f.mayAdopt(newest):
+		return nil, f.adoptionError()
 	case f.overtaken && locked && !f.changes.OnlyAppends():
 		return nil, f.staleError(errLocalLocks)
 	case newest.ID == f.id:
@@ -205,7 +202,7 @@ func (f *changeable) replay(theirs *client.Attr) error {
 	f.dropWriter() // it may have bytes of the old content
 	f.inode.pages.stale.Store(true)
 	f.body.Replay(&f.changes, f.fs.openReader(theirs.ID), theirs.Size)
-	_ = f.body.Load(sharingFile{f.file}.wholeSize()) // it only saves requests; whoever needs the bytes gets the error
+	_ = f.body.Load(f.wholeSize()) // it only saves requests; whoever needs the bytes gets the error
 	f.touch()
 	return nil
 }

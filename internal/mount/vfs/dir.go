@@ -86,7 +86,7 @@ func (fs *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
 		return err
 	}
 	if f == nil || over || f.id != 0 {
-		removed := linker{fs}.beforeRemoval(at)
+		removed := fs.beforeRemoval(at)
 		err := fs.unsettled.commit(nameChange{from: at}, func() error { return fs.client.Unlink(fs.ctx, dir, name, 0) })
 		removed(err)
 		if err != nil && (f == nil || eggs.KindOf(err) != eggs.NotExist) {
@@ -106,23 +106,6 @@ func (fs *FS) Rmdir(ctx context.Context, c Caller, dir eggs.InodeID, name string
 		return err
 	}
 	return fs.client.Rmdir(fs.ctx, dir, name)
-}
-
-// checkNoNewFiles fails when this mount is creating a file in the directory that at names, unless that directory is
-// other. It asks the cluster only when there is an unpublished file that may be in it. From protocol 8 on, which also
-// shares locks, the file's registration has the shard refuse the removal instead.
-func (fs *FS) checkNoNewFiles(ctx context.Context, at dentry, other eggs.InodeID) error {
-	if fs.client.SharesLocks() || !fs.inodes.newOutside(at.dir, other) {
-		return nil
-	}
-	e, err := fs.client.Lookup(ctx, at.dir, at.name)
-	if err != nil {
-		return err
-	}
-	if len(fs.inodes.newIn(e.Target)) > 0 {
-		return eggs.NotEmpty
-	}
-	return nil
 }
 
 // Rename renames a published file or a directory, or an unpublished file. flags are those of renameat2(2).
@@ -175,7 +158,7 @@ func (fs *FS) Rename(
 	if err := fs.checkNoNewFiles(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err // a directory that is not empty is not replaced
 	}
-	replaced := linker{fs}.beforeRemoval(to)
+	replaced := fs.beforeRemoval(to)
 	err = fs.unsettled.commit(nameChange{from: from, to: to}, func() error {
 		return fs.client.Rename(fs.ctx, from.dir, oldName, to.dir, newName, noReplace)
 	})

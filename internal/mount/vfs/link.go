@@ -19,9 +19,6 @@ var ErrNoLink = eggs.E("fuse.link", eggs.Unsupported, "the file cannot be linked
 // releaseWait is longer than the kernel takes from the close of a file to its RELEASE, on a busy machine.
 const releaseWait = time.Second
 
-// linker has the steps of link(2), and keeps the link counts right.
-type linker struct{ *FS }
-
 // Link is link(2).
 func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error) {
 	sharer := fs.sharer()
@@ -31,12 +28,12 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
 		return Entry{}, err
 	}
-	source, err := linker{fs}.linkSource(node)
+	source, err := fs.linkSource(node)
 	if err != nil {
 		return Entry{}, err
 	}
 	mark := eggs.HardLink{Number: linkNumber(&source), Shared: true, Partner: source.ID}
-	id, err := linker{fs}.clone(sharer, &source, dentry{dir, name}, mark)
+	id, err := fs.clone(sharer, &source, dentry{dir, name}, mark)
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
@@ -50,7 +47,7 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 	if fs.config.FileTimeout > 0 { // the kernel expects the entry to be the source's node, and keeps its attributes
 		fs.kernel.InvalidatePages(node)
 	}
-	if err := (linker{fs}).checkSource(sharer, node, &source, id); err != nil {
+	if err := fs.checkSource(sharer, node, &source, id); err != nil {
 		return Entry{}, err
 	}
 	return fs.newEntry(id, dentry{dir, name})
@@ -58,7 +55,7 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 
 // checkSource gives a link a number of its own if the next version of its source has missed the mark, and so kept the
 // number. A mount whose version is committed after this check finds the mark: see checkReplaced.
-func (fs linker) checkSource(sharer Sharer, node eggs.InodeID, source *client.Attr, link eggs.InodeID) error {
+func (fs *FS) checkSource(sharer Sharer, node eggs.InodeID, source *client.Attr, link eggs.InodeID) error {
 	at, named := fs.names.get(node)
 	if !named || source.Special.Valid() {
 		return nil
@@ -72,7 +69,7 @@ func (fs linker) checkSource(sharer Sharer, node eggs.InodeID, source *client.At
 
 // checkReplaced sets the number of the version that was just published. It gets another one than it was sent with if
 // the version that it replaces, which is f.base, has been linked meanwhile. io is held.
-func (f sharingFile) checkReplaced(sent *client.Succession) {
+func (f *file) checkReplaced(sent *client.Succession) {
 	l, late, sharer := eggs.HardLink{Number: sent.Number}, f.base.HardLink.Next(f.base.ID), f.fs.sharer()
 	if sharer != nil && sent.Replaces == f.base.ID && f.base.HardLink.Shared && late != l {
 		if err := sharer.SetHardLink(f.fs.ctx, f.id, late); err != nil {
@@ -88,14 +85,14 @@ func (f sharingFile) checkReplaced(sent *client.Succession) {
 
 // linkSource returns the published version that a node shows. It refuses a file that is open for writing, since the
 // other name would lack what is written later.
-func (fs linker) linkSource(node eggs.InodeID) (client.Attr, error) {
+func (fs *FS) linkSource(node eggs.InodeID) (client.Attr, error) {
 	if err := fs.update(fs.ctx, node); err != nil {
 		return client.Attr{}, err
 	}
 	var id eggs.InodeID
 	if f := fs.inodes.file(node); f == nil {
 		id = fs.inodes.versionOf(node)
-	} else if id = (sharingFile{f}).awaitClosed(); id == 0 {
+	} else if id = f.awaitClosed(); id == 0 {
 		return client.Attr{}, ErrNoLink
 	}
 	a, err := fs.client.Stat(fs.ctx, id)
@@ -111,7 +108,7 @@ func (fs linker) linkSource(node eggs.InodeID) (client.Attr, error) {
 }
 
 // awaitClosed returns what was published of the file, or 0 if a program may still write to it.
-func (f sharingFile) awaitClosed() eggs.InodeID {
+func (f *file) awaitClosed() eggs.InodeID {
 	for start := time.Now(); ; time.Sleep(startTick) {
 		f.io.RLock()
 		s := f.info()
@@ -131,7 +128,7 @@ func (f sharingFile) awaitClosed() eggs.InodeID {
 func linkNumber(a *client.Attr) uint64 { return cmp.Or(a.HardLink.Number, uint64(nodeOf(a))) }
 
 // clone publishes a copy of a file or symlink, with all its attributes, under a name that must be free.
-func (fs linker) clone(sharer Sharer, a *client.Attr, at dentry, mark eggs.HardLink) (eggs.InodeID, error) {
+func (fs *FS) clone(sharer Sharer, a *client.Attr, at dentry, mark eggs.HardLink) (eggs.InodeID, error) {
 	o := client.CreateOptions{
 		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, IfAbsent: true, Unregistered: true,
 		Special: a.Special, HardLink: mark,
@@ -158,7 +155,7 @@ func (fs linker) clone(sharer Sharer, a *client.Attr, at dentry, mark eggs.HardL
 
 // beforeRemoval is called before a name is unlinked or replaced, and its result afterwards. If the file was one of a
 // pair, that makes the other one show one link.
-func (fs linker) beforeRemoval(at dentry) func(error) {
+func (fs *FS) beforeRemoval(at dentry) func(error) {
 	var e client.Entry
 	sharer := fs.sharer()
 	if sharer != nil && fs.sawLinks.Load() {
@@ -187,7 +184,7 @@ func inoOf(a *client.Attr) uint64 { return cmp.Or(a.HardLink.Number, uint64(a.ID
 
 // noteShown records what the kernel is about to be told of a node. A linked file that is open for a change shows the
 // number of its next version already: SQLite refuses to write if the number changes after it has opened the file.
-func (fs linker) noteShown(a *client.Attr) {
+func (fs *FS) noteShown(a *client.Attr) {
 	if a.HardLink != (eggs.HardLink{}) {
 		fs.sawLinks.Store(true)
 	}
@@ -202,10 +199,10 @@ func (fs linker) noteShown(a *client.Attr) {
 }
 
 // ino returns the inode number by which /proc shows the open file.
-func (f sharingFile) ino() uint64 { return cmp.Or(f.shown.Load(), uint64(f.node)) }
+func (f *file) ino() uint64 { return cmp.Or(f.shown.Load(), uint64(f.node)) }
 
 // nodeIfLinks returns procfs.Close.Node. Inode numbers tell files apart unless there are links.
-func (f sharingFile) nodeIfLinks() uint64 {
+func (f *file) nodeIfLinks() uint64 {
 	if f.fs.sawLinks.Load() {
 		return uint64(f.node)
 	}

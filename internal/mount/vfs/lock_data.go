@@ -186,7 +186,7 @@ func (f *file) failure() error {
 
 // isMapped reports whether a program has the file mapped for writing. io must not be held: it may be waiting for it.
 func (f *file) isMapped() bool {
-	return f.mappable.Load() && f.fs.procs.Mapped(possibleMappers(f), sharingFile{f}.ino())
+	return f.mappable.Load() && f.fs.procs.Mapped(possibleMappers(f), f.ino())
 }
 
 // possibleMappers returns the processes that may have mapped a file. Its io must not be held.
@@ -208,7 +208,7 @@ func (f writeOnce) adoptNewest(ctx context.Context, name *openName) error {
 	}
 	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
 	adopts := err == nil && e.Attr != nil && e.Target != f.id && e.Target.Kind() == eggs.KindFile &&
-		placeholder(f).mayAdopt(e.Attr)
+		f.mayAdopt(e.Attr)
 	if adopts {
 		f.adopt(at, *e.Attr)
 	}

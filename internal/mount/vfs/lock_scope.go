@@ -168,7 +168,7 @@ func (s lockScope) mapped() []*file {
 				m.inodes, m.known = lister.MappedInodes(pid)
 				byProcess[pid] = m
 			}
-			return !m.known || m.inodes[sharingFile{f}.ino()]
+			return !m.known || m.inodes[f.ino()]
 		})
 	})
 }

@@ -134,7 +134,7 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 		if f == nil {
 			return nil, eggs.Stale
 		}
-		if err := (placeholder{f}).open(origin{c, h}); err != nil {
+		if err := f.openPlaceholder(origin{c, h}); err != nil {
 			return nil, err
 		}
 		return h, nil

@@ -14,12 +14,11 @@ import (
 // poll at the latest, unless it grows fast.
 const maxHolderWait = 3 * pollInterval
 
-// placeholder is an open file that stands for one which another mount has reserved a name for, and has not published
-// (refusals.go). It can be opened and locked. It is clean and has no version, so nothing publishes it. It becomes the
-// other mount's file once that is published, or a new file of its name if a program changes it before then.
-type placeholder struct{ *file }
+// A placeholder is an open file that stands for one which another mount has reserved a name for, and has not
+// published (refusals.go). It can be opened and locked. It is clean and has no version, so nothing publishes it. It
+// becomes the other mount's file once that is published, or a new file of its name if a program changes it before then.
 
-// newPlaceholder creates a placeholder. Its one handle is the lookup's: see keep.
+// newPlaceholder creates a placeholder. Its one handle is the lookup's: see keepPlaceholder.
 func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptions) (*file, error) {
 	mayChange, err := fs.mayChange(ctx, at.dir)
 	if err != nil {
@@ -62,13 +61,13 @@ func (t *inodeTable) hasPlaceholder(node eggs.InodeID) bool {
 	return f != nil && f.isPlaceholder()
 }
 
-// keep makes the placeholder last for another reopenTimeout without being open. It reports false if the file is no
-// longer one of that name.
-func (f placeholder) keep(at dentry) bool {
+// keepPlaceholder makes the placeholder last for another reopenTimeout without being open. It reports false if the file
+// is no longer one of that name.
+func (f *file) keepPlaceholder(at dentry) bool {
 	t := f.fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	end := t.lookedUp[f.file]
+	end := t.lookedUp[f]
 	if end == nil || !f.isPlaceholder() || !f.linked || f.at != at || !end.Stop() {
 		return false
 	}
@@ -76,34 +75,34 @@ func (f placeholder) keep(at dentry) bool {
 	return true
 }
 
-// endLookup lets a former placeholder end with its last descriptor.
-func (f placeholder) endLookup() {
+// endPlaceholderLookup lets a former placeholder end with its last descriptor.
+func (f *file) endPlaceholderLookup() {
 	t := f.fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if end := t.lookedUp[f.file]; end != nil && end.Stop() {
+	if end := t.lookedUp[f]; end != nil && end.Stop() {
 		end.Reset(0)
 	}
 }
 
-// open completes a handle that the placeholder has counted. It bypasses the page cache, or the kernel would answer
-// reads by itself, with the end of an empty file.
-func (f placeholder) open(by origin) error {
+// openPlaceholder completes a handle that the placeholder has counted. It bypasses the page cache, or the kernel would
+// answer reads by itself, with the end of an empty file.
+func (f *file) openPlaceholder(by origin) error {
 	by.h.publishes = Mutates(by.h.flags)
 	by.h.direct.Store(true)
 	if err := f.truncateAndAttach(by, by.h.truncates()); err != nil || !by.h.truncates() {
 		return err
 	}
-	err := publishTruncation(f.file, by.h)
+	err := publishTruncation(f, by.h)
 	if err != nil {
 		by.h.Release()
 	}
 	return err
 }
 
-// resolve adopts the other mount's file if that is published. A placeholder that nobody has open stays as it is, so
-// that the file keeps its own inode number. The error is of Kind Permission if it may not adopt it. io is held.
-func (f placeholder) resolve(ctx context.Context) (published bool, err error) {
+// resolvePlaceholder adopts the other mount's file if that is published. A placeholder that nobody has open stays as it
+// is, so that the file keeps its own inode number. The error is of Kind Permission if it may not adopt it. io is held.
+func (f *file) resolvePlaceholder(ctx context.Context) (published bool, err error) {
 	s := f.info()
 	if !f.isPlaceholder() || !s.linked {
 		return false, nil
@@ -117,20 +116,20 @@ func (f placeholder) resolve(ctx context.Context) (published bool, err error) {
 		return err == nil, err
 	}
 	if !f.mayAdopt(a) {
-		return true, f.denied()
+		return true, f.adoptionError()
 	}
 	if c := f.changeable.Load(); c != nil {
 		c.adopt(a)
 	} else {
-		writeOnce(f).adopt(s.at, *a)
+		writeOnce{f}.adopt(s.at, *a)
 	}
-	f.endLookup()
+	f.endPlaceholderLookup()
 	return true, nil
 }
 
 // mayAdopt reports whether any open file may build on another mount's. One that is or was a placeholder, and has no
 // version yet, may only if the mode lets its owner open that file in the same way. io is held.
-func (f placeholder) mayAdopt(a *client.Attr) bool {
+func (f *file) mayAdopt(a *client.Attr) bool {
 	if !f.wasPlaceholder || f.id != 0 {
 		return true
 	}
@@ -149,25 +148,25 @@ func (f placeholder) mayAdopt(a *client.Attr) bool {
 	return granted&needed == needed
 }
 
-// denied is the error for a file that mayAdopt has refused.
-func (f placeholder) denied() error {
+// adoptionError is the error for a file that mayAdopt has refused.
+func (f *file) adoptionError() error {
 	return f.errorOf("fuse.open", eggs.Permission, "the mode of the file that another mount has published denies it")
 }
 
-func (f placeholder) errorOf(op string, kind eggs.Kind, cause string) error {
+func (f *file) errorOf(op string, kind eggs.Kind, cause string) error {
 	at := f.info().at
 	return &eggs.Error{Op: op, Inode: at.dir, Name: at.name, Kind: kind, Err: errors.New(cause)}
 }
 
-// await is resolve, but waits for a changeable file. If that is still unpublished afterwards, it returns how the other
-// mount keeps the name. io is held.
-func (f placeholder) await() (hold client.NameHold, published bool, err error) {
+// awaitPlaceholder is resolvePlaceholder, but waits for a changeable file. If that is still unpublished afterwards, it
+// returns how the other mount keeps the name. io is held.
+func (f *file) awaitPlaceholder() (hold client.NameHold, published bool, err error) {
 	for start := time.Now(); f.isPlaceholder() && f.info().linked; {
 		at := f.info().at
 		if hold, err = f.fs.client.NameHold(f.fs.ctx, at.dir, at.name); err != nil {
 			return hold, false, err
 		}
-		if published, err := f.resolve(f.fs.ctx); published || err != nil {
+		if published, err := f.resolvePlaceholder(f.fs.ctx); published || err != nil {
 			return client.NameHold{}, published, err
 		}
 		waits := f.isChangeable() && hold != client.NameHold{} && time.Since(start) < maxHolderWait
@@ -178,62 +177,62 @@ func (f placeholder) await() (hold client.NameHold, published bool, err error) {
 	return hold, false, nil
 }
 
-// require fails if the file still is a placeholder after await. A lock file may be read: it is empty until the holder's
-// unlock publishes its content, as it would be if it had been published before it was locked.
-func (f placeholder) require(op string, reads bool) error {
+// requireResolved fails if the file still is a placeholder after awaitPlaceholder. A lock file may be read: it is empty
+// until the holder's unlock publishes its content, as it would be if it had been published before it was locked.
+func (f *file) requireResolved(op string, reads bool) error {
 	if !f.fs.inodes.hasPlaceholder(f.node) {
 		return nil
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
-	hold, published, err := f.await()
+	hold, published, err := f.awaitPlaceholder()
 	if err != nil || !f.isPlaceholder() || reads && hold.Locked {
 		return err
 	}
-	return f.unresolved(op, published)
+	return f.unresolvedError(op, published)
 }
 
-// unresolved returns the error of an operation that needs the other mount's file. It is Kind NotExist, as without a
-// placeholder, since programs that wait for a lock file retry after that. After Kind Stale the kernel looks again.
-func (f placeholder) unresolved(op string, published bool) error {
+// unresolvedError returns the error of an operation that needs the other mount's file. It is Kind NotExist, as without
+// a placeholder, since programs that wait for a lock file retry after that. After Kind Stale the kernel looks again.
+func (f *file) unresolvedError(op string, published bool) error {
 	if published {
 		return f.errorOf(op, eggs.Stale, "another mount has published the name since its lookup")
 	}
 	return f.errorOf(op, eggs.NotExist, "another mount has not published the file yet")
 }
 
-// beforeSetAttr is require for a change of attributes. It reports true if the change is done: the times of an open
-// placeholder may be set, as by touch(1), and last until the other mount's file is published.
-func (f placeholder) beforeSetAttr(s client.SetAttr, resizes bool) (done bool, err error) {
+// setPlaceholderAttr is requireResolved for a change of attributes. It reports true if the change is done: the times of
+// an open placeholder may be set, as by touch(1), and last until the other mount's file is published.
+func (f *file) setPlaceholderAttr(s client.SetAttr, resizes bool) (done bool, err error) {
 	const op = "fuse.setattr"
 	if !f.fs.inodes.hasPlaceholder(f.node) {
 		return false, nil
 	}
 	if resizes || s.Mode != nil || s.UID != nil || s.GID != nil {
-		return false, f.require(op, false)
+		return false, f.requireResolved(op, false)
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
-	published, err := f.resolve(f.fs.ctx)
+	published, err := f.resolvePlaceholder(f.fs.ctx)
 	switch {
 	case err != nil || !f.isPlaceholder():
 		return false, err
 	case published || f.fs.inodes.openName(f.node) == nil:
-		return false, f.unresolved(op, published)
+		return false, f.unresolvedError(op, published)
 	}
 	f.setOwnAttr(s)
 	return true, nil
 }
 
-// onFirstChange applies the change to the other mount's file if that is published in time. Otherwise the placeholder
-// becomes a new file, as if the program had created the name without O_EXCL. io is held.
-func (f placeholder) onFirstChange(e event) error {
-	if _, _, err := f.await(); err != nil {
+// changePlaceholder applies the change to the other mount's file if that is published in time. Otherwise the
+// placeholder becomes a new file, as if the program had created the name without O_EXCL. io is held.
+func (f *file) changePlaceholder(e event) error {
+	if _, _, err := f.awaitPlaceholder(); err != nil {
 		return err
 	}
 	switch {
 	case f.isPlaceholder():
-		f.endLookup()
+		f.endPlaceholderLookup()
 		return nil
 	case transitions[f.state][e] == erofs:
 		return eggs.E("fuse.write", eggs.ReadOnly, "another mount has finished the file since it was opened")
@@ -247,11 +246,11 @@ func (f placeholder) onFirstChange(e event) error {
 	return nil
 }
 
-// update is resolve for a caller that does not hold io, and needs no access to the content.
-func (f placeholder) update(ctx context.Context) error {
+// updatePlaceholder is resolvePlaceholder for a caller that does not hold io, and needs no access to the content.
+func (f *file) updatePlaceholder(ctx context.Context) error {
 	f.io.Lock()
 	defer f.io.Unlock()
-	if _, err := f.resolve(ctx); eggs.KindOf(err) != eggs.Permission {
+	if _, err := f.resolvePlaceholder(ctx); eggs.KindOf(err) != eggs.Permission {
 		return err
 	}
 	return nil
@@ -264,7 +263,7 @@ func (t *inodeTable) updatePlaceholders(ctx context.Context, at dentry) error {
 	list := slices.DeleteFunc(slices.Clone(t.files[at]), func(f *file) bool { return !f.isPlaceholder() })
 	t.mu.RUnlock()
 	for _, f := range list {
-		if err := (placeholder{f}).update(ctx); err != nil {
+		if err := f.updatePlaceholder(ctx); err != nil {
 			return err
 		}
 	}

@@ -73,7 +73,7 @@ func (fs *FS) opensChangeable(ctx context.Context, h *Handle) (dentry, bool, err
 // when the file changes after all. Otherwise it would fill the shared pages with its old version.
 func (fs *FS) fileFor(h *Handle) (*file, error) {
 	if h.file != nil && h.direct.Load() { // as the handles of a placeholder are
-		return h.file, placeholder{h.file}.require("fuse.read", true)
+		return h.file, h.file.requireResolved("fuse.read", true)
 	}
 	if h.file != nil || h.version == 0 {
 		return h.file, nil

@@ -46,7 +46,7 @@ func (fs *FS) showVersion(version *client.Attr, at dentry) eggs.InodeID {
 // update adopts the newest version, and has the kernel drop the pages of the old one.
 func (f *file) update(ctx context.Context) error {
 	if f.fs.inodes.hasPlaceholder(f.node) {
-		return placeholder{f}.update(ctx)
+		return f.updatePlaceholder(ctx)
 	}
 	err := f.mode().refresh(ctx)
 	f.mode().dropStalePages(true)

@@ -165,7 +165,7 @@ func (t *refusals) placeholderOf(ctx context.Context, r *refusal, at dentry, o c
 	r.expiry.Reset(reopenTimeout)
 	f := r.placeholder
 	t.mu.Unlock()
-	if f != nil && (placeholder{f}).keep(at) {
+	if f != nil && f.keepPlaceholder(at) {
 		return f, nil
 	}
 	f, err := newPlaceholder(ctx, t.fs, at, o)

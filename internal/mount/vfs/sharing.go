@@ -20,28 +20,8 @@ type Sharer interface {
 	SetHardLink(ctx context.Context, id eggs.InodeID, l eggs.HardLink) error
 }
 
-// maxResend is the size in bytes up to which a file is sent again without a close, while the cluster is too old to
-// share spans.
-const maxResend = 256 << 20
-
-// sharer returns nil unless files can share spans now.
-func (fs *FS) sharer() Sharer {
-	if s, ok := fs.client.(Sharer); ok && s.SharesSpans() {
-		return s
-	}
-	return nil
-}
-
-// sharingFile is what an open file does to share spans with others.
-type sharingFile struct{ *file }
-
-// hasCheapVersions reports whether another version of the file costs little. io is held.
-func (f sharingFile) hasCheapVersions() bool {
-	return f.fs.sharer() != nil || f.body.Size() <= maxResend
-}
-
 // wholeSize returns the size up to which the file's next version is sent whole, so that it may as well be in memory.
-func (f sharingFile) wholeSize() int64 {
+func (f *file) wholeSize() int64 {
 	if f.isChangeable() && f.fs.sharer() != nil {
 		return share.MinVersion
 	}
@@ -69,7 +49,7 @@ func (f *changeable) retainBase(ctx context.Context) {
 	defer f.io.Unlock()
 	s, sharer := f.info(), f.fs.sharer()
 	base, published := f.body.Origin().(*lazyReader)
-	cheap := sharingFile{f.file}.hasCheapVersions()
+	cheap := f.hasCheapVersions()
 	if !published || !s.unpublished && (!s.linked && s.orphan != movedAway || !cheap) {
 		return
 	}
@@ -95,7 +75,7 @@ func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64
 	if f == nil {
 		return 0, ErrNotWritable
 	}
-	if sharer == nil || from.file == f || n < share.MinVersion && !(sharingFile{f}).isStream() {
+	if sharer == nil || from.file == f || n < share.MinVersion && !f.isStream() {
 		return 0, eggs.Unsupported
 	}
 	id, err := from.content()
@@ -122,10 +102,10 @@ func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64
 		return 0, eggs.Unsupported
 	}
 	defer func() { f.mode().dropStalePages(false) }()
-	return sharingFile{f}.share(origin{c, h}, off, src, extents)
+	return f.shareExtents(origin{c, h}, off, src, extents)
 }
 
-func (f sharingFile) isStream() bool {
+func (f *file) isStream() bool {
 	f.io.RLock()
 	defer f.io.RUnlock()
 	return f.body.Streaming()
@@ -151,8 +131,8 @@ func (h *Handle) content() (eggs.InodeID, error) {
 	return 0, eggs.Unsupported
 }
 
-// share is write for extents that follow each other in their source.
-func (f sharingFile) share(by origin, off int64, src *share.Source, extents []share.Extent) (int64, error) {
+// shareExtents is write for extents that follow each other in their source.
+func (f *file) shareExtents(by origin, off int64, src *share.Source, extents []share.Extent) (int64, error) {
 	f.io.Lock()
 	defer f.io.Unlock()
 	end := off + extents[len(extents)-1].End() - extents[0].Offset

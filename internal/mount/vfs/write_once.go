@@ -16,7 +16,7 @@ type writeOnce struct{ *file }
 
 func (f writeOnce) onFirstChange(e event) error {
 	if f.isPlaceholder() {
-		return placeholder(f).onFirstChange(e)
+		return f.changePlaceholder(e)
 	}
 	f.base = f.currentAttr()
 	f.base.ID = f.id                // and not the node

@@ -37,11 +37,11 @@ func (f *file) writeBody(p []byte, off int64) error {
 // newWriter creates another writer for the same name, which shares the registration and the reservation of the
 // current one. Otherwise the file has been published, and its name keeps the directory. io is held.
 func (f *file) newWriter() (Writer, error) {
-	return sharingFile{f}.newWriterBeside(f.body.Beside(f.info().at.dir))
+	return f.newWriterBeside(f.body.Beside(f.info().at.dir))
 }
 
 // newWriterBeside is newWriter with client.CreateOptions.Beside.
-func (f sharingFile) newWriterBeside(source eggs.InodeID) (Writer, error) {
+func (f *file) newWriterBeside(source eggs.InodeID) (Writer, error) {
 	s := f.info()
 	a := f.currentAttr()
 	w, err := f.fs.create(f.fs.ctx, s.at, client.CreateOptions{

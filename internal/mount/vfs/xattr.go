@@ -9,7 +9,7 @@ import (
 func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, replace bool) error {
 	value = append([]byte{}, value...)
 	if f := fs.inodes.file(node); f != nil {
-		if err := (placeholder{f}).require("fuse.setxattr", false); err != nil {
+		if err := f.requireResolved("fuse.setxattr", false); err != nil {
 			return err
 		}
 		return fs.xattrError(node, f.setXattr(name, value, create, replace))
@@ -25,7 +25,7 @@ func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, rep
 // RemoveXattr removes an extended attribute.
 func (fs *FS) RemoveXattr(node eggs.InodeID, name string) error {
 	if f := fs.inodes.file(node); f != nil {
-		if err := (placeholder{f}).require("fuse.removexattr", false); err != nil {
+		if err := f.requireResolved("fuse.removexattr", false); err != nil {
 			return err
 		}
 		return fs.xattrError(node, f.removeXattr(name))

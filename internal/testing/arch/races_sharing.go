@@ -34,7 +34,7 @@ var sharingRaces = []Race{
 	},
 	{
 		"the next version of a link's source misses the mark, and commits first", "fuse", "TestLinkDuringChange",
-		"linker.checkSource", cut("internal/mount/vfs/link.go", "if !named || source", "if OFF || !named || source"),
+		"FS.checkSource", cut("internal/mount/vfs/link.go", "if !named || source", "if OFF || !named || source"),
 	},
 	{
 		"the next version of a link's source misses the mark, and commits last", "fuse", "TestLinkDuringChange",
