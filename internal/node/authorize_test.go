@@ -40,7 +40,7 @@ func startNode(t *testing.T, cfg Config) *Node {
 	if v := n.writes(); v != wire.MaxVersion { // it would refuse the verbs of later versions
 		t.Fatalf("the node is ready, but writes entries of version %d", v)
 	}
-	if groups := len(n.cdcState.Facts().Groups); groups != eggs.Groups {
+	if groups := len(n.replicas.cdcState.Facts().Groups); groups != eggs.Groups {
 		t.Fatalf("the node is ready with %d of %d groups placed", groups, eggs.Groups)
 	}
 	return n
@@ -61,18 +61,18 @@ func keyFor(t *testing.T, n *Node, role auth.Role, name string) (*auth.Key, stri
 func TestRoles(t *testing.T) {
 	n := startNode(t, Config{BlockServices: 3, BlockTLS: "on"})
 	// A new shard's leader writes its first entry in the background, possibly after the node is ready.
-	wait.Until(t, "shard 0 has its first entry", func() bool { return n.host.Group(0).Hash() != 0 })
-	wait.Until(t, "the host name is recorded", func() bool { return !n.lacksHostName(n.cdcState.Facts()) })
+	wait.Until(t, "shard 0 has its first entry", func() bool { return n.replicas.Group(0).Hash() != 0 })
+	wait.Until(t, "the host name is recorded", func() bool { return !n.lacksHostName(n.replicas.cdcState.Facts()) })
 	for _, role := range []auth.Role{auth.Reader, auth.Client} {
 		k, _ := keyFor(t, n, role, "asks-as-"+role.String())
-		entry, sum := n.host.Group(0).HashAt()
-		facts := n.cdcState.Facts()
+		entry, sum := n.replicas.Group(0).HashAt()
+		facts := n.replicas.cdcState.Facts()
 		askForbidden(t, n, k)
 		askForbiddenBlocks(t, n, k)
-		if e, s := n.host.Group(0).HashAt(); e != entry || s != sum {
+		if e, s := n.replicas.Group(0).HashAt(); e != entry || s != sum {
 			t.Errorf("a %s changed shard 0: entry %d with hash %x, before %d with %x", role, e, s, entry, sum)
 		}
-		if now := n.cdcState.Facts(); now.Version != facts.Version {
+		if now := n.replicas.cdcState.Facts(); now.Version != facts.Version {
 			t.Errorf("a %s changed the facts: version %d with %d groups, before %d with %d",
 				role, now.Version, len(now.Groups), facts.Version, len(facts.Groups))
 		}

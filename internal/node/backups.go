@@ -71,7 +71,7 @@ func (id *identity) addBackupSettings(m map[string]string) {
 // openBackups makes the scheduler of automatic backups, if the node has a directory for them.
 func (n *Node) openBackups() error {
 	if s := n.identity.Backup; s != nil {
-		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock().Std() }, Temp: s.Dir}
+		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock.Now().Std() }, Temp: s.Dir}
 		n.backups = backup.NewScheduler(*s, source, n.identity.cluster(), n.id, n.events.add)
 		remember := func(mountPoint string) error {
 			n.mu.Lock()

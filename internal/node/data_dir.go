@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/node/clock"
 )
 
 // openDataDir locks the data directory and reads or makes the node's identity.
@@ -25,6 +26,7 @@ func (n *Node) openDataDir() error {
 		return err
 	}
 	n.identity, n.id = id, id.node()
+	n.clock = clock.New(n.id, n.cfg.TestClockFile, n.log, n.events.add)
 	n.version.Store(id.Protocol)
 	if n.key, err = n.takeKey(id); err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
-	"eggsfs/gossip"
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
 
@@ -93,7 +93,7 @@ func (n *Node) refuseWithoutSpace(id eggs.GroupID, grows bool) error {
 	if !grows {
 		return nil
 	}
-	g := n.host.Group(id)
+	g := n.replicas.Group(id)
 	if g == nil {
 		return nil
 	}
@@ -137,17 +137,6 @@ func (n *Node) shortNodes() map[uint64]bool {
 	return short
 }
 
-// fullNodes returns the members that report by gossip that they have no space for another replica.
-func fullNodes(members []gossip.NodeView) map[uint64]bool {
-	full := map[uint64]bool{}
-	for _, nv := range members {
-		if nv.Short || nv.Full {
-			full[uint64(nv.ID)] = true
-		}
-	}
-	return full
-}
-
 // shardGrows reports whether a request makes names, small files or spans. Requests that complete a file are not among
 // them.
 func shardGrows(r *wire.ShardRequest) bool {
@@ -175,8 +164,20 @@ func (n *Node) reportDisks(ctx context.Context) {
 		case <-tick.C:
 		}
 		r := n.readDataSpace()
-		r.oversized = n.host.Oversized()
+		r.oversized = n.replicas.host.Oversized()
 		n.dataSpace.Store(&r)
 		n.gossip.Update()
 	}
+}
+
+// tempConfig returns temporary storage in the data directory. It refuses to write well before the node would be short
+// of space for log and state.
+func (n *Node) tempConfig() spill.Config {
+	return spill.Config{Path: n.cfg.Data, Allow: func() error {
+		space := n.readDataSpace()
+		if space.free -= space.free / 3; space.short(n.cfg.Reserve) {
+			return eggs.E("", eggs.NoSpace, "node "+n.id.String()+" keeps the remaining space for log and state")
+		}
+		return nil
+	}}
 }

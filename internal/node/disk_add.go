@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -63,7 +64,7 @@ func (n *Node) tryAddDisk(ctx context.Context, r *wire.AddDisk, reply *wire.AddD
 	case reply.Disk.ReadOnly != "":
 		return cmp.Or(n.enrolDisk(ctx, facts, reply.Disk), addDiskError(path, eggs.BadDisk,
 			"the disk was added and can be read, but accepts no blocks: "+reply.Disk.ReadOnly))
-	case factOfDisk(facts, uint64(id)).GetRetired():
+	case clusterfacts.Disk(facts, uint64(id)).GetRetired():
 		reply.Warnings = append(reply.Warnings, fmt.Sprintf("disk %s is retired: its blocks can be read, but it "+
 			"gets no new ones", id))
 	}

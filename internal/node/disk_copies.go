@@ -8,6 +8,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -19,7 +21,7 @@ type clusterView struct {
 
 // addressOf returns the last known address of a node, or "".
 func (v *clusterView) addressOf(node eggs.NodeID) string {
-	return cmp.Or(v.member(node).GetAddress(), factOfNode(v.facts, node).GetAddress())
+	return cmp.Or(v.member(node).GetAddress(), clusterfacts.Node(v.facts, node).GetAddress())
 }
 
 func (v *clusterView) member(node eggs.NodeID) *wire.MemberStatus {
@@ -50,7 +52,7 @@ func (n *Node) findCopies(view *clusterView, found map[string]string) map[string
 	asked := map[uint64]*wire.NodeStatus{}
 	for path, text := range found {
 		id, _ := eggs.ParseNodeID(text)
-		f := factOfDisk(view.facts, uint64(id))
+		f := clusterfacts.Disk(view.facts, uint64(id))
 		if f == nil || f.Node == uint64(n.id) {
 			continue
 		}
@@ -102,7 +104,7 @@ func servedDisk(node *wire.NodeStatus, disk uint64) *wire.DiskStatus {
 
 func copyError(owner *wire.NodeStatus, d *wire.DiskStatus) error {
 	return fmt.Errorf("it is a copy of disk %s, which node %s at %s serves as %s", eggs.DiskID(d.Id),
-		shortNode(eggs.NodeID(owner.Id)), owner.Address, d.Path)
+		display.ShortID(owner.Id), owner.Address, d.Path)
 }
 
 // resolveDiskConflicts handles disks that another node serves too, because it opened a copy while this node was
@@ -150,7 +152,7 @@ func (n *Node) yieldDisks(other *wire.NodeStatus, reported map[uint64]bool) {
 			reported[d.Id] = true
 			n.events.add("error", fmt.Sprintf("node %s at %s has opened a copy of disk %s (%s); once it has stopped "+
 				"serving the copy, run 'eggs scrub /' to rebuild the blocks that were written there",
-				shortNode(eggs.NodeID(other.Id)), other.Address, eggs.DiskID(d.Id), d.Path))
+				display.ShortID(other.Id), other.Address, eggs.DiskID(d.Id), d.Path))
 		}
 	}
 }

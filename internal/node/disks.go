@@ -12,6 +12,8 @@ import (
 	"eggsfs/blockd"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -174,10 +176,10 @@ func (n *Node) announceDisk(id eggs.DiskID, path string) {
 // readOnlyProblems reports the read-only disks that are not retired.
 func readOnlyProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 	for _, d := range st.Disks {
-		if d.ReadOnly == "" || d.Error != "" || factOfDisk(st.Facts, d.Id).GetRetired() {
+		if d.ReadOnly == "" || d.Error != "" || clusterfacts.Disk(st.Facts, d.Id).GetRetired() {
 			continue
 		}
-		id, why := shortDisk(d.Id), client.PlainCause(d.ReadOnly)
+		id, why := display.ShortID(d.Id), client.PlainCause(d.ReadOnly)
 		all = append(all, &wire.Problem{
 			What: fmt.Sprintf("disk %s (%s) of node %s is read-only: %s", d.Path, id, me, why),
 			Doing: "its blocks are still read, but it takes no new ones and erases none; repair it and restart the " +

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"eggsfs/cdc"
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/raft/raftgroup"
@@ -78,7 +77,8 @@ func withDisks(t *testing.T, cfg Config) *Node {
 	t.Helper()
 	n, err := openDataDir(t, cfg)
 	require.NoError(t, err)
-	n.host, n.cdcState, n.router = &raftgroup.Host{}, cdc.NewMachine(), newRouter(n)
+	n.replicas = newReplicas()
+	n.replicas.host, n.router = &raftgroup.Host{}, newRouter(n)
 	require.NoError(t, errors.Join(n.findDisks(), n.openDisks(), n.rememberIDs()))
 	t.Cleanup(n.blocks.Close)
 	udp, err := n.cfg.Network.ListenPacket(n.Addr())

@@ -6,12 +6,18 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
 // enrolRetry is the time between attempts to be recorded as a member.
 const enrolRetry = 200 * time.Millisecond
+
+// enrolAtOnce is how many disks are recorded at the same time. Each costs a commit.
+const enrolAtOnce = 32
 
 // stayEnrolled enrols this node, and again after each call of enrolAgain.
 func (n *Node) stayEnrolled(ctx context.Context) {
@@ -101,9 +107,12 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 	if err := n.followVersion(facts); err != nil {
 		return err
 	}
-	if err := forEach(n.blocks.Disks(), func(d *wire.DiskStatus) error {
-		return n.enrolDisk(ctx, facts, d)
-	}); err != nil {
+	var disks errgroup.Group
+	disks.SetLimit(enrolAtOnce)
+	for _, d := range n.blocks.Disks() {
+		disks.Go(func() error { return n.enrolDisk(ctx, facts, d) })
+	}
+	if err := disks.Wait(); err != nil {
 		return err
 	}
 	domain := id.Domain
@@ -112,7 +121,7 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 	}
 	return n.record(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
 		Node: &wire.NodeFact{
-			Id: uint64(n.id), Address: id.advertised(), Domain: domain, Roles: id.Roles, Joined: int64(n.clock()),
+			Id: uint64(n.id), Address: id.advertised(), Domain: domain, Roles: id.Roles, Joined: int64(n.clock.Now()),
 			Protocol: announces(facts.Protocol), Host: hostName(),
 		},
 	}}})
@@ -120,7 +129,7 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 
 // removedFromCluster returns an error if this node was removed or declared lost, and nil if it is a member or may join.
 func (n *Node) removedFromCluster(facts *wire.Facts) error {
-	me := factOfNode(facts, n.id)
+	me := clusterfacts.Node(facts, n.id)
 	if me == nil || !me.Removed && !me.Lost {
 		return nil
 	}
@@ -147,7 +156,7 @@ const joinAsNewNode = "--join as a new node with another --data folder, and keep
 // serves it.
 func (n *Node) enrolDisk(ctx context.Context, facts *wire.Facts, d *wire.DiskStatus) error {
 	put := &wire.PutDisk{Disk: &wire.DiskFact{Id: d.Id, Node: uint64(n.id), Class: d.Class}}
-	f := factOfDisk(facts, d.Id)
+	f := clusterfacts.Disk(facts, d.Id)
 	switch {
 	case d.Id == 0 || d.Error != "":
 		return nil

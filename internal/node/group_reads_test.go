@@ -15,12 +15,12 @@ func TestHashGroupsEndsWithRequest(t *testing.T) {
 	q := &wire.HashGroups{}
 	for id := range eggs.Groups {
 		q.Groups = append(q.Groups, uint32(id))
-		q.Indexes = append(q.Indexes, n.host.Group(eggs.GroupID(id)).AppliedIndex())
+		q.Indexes = append(q.Indexes, n.replicas.Group(eggs.GroupID(id)).AppliedIndex())
 	}
 	body, err := q.MarshalVT()
 	require.NoError(t, err)
 	hashed := func(ctx context.Context) (groups int) {
-		require.NoError(t, n.hashGroups(ctx, body, nil, func(m wire.Message) error {
+		require.NoError(t, n.views.Hash(ctx, body, nil, func(m wire.Message) error {
 			if h := m.(*wire.GroupHash); h.Index == q.Indexes[h.Group] { // else it has applied more since
 				groups++
 			}

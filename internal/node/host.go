@@ -4,6 +4,7 @@ import (
 	"os"
 	"sync"
 
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -16,6 +17,6 @@ var hostName = sync.OnceValue(func() string {
 // lacksHostName reports whether the facts have this node without its host name. That is so if it enrolled before the
 // cluster had protocol 7.
 func (n *Node) lacksHostName(facts *wire.Facts) bool {
-	me := factOfNode(facts, n.id)
+	me := clusterfacts.Node(facts, n.id)
 	return me != nil && me.Host != hostName()
 }

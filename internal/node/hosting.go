@@ -5,17 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/node/placer"
 	"eggsfs/wire"
 )
+
+// dropCheckTime is how long the coordinator and the leaders may take to confirm that replicas can be deleted.
+const dropCheckTime = 4 * time.Second
 
 // hostGroups starts or drops replicas here, durably, for one caller at a time. Other requests go on meanwhile: a
 // replica may take seconds to close when other nodes do not answer.
 func (n *Node) hostGroups(ctx context.Context, r *wire.HostGroup) error {
 	select {
-	case n.hosting <- struct{}{}:
-		defer func() { <-n.hosting }()
+	case n.replicas.changing <- struct{}{}:
+		defer func() { <-n.replicas.changing }()
 	case <-ctx.Done():
 		return &eggs.Error{Op: "node.HostGroup", Kind: eggs.Busy, Err: ctx.Err()}
 	}
@@ -27,7 +33,7 @@ func (n *Node) hostGroups(ctx context.Context, r *wire.HostGroup) error {
 	defer resume()
 	gone := make([]int, 0, len(drop))
 	for _, g := range drop {
-		if err = n.dropGroup(eggs.GroupID(g)); err != nil && eggs.KindOf(err) != eggs.NotExist {
+		if err = n.replicas.drop(eggs.GroupID(g)); err != nil && eggs.KindOf(err) != eggs.NotExist {
 			break
 		}
 		gone, err = append(gone, g), nil
@@ -48,7 +54,7 @@ func (n *Node) toHost(r *wire.HostGroup, facts *wire.Facts) (add, drop []int, er
 	}
 	for _, g := range r.Groups {
 		g := int(g)
-		held, record := slices.Contains(n.identity.Groups, g), recordOf(facts, uint32(g))
+		held, record := slices.Contains(n.identity.Groups, g), clusterfacts.Group(facts, uint32(g))
 		switch {
 		case g >= eggs.Groups:
 			text := fmt.Sprintf("group %d: there are %d", g, eggs.Groups)
@@ -86,15 +92,6 @@ func (n *Node) rememberGroups(add, gone []int) error {
 	return n.identity.save(n.cfg.Data)
 }
 
-func (n *Node) dropGroup(g eggs.GroupID) error {
-	if g == eggs.CDCGroup {
-		n.cdc.Store(nil)
-	} else {
-		n.shards[g].Store(nil)
-	}
-	return n.host.Drop(g)
-}
-
 // releasable returns those of the groups whose replica this node may delete, and an error for the others. A request to
 // drop can arrive arbitrarily late, so the node relies on two current answers instead: neither the coordinator's record
 // nor the group's leader may name it as a member.
@@ -110,7 +107,7 @@ func (n *Node) releasable(ctx context.Context, groups []int) (free []int, resume
 	if len(groups) == 0 {
 		return nil, resume, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, placeAsk)
+	ctx, cancel := context.WithTimeout(ctx, dropCheckTime)
 	defer cancel()
 	facts, err := n.queryFacts(ctx)
 	if err != nil {
@@ -118,18 +115,19 @@ func (n *Node) releasable(ctx context.Context, groups []int) (free []int, resume
 	}
 	suspended := map[int]func(){}
 	for _, g := range groups {
-		switch here, r := n.host.Group(eggs.GroupID(g)), recordOf(facts, uint32(g)); {
-		case r == nil || names(r, uint64(n.id)):
-			refused = keptReplica(uint32(g), eggs.Stale, "the coordinator records this node as a member")
+		switch here, err := n.replicas.Group(eggs.GroupID(g)), placer.CheckUnrecorded(uint64(n.id), facts, uint32(g)); {
+		case err != nil:
+			refused = err
 		case here == nil: // an earlier call dropped it, and failed before it wrote node.json
 			free = append(free, g)
 		default:
 			suspended[g] = here.Suspend()
 		}
 	}
-	leaders := leaderViews(n.statuses(ctx, n.leadersOf(suspended)))
+	leaders := placer.AskLeaders(ctx, n.callNode, n.replicas.leadersOf(suspended))
 	for g, resumeOne := range suspended {
-		if err := checkRemoved(uint64(n.id), n.host.Group(eggs.GroupID(g)).Status(), leaders[uint32(g)]); err != nil {
+		replica := n.replicas.Group(eggs.GroupID(g)).Status()
+		if err := placer.CheckRemoved(uint64(n.id), replica, leaders[uint32(g)]); err != nil {
 			resumeOne()
 			refused = err
 			continue
@@ -137,32 +135,4 @@ func (n *Node) releasable(ctx context.Context, groups []int) (free []int, resume
 		free, resumes = append(free, g), append(resumes, resumeOne)
 	}
 	return free, resume, refused
-}
-
-// leadersOf returns the set of nodes that lead the groups, as far as this node knows.
-func (n *Node) leadersOf(groups map[int]func()) map[uint64]bool {
-	leaders, _ := n.host.Leaders()
-	nodes := map[uint64]bool{}
-	for g := range groups {
-		nodes[uint64(leaders[g])] = leaders[g] != 0
-	}
-	return nodes
-}
-
-// checkRemoved returns nil if a group's leader confirms that a node is not a member. The node's own replica can't
-// tell: it may have missed its removal or its promotion. leader is nil if no leader answered.
-func checkRemoved(node uint64, replica, leader *wire.GroupStatus) error {
-	switch {
-	case leader == nil || leader.Committed < replica.Committed: // the latter is deposed, or has just been elected
-		return keptReplica(replica.Group, eggs.Unavailable, "no current leader confirms that this node was removed")
-	case isMember(leader, node):
-		return keptReplica(replica.Group, eggs.Stale, "the group's leader has this node as a member")
-	}
-	return nil
-}
-
-func keptReplica(group uint32, kind eggs.Kind, why string) error {
-	return &eggs.Error{
-		Op: "node.DropReplica", Name: "group " + eggs.GroupID(group).String(), Kind: kind, Err: errors.New(why),
-	}
 }

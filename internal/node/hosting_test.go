@@ -40,10 +40,10 @@ func TestDropAsksLeader(t *testing.T) {
 	} {
 		require.NoError(t, n.record(t.Context(), r))
 	}
-	drop := &wire.HostGroup{Groups: []uint32{group}, Drop: true, Version: n.cdcState.Facts().Version}
+	drop := &wire.HostGroup{Groups: []uint32{group}, Drop: true, Version: n.replicas.cdcState.Facts().Version}
 	err := n.hostGroups(t.Context(), drop)
-	if eggs.KindOf(err) != eggs.Stale || n.host.Group(group) == nil || !slices.Contains(n.identity.Groups, group) {
-		t.Errorf("the only voter was asked to drop its replica: error %v, replica kept: %t", err, n.host.Group(group) != nil)
+	if eggs.KindOf(err) != eggs.Stale || n.replicas.Group(group) == nil || !slices.Contains(n.identity.Groups, group) {
+		t.Errorf("the only voter was asked to drop its replica: error %v, replica kept: %t", err, n.replicas.Group(group) != nil)
 	}
 }
 
@@ -52,10 +52,10 @@ func TestDropAsksLeader(t *testing.T) {
 func TestDroppedCoordinator(t *testing.T) {
 	n := startNode(t, Config{BlockServices: -1})
 	keyFor(t, n, auth.Client, "mount")
-	who := auth.Identity{Role: auth.Client, Key: auth.KeyID(n.cdcState.Keys()[0].Id), Name: "mount"}
+	who := auth.Identity{Role: auth.Client, Key: auth.KeyID(n.replicas.cdcState.Keys()[0].Id), Name: "mount"}
 	require.NoError(t, (&keyList{n: n}).admit(who))
 	before := n.router.Facts().Version
-	require.NoError(t, n.dropGroup(eggs.CDCGroup))
+	require.NoError(t, n.replicas.drop(eggs.CDCGroup))
 	if err := (&keyList{n: n}).admit(who); eggs.KindOf(err) != eggs.Unavailable {
 		t.Errorf("no coordinator can confirm the key: %v", err)
 	}

@@ -57,8 +57,8 @@ func (l *keyList) admit(who auth.Identity) error {
 	if who.Role == auth.Operator {
 		return nil
 	}
-	held := l.n.host.Group(eggs.CDCGroup) != nil // the list of a dropped replica misses later revocations
-	if f := factOfKey(l.n.cdcState.Keys(), who.Key); f != nil && (held || f.Revoked != 0) {
+	held := l.n.replicas.Group(eggs.CDCGroup) != nil // the list of a dropped replica misses later revocations
+	if f := factOfKey(l.n.replicas.cdcState.Keys(), who.Key); f != nil && (held || f.Revoked != 0) {
 		return keyError(who, f)
 	}
 	keys, err := l.ask(who.Key)
@@ -92,7 +92,7 @@ func (l *keyList) ask(key auth.KeyID) ([]*wire.KeyFact, error) {
 // watch ends the connections of keys that were revoked, until ctx ends.
 func (l *keyList) watch(ctx context.Context) {
 	for {
-		changed := l.n.cdcState.FactsChanged()
+		changed := l.n.replicas.cdcState.FactsChanged()
 		l.endRefused()
 		select {
 		case <-ctx.Done():
@@ -142,7 +142,7 @@ func (l *keyList) serveRaft(conn net.Conn, peer eggs.NodeID) {
 	l.mu.Lock()
 	l.rafts[conn] = struct{}{}
 	l.mu.Unlock()
-	l.n.host.Serve(conn, peer)
+	l.n.replicas.host.Serve(conn, peer)
 	l.mu.Lock()
 	delete(l.rafts, conn)
 	l.mu.Unlock()

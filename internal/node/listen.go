@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/authz"
+	"eggsfs/internal/node/views"
 	"eggsfs/wire"
 )
 
@@ -98,6 +99,10 @@ func (n *Node) serve() error {
 			}
 			return keys.admit(authz.PeerOf(conn))
 		},
+	})
+	n.views = views.NewServer(n.ctx, views.Config{
+		Replicas: n.replicas, Temp: n.tempConfig(),
+		ShortOfSpace: func() bool { return n.readDataSpace().short(n.cfg.Reserve) },
 	})
 	n.handle(n.rpc)
 	unary(n.rpc, wire.MethodRenewKey, keys.renew)

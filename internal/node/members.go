@@ -37,8 +37,8 @@ func (n *Node) watchMembers(ctx context.Context) {
 		}
 	})
 	for {
-		gossipChanged, groupsChanged := n.gossip.Changed(), n.host.Changed()
-		factsChanged := n.cdcState.FactsChanged()
+		gossipChanged, groupsChanged := n.gossip.Changed(), n.replicas.host.Changed()
+		factsChanged := n.replicas.cdcState.FactsChanged()
 		n.updateRaftPeers()
 		n.router.refresh()
 		facts := n.router.Facts()
@@ -62,7 +62,7 @@ func (n *Node) watchMembers(ctx context.Context) {
 }
 
 func (n *Node) askFacts(ctx context.Context) {
-	if g := n.host.Group(eggs.CDCGroup); g != nil {
+	if g := n.replicas.Group(eggs.CDCGroup); g != nil {
 		if st := g.Status(); (st.State == "leader" || st.State == "follower") && st.Leader != 0 {
 			return
 		}
@@ -112,17 +112,17 @@ func (n *Node) joinGossip(ctx context.Context) {
 // updateRaftPeers informs the Raft host which nodes to connect to, which should lead, and which seem dead.
 func (n *Node) updateRaftPeers() {
 	view, facts := n.gossip.View(), n.router.Facts()
-	in, addrs := meshInput(n.id, n.host, facts, view)
+	in, addrs := meshInput(n.id, n.replicas.host, facts, view)
 	n.rememberPeers(addrs)
 	n.rememberRetired(facts)
-	n.gossip.SetRoster(rosterOf(n.host, facts))
+	n.gossip.SetRoster(rosterOf(n.replicas.host, facts))
 	// A new node, at version 0, needs no relay frames yet: it learns the leaders as it connects, and from nodes that
 	// dial all others.
 	if v := n.version.Load(); v > 0 && v < wire.LargeClusterVersion {
-		n.host.SetPeers(slices.Collect(maps.Keys(addrs)))
+		n.replicas.host.SetPeers(slices.Collect(maps.Keys(addrs)))
 	} else {
 		plan := mesh.New(in)
-		n.host.SetMesh(raftgroup.Mesh{Peers: plan.Peers, Witnesses: plan.Witnesses, Relays: plan.Relays})
+		n.replicas.host.SetMesh(raftgroup.Mesh{Peers: plan.Peers, Witnesses: plan.Witnesses, Relays: plan.Relays})
 	}
 	prefer := make([]eggs.NodeID, eggs.Groups)
 	for _, g := range facts.GetGroups() {
@@ -130,10 +130,10 @@ func (n *Node) updateRaftPeers() {
 			prefer[g.Group] = eggs.NodeID(g.Leader)
 		}
 	}
-	n.host.Prefer(prefer)
+	n.replicas.host.Prefer(prefer)
 	for _, nv := range view.Nodes {
 		if nv.ID != n.id {
-			n.host.Hint(nv.ID, nv.State == gossip.Dead)
+			n.replicas.host.Hint(nv.ID, nv.State == gossip.Dead)
 		}
 	}
 }
@@ -188,7 +188,7 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 	n.mu.Lock()
 	info := gossip.NodeInfo{
 		ID: n.id, Addr: n.identity.advertised(), Domain: n.identity.Domain, Roles: n.identity.Roles,
-		Version: eggs.BuildVersion, Clock: n.clock(), Start: n.start, Epoch: n.identity.Epoch,
+		Version: eggs.BuildVersion, Clock: n.clock.Now(), Start: n.start, Epoch: n.identity.Epoch,
 	}
 	if r := n.dataSpace.Load(); r != nil {
 		info.Short, info.Full = r.short(n.cfg.Reserve), len(r.oversized) > 0
@@ -211,4 +211,14 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 		info.Disks = append(info.Disks, diskInfo(n.blocks, d))
 	}
 	return info
+}
+
+// aliveNodes returns which nodes are alive according to the routes. This one always is.
+func (n *Node) aliveNodes() map[uint64]bool {
+	alive := map[uint64]bool{}
+	for _, x := range n.router.Routes().GetNodes() {
+		alive[x.Id] = x.Alive
+	}
+	alive[uint64(n.id)] = true
+	return alive
 }

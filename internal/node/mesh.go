@@ -1,8 +1,12 @@
 package node
 
 import (
+	"cmp"
+	"context"
+
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/node/clock"
 	"eggsfs/internal/raft/mesh"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/wire"
@@ -48,4 +52,23 @@ func rosterOf(host *raftgroup.Host, facts *wire.Facts) gossip.Roster {
 		r.Decides = g.Leads()
 	}
 	return r
+}
+
+// watchClocks compares this node's clock with those that the mesh names.
+func (n *Node) watchClocks(ctx context.Context) {
+	n.clock.Watch(ctx, clock.Cluster{
+		Groups: n.replicas.host,
+		Plan: func() mesh.Plan {
+			in, _ := meshInput(n.id, n.replicas.host, n.router.Facts(), n.gossip.View())
+			return mesh.New(in)
+		},
+		Ping: func(ctx context.Context, to eggs.NodeID) (*wire.Pong, error) {
+			m, err := n.client.CallNode(ctx, to, wire.MethodPing, &wire.Ping{},
+				func() wire.Message { return &wire.Pong{} })
+			if pong, ok := m.(*wire.Pong); ok && err == nil {
+				return pong, nil
+			}
+			return nil, cmp.Or[error](err, eggs.Invalid)
+		},
+	})
 }

@@ -16,8 +16,7 @@ func (r reporter) Measure(to metrics.Sink) {
 }
 
 func (n *Node) measureSelf(to metrics.Sink) {
-	v := n.clockVerdict()
-	to.Value(metrics.ClockWrong, metrics.Truth(v.off || v.unsure))
+	to.Value(metrics.ClockWrong, metrics.Truth(n.clock.Verdict().Wrong()))
 	if at := n.dataSpace.Load(); at != nil {
 		to.Value(metrics.DataFree, float64(at.free))
 		to.Value(metrics.DataShort, metrics.Truth(at.problem("", "", n.cfg.Reserve) != nil))

@@ -22,7 +22,7 @@ type minutes struct {
 // watchMinutes ends each minute when it is over.
 func (n *Node) watchMinutes(ctx context.Context) {
 	for {
-		now := n.clock().Std()
+		now := n.clock.Now().Std()
 		n.lastMinutes(now)
 		select {
 		case <-ctx.Done():

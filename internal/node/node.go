@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"eggsfs/blockd"
-	"eggsfs/cdc"
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/gossip"
@@ -20,11 +19,10 @@ import (
 	"eggsfs/internal/maintenance/relocate"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/model/lease"
 	"eggsfs/internal/model/safety"
+	"eggsfs/internal/node/clock"
+	"eggsfs/internal/node/views"
 	"eggsfs/internal/node/web"
-	"eggsfs/internal/raft/raftgroup"
-	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
@@ -51,32 +49,26 @@ type Node struct {
 	disksMu sync.Mutex       // held while disks are opened after the start; guards copies
 	copies  map[string]error // by path: disks that another node serves
 
-	listener    *wire.Listener
-	udp         net.PacketConn
-	host        *raftgroup.Host
-	shards      [eggs.Shards]atomic.Pointer[raftshard.Shard]
-	cdcState    *cdc.Machine
-	cdc         atomic.Pointer[cdc.CDC]
-	blocks      *blockd.Server
-	gossip      *gossip.Gossip
-	router      *router
-	client      *client.Client
-	rpc         *wire.Server
-	handover    func(context.Context) error // moves leaderships to other nodes; nil before the groups are open
-	readers     chan struct{}               // holds a token for each group that is being read through
-	pinnedViews pinnedViews
-	holders     lease.Streams // of leases
-	hosting     chan struct{} // holds a token while replicas come or go
-	web         *web.Server
-	backups     *backup.Scheduler // nil without automatic backups
-	repair      repairParts
-	searcher    *relocate.Searcher // nil unless the cluster was restored
-	safety      *safety.Monitor
-	usage       atomic.Pointer[usage.Reporter]
-	requests    requests
-	minutes     minutes
-	commits     commitStats  // of entries that this node proposed
-	clients     atomic.Int64 // that follow the routes here
+	listener *wire.Listener
+	udp      net.PacketConn
+	replicas *replicas
+	blocks   *blockd.Server
+	gossip   *gossip.Gossip
+	router   *router
+	client   *client.Client
+	rpc      *wire.Server
+	handover func(context.Context) error // moves leaderships to other nodes; nil before the groups are open
+	views    *views.Server
+	web      *web.Server
+	backups  *backup.Scheduler // nil without automatic backups
+	repair   repairParts
+	searcher *relocate.Searcher // nil unless the cluster was restored
+	safety   *safety.Monitor
+	usage    atomic.Pointer[usage.Reporter]
+	requests requests
+	minutes  minutes
+	commits  commitStats  // of entries that this node proposed
+	clients  atomic.Int64 // that follow the routes here
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -90,7 +82,7 @@ type Node struct {
 	reenrol   chan struct{}          // holds a token when the facts about this node must be recorded again
 	refused   atomic.Pointer[string] // why enrolment is refused
 	dataSpace atomic.Pointer[dataSpace]
-	clocks    clocks
+	clock     *clock.Clock
 	ready     chan struct{}
 	isReady   atomic.Bool
 }
@@ -111,11 +103,10 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, started: time.Now(), events: newEvents(cfg.Logger),
-		readers: make(chan struct{}, maxReaders), hosting: make(chan struct{}, 1),
-		ready: make(chan struct{}), serving: make(chan struct{}), failed: make(chan error, 1),
+		replicas: newReplicas(),
+		ready:    make(chan struct{}), serving: make(chan struct{}), failed: make(chan error, 1),
 		reenrol: make(chan struct{}, 1),
 	}
-	n.openClocks()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	stop := context.AfterFunc(ctx, n.cancel)
 	for _, step := range []func() error{
@@ -159,7 +150,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.background(n.repair.scheduler.Run)
 		n.background(n.upgradeParity)
 		n.background(n.scrub)
-		n.background(n.retire)
+		n.background(n.retireDisks)
 		n.background(n.runBackups)
 	}
 	if n.searcher != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -95,5 +96,26 @@ func stopReportsHandover(t *testing.T) {
 			t.Errorf("%s: the node is not closed", c.say)
 		}
 		cancel()
+	}
+}
+
+// TestRemovedFromCluster: a node that was removed or declared lost gets an error that says how to come back. Others
+// get none.
+func TestRemovedFromCluster(t *testing.T) {
+	n := &Node{id: 5}
+	for _, c := range []struct {
+		fact *wire.NodeFact
+		want string
+	}{
+		{&wire.NodeFact{Id: 5}, ""},
+		{&wire.NodeFact{Id: 6, Removed: true}, ""},
+		{&wire.NodeFact{Id: 5, Lost: true}, "declared lost"},
+		{&wire.NodeFact{Id: 5, Lost: true, Removed: true}, "removed from the cluster"},
+	} {
+		err := n.removedFromCluster(&wire.Facts{Nodes: []*wire.NodeFact{c.fact}})
+		if (err != nil) != (c.want != "") || err != nil && (!strings.Contains(err.Error(), c.want) ||
+			!strings.Contains(err.Error(), "--join") || eggs.KindOf(err) != eggs.Permission) {
+			t.Errorf("%v: %v", c.fact, err)
+		}
 	}
 }

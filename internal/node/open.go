@@ -35,7 +35,7 @@ func (n *Node) openGroups() error {
 	if err != nil {
 		return err
 	}
-	n.host, n.handover = host, host.Handover
+	n.replicas.host, n.handover = host, host.Handover
 	n.onClose(func() {
 		if err := host.Close(); err != nil {
 			n.log.Error("closing the groups", "err", err)
@@ -62,26 +62,26 @@ func (n *Node) addGroups(groups []int) error {
 	machines, shards := map[eggs.GroupID]statestore.Machine{}, map[eggs.ShardID]*raftshard.Machine{}
 	for _, g := range groups {
 		if id := eggs.GroupID(g); id == eggs.CDCGroup {
-			machines[id] = n.cdcState
+			machines[id] = n.replicas.cdcState
 		} else {
 			shards[eggs.ShardID(id)] = raftshard.NewMachine(eggs.ShardID(id), n.key)
 			machines[id] = shards[eggs.ShardID(id)]
 		}
 	}
-	if err := n.host.AddAll(machines); err != nil {
+	if err := n.replicas.host.AddAll(machines); err != nil {
 		return err
 	}
 	for shard, m := range shards {
-		n.shards[shard].Store(raftshard.New(raftshard.Config{
-			Shard: shard, Group: n.host.Group(shard.Group()), Machine: m, Key: n.key, Blocks: n.router,
-			Clock: n.clock, Logger: n.log, Version: n.writes, Holders: &n.holders, Topology: n.router.Topology,
-			Writable: n.router.Writable,
+		n.replicas.shards[shard].Store(raftshard.New(raftshard.Config{
+			Shard: shard, Group: n.replicas.Group(shard.Group()), Machine: m, Key: n.key, Blocks: n.router,
+			Clock: n.clock.Now, Logger: n.log, Version: n.writes, Holders: &n.replicas.holders,
+			Topology: n.router.Topology, Writable: n.router.Writable,
 		}))
 	}
 	if machines[eggs.CDCGroup] != nil {
-		g := n.host.Group(eggs.CDCGroup)
-		n.cdc.Store(cdc.New(cdc.Config{
-			Group: g, Machine: n.cdcState, Shards: n.client.Fenced(), Clock: n.clock, Logger: n.log,
+		g := n.replicas.Group(eggs.CDCGroup)
+		n.replicas.cdc.Store(cdc.New(cdc.Config{
+			Group: g, Machine: n.replicas.cdcState, Shards: n.client.Fenced(), Clock: n.clock.Now, Logger: n.log,
 			Policies: n.client.FreshPolicies,
 		}))
 		g.OnLead(n.placeReplicas)
@@ -111,7 +111,8 @@ func (n *Node) openGossip() error {
 	n.gossip, err = gossip.Open(gossip.Config{
 		Node: n.id, Cluster: n.identity.cluster(), Advertise: n.identity.advertised(), Keys: n.key.GossipKeys(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNGossip) },
-		UDP:  n.udp, Self: n.nodeInfo, Clock: n.clock, SameID: n.suspects.announced, Logger: n.log, Seeds: n.cfg.Join,
+		UDP:  n.udp, Self: n.nodeInfo, Clock: n.clock.Now, SameID: n.suspects.announced, Logger: n.log,
+		Seeds: n.cfg.Join,
 	})
 	if err != nil {
 		return err
@@ -123,7 +124,6 @@ func (n *Node) openGossip() error {
 
 // openClient makes this node's own client. Requests to the node itself do not use the network.
 func (n *Node) openClient() error {
-	n.cdcState = cdc.NewMachine()
 	n.router = newRouter(n)
 	var err error
 	n.client, err = client.New(client.Options{

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -24,7 +26,7 @@ func (n *Node) Waiting() string { return n.waiting() }
 
 func (n *Node) waiting() string {
 	facts := n.router.Facts()
-	me := factOfNode(facts, n.id)
+	me := clusterfacts.Node(facts, n.id)
 	if !n.enrolled.Load() {
 		if why := n.noMajority(facts); why != "" {
 			if p := n.movedProblem(); p != nil {
@@ -72,11 +74,11 @@ func (n *Node) noMajority(facts *wire.Facts) string {
 			voters = g.Voters
 		}
 	}
-	if here := n.host.Group(eggs.CDCGroup); here != nil { // the facts may be old while there is no leader
+	if here := n.replicas.Group(eggs.CDCGroup); here != nil { // the facts may be old while there is no leader
 		voters = here.Status().Voters
 	}
 	return missing(voters, n.aliveNodes(), func(v uint64) string {
-		return cmp.Or(n.addrOf(eggs.NodeID(v)), shortNode(eggs.NodeID(v)))
+		return cmp.Or(n.addrOf(eggs.NodeID(v)), display.ShortID(v))
 	})
 }
 
@@ -90,7 +92,7 @@ func (n *Node) movedProblem() *wire.Problem {
 		return nil
 	}
 	return &wire.Problem{
-		Unavailable: true, What: fmt.Sprintf("node %s has moved from %s to %s", shortNode(n.id), from, to),
+		Unavailable: true, What: fmt.Sprintf("node %s has moved from %s to %s", display.ShortID(n.id), from, to),
 		Doing: "if the others have new addresses too, restart it with those in --join",
 	}
 }
@@ -156,7 +158,7 @@ func (n *Node) waitingFor(g *wire.PutReplicas) string {
 		if v != uint64(n.id) {
 			continue
 		}
-		here := n.host.Group(id)
+		here := n.replicas.Group(id)
 		if here == nil {
 			return fmt.Sprintf("group %s has this node as a voter, but its replica is missing", id)
 		}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
@@ -252,7 +253,7 @@ func (n *Node) seed(from io.Reader, gen cdc.Generation) (*Restored, error) {
 func (n *Node) seedGroup(
 	s *raftgroup.Seed, g eggs.GroupID, gen cdc.Generation, in *backup.Reader, out *Restored,
 ) error {
-	now := n.clock()
+	now := eggs.TimeOf(time.Now())
 	next := raftshard.Revived(eggs.ShardID(g), now, in.Next)
 	if g == eggs.CDCGroup {
 		gen.First = &wire.NodeFact{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/relocate"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
@@ -15,17 +16,17 @@ func (n *Node) openSearcher() error {
 		return nil
 	}
 	n.searcher = relocate.NewSearcher(relocate.Config{
-		Client: n.client, Leads: n.leads, Facts: n.router.Facts, Held: func() bool { return isHeld(n) },
-		Temp: tempConfig(n), Logger: n.log, Event: n.events.add,
+		Client: n.client, Leads: n.replicas.leads, Facts: n.router.Facts, Held: func() bool { return isHeld(n) },
+		Temp: n.tempConfig(), Logger: n.log, Event: n.events.add,
 		Search: func(s eggs.ShardID) *wire.BlockSearch {
-			if shard := n.shards[s].Load(); shard != nil {
+			if shard := n.replicas.hosted(s); shard != nil {
 				return shard.Search()
 			}
 			return nil
 		},
 		OwnDisks: func() (own []uint64) {
 			for _, d := range n.blocks.Disks() {
-				if d.Error == "" && !factOfDisk(n.router.Facts(), d.Id).GetRetired() {
+				if d.Error == "" && !clusterfacts.Disk(n.router.Facts(), d.Id).GetRetired() {
 					own = append(own, d.Id)
 				}
 			}

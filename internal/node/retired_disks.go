@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -23,7 +24,7 @@ func (n *Node) rememberRetired(facts *wire.Facts) {
 		if err != nil || d.Retired {
 			continue
 		}
-		if f := factOfDisk(facts, uint64(id)); f != nil && f.Retired {
+		if f := clusterfacts.Disk(facts, uint64(id)); f != nil && f.Retired {
 			d.Retired, changed = true, true
 		}
 	}

@@ -43,7 +43,7 @@ func (r *router) Facts() *wire.Facts {
 	r.mu.Lock()
 	asked := r.facts
 	r.mu.Unlock()
-	if here := r.n.cdcState.Facts(); here.Version >= asked.GetVersion() {
+	if here := r.n.replicas.cdcState.Facts(); here.Version >= asked.GetVersion() {
 		return here
 	}
 	return asked
@@ -62,9 +62,9 @@ func (r *router) refresh() {
 	r.building.Lock()
 	defer r.building.Unlock()
 	n := r.n
-	leaders, terms := n.host.Leaders()
+	leaders, terms := n.replicas.host.Leaders()
 	r.Update(r.builder.build(routeSources{
 		cluster: n.identity.cluster(), key: n.key.Signs(), view: n.gossip.View(), facts: r.Facts(),
-		down: n.host.Down(), leaders: leaders, terms: terms,
+		down: n.replicas.host.Down(), leaders: leaders, terms: terms,
 	}), time.Now())
 }

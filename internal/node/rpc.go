@@ -90,10 +90,10 @@ func (n *Node) handle(s *wire.Server) {
 	unary(s, wire.MethodListClients, n.listClients)
 	s.HandleStream(wire.MethodWatchRoutes, n.watchRoutes)
 	s.HandleStream(wire.MethodWatchRecalls, n.watchRecalls)
-	s.HandleStream(wire.MethodHoldViews, n.pinViews)
-	s.HandleStream(wire.MethodSurveyGroup, n.surveyGroup)
-	s.HandleStream(wire.MethodCopyGroup, n.copyGroup)
-	s.HandleStream(wire.MethodHashGroups, n.hashGroups)
+	s.HandleStream(wire.MethodHoldViews, n.views.Hold)
+	s.HandleStream(wire.MethodSurveyGroup, n.views.Survey)
+	s.HandleStream(wire.MethodCopyGroup, n.views.Copy)
+	s.HandleStream(wire.MethodHashGroups, n.views.Hash)
 }
 
 // own answers a request of the node's own client, without the network. Until the node is ready, that client retries
@@ -120,7 +120,7 @@ func (n *Node) local(ctx context.Context, m wire.Method, req wire.Message) (wire
 func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error) {
 	switch r := req.(type) {
 	case *wire.ShardRequest:
-		s, err := n.shard(r.Shard)
+		s, err := n.replicas.shard(r.Shard)
 		if err != nil {
 			return nil, err
 		}
@@ -129,24 +129,24 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		}
 		return answered(s.Do(ctx, r))
 	case *wire.ShardQuery:
-		s, err := n.shard(r.Shard)
+		s, err := n.replicas.shard(r.Shard)
 		if err != nil {
 			return nil, err
 		}
 		return answered(s.Query(ctx, r))
 	case *wire.CdcRequest:
-		c := n.cdc.Load()
+		c := n.replicas.cdc.Load()
 		if c == nil {
-			return nil, n.notHere(eggs.CDCGroup)
+			return nil, n.replicas.NotHere(eggs.CDCGroup)
 		}
 		if err := n.refuseWithoutSpace(eggs.CDCGroup, r.GetMkdir() != nil); err != nil {
 			return answered(c.Reject(ctx, r, err))
 		}
 		return answered(c.Do(ctx, r))
 	case *wire.CdcQuery:
-		c := n.cdc.Load()
+		c := n.replicas.cdc.Load()
 		if c == nil {
-			return nil, n.notHere(eggs.CDCGroup)
+			return nil, n.replicas.NotHere(eggs.CDCGroup)
 		}
 		a, err := c.Query(ctx, r)
 		if err != nil {
@@ -155,29 +155,29 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		a.Facts, a.FactsDelta = n.router.served.Answer(r.GetGetFacts(), a.Facts)
 		return a, nil
 	case *wire.Quiet:
-		c := n.cdc.Load()
+		c := n.replicas.cdc.Load()
 		if c == nil {
-			return nil, n.notHere(eggs.CDCGroup)
+			return nil, n.replicas.NotHere(eggs.CDCGroup)
 		}
 		return answered(c.PauseTransactions(ctx, r))
 	case *wire.EraseLeaked:
-		s, err := n.shard(r.Shard)
+		s, err := n.replicas.shard(r.Shard)
 		if err != nil {
 			return nil, err
 		}
 		return answered(s.EraseLeaked(ctx, r))
 	case *wire.KeepLeases:
-		return raftshard.KeepLeases(ctx, r, func(id eggs.ShardID) *raftshard.Shard { return n.shards[id].Load() }), nil
+		return raftshard.KeepLeases(ctx, r, n.replicas.hosted), nil
 	case *wire.Heartbeat:
-		return raftshard.Heartbeat(ctx, r, func(id eggs.ShardID) *raftshard.Shard { return n.shards[id].Load() }), nil
+		return raftshard.Heartbeat(ctx, r, n.replicas.hosted), nil
 	case *wire.GetNodeStatus:
 		return statusFor(n, r), nil
 	case *wire.HostGroup:
 		return &wire.HostGroupReply{Error: wire.ErrorOf(n.hostGroups(ctx, r))}, nil
 	case *wire.ChangeMembers:
-		return &wire.ChangeMembersReply{Error: wire.ErrorOf(n.changeMembers(ctx, r))}, nil
+		return &wire.ChangeMembersReply{Error: wire.ErrorOf(n.replicas.changeMembers(ctx, r))}, nil
 	case *wire.Ping:
-		return n.pong(), nil
+		return n.clock.Pong(), nil
 	}
 	return nil, eggs.E("node.Serve", eggs.Unsupported, fmt.Sprint(m))
 }
@@ -188,25 +188,6 @@ func answered[T any, P decoded[T]](reply P, err error) (wire.Message, error) {
 		return nil, err
 	}
 	return reply, nil
-}
-
-func (n *Node) shard(id uint32) (*raftshard.Shard, error) {
-	if id >= eggs.Shards {
-		return nil, eggs.E("node.Serve", eggs.Invalid, fmt.Sprintf("shard %d: there are %d", id, eggs.Shards))
-	}
-	if s := n.shards[id].Load(); s != nil {
-		return s, nil
-	}
-	return nil, n.notHere(eggs.GroupID(id))
-}
-
-// notHere returns the error for a group without a replica here. It names the leader, if that is known.
-func (n *Node) notHere(g eggs.GroupID) error {
-	e := &eggs.Error{Op: "node.Serve", Name: "group " + g.String(), Kind: eggs.NotLeader}
-	if leaders, _ := n.host.Leaders(); int(g) < len(leaders) {
-		e.Node = leaders[g]
-	}
-	return e
 }
 
 // watchRoutes sends the routes, and again whenever they change.
@@ -241,25 +222,5 @@ func (n *Node) watchRecalls(ctx context.Context, body []byte, _ *wire.Hello, sen
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.WatchRecalls", Kind: eggs.Invalid, Err: err}
 	}
-	return n.holders.Serve(ctx, q.Holder, send)
-}
-
-// changeMembers changes the members of a group that this node leads.
-func (n *Node) changeMembers(ctx context.Context, r *wire.ChangeMembers) error {
-	g := n.host.Group(eggs.GroupID(r.Group))
-	if g == nil {
-		return n.notHere(eggs.GroupID(r.Group))
-	}
-	to := eggs.NodeID(r.Node)
-	switch r.Change {
-	case wire.ChangeMembers_ADD_LEARNER:
-		return g.AddLearner(ctx, to)
-	case wire.ChangeMembers_PROMOTE:
-		return g.Promote(ctx, to)
-	case wire.ChangeMembers_REMOVE:
-		return g.Remove(ctx, to)
-	case wire.ChangeMembers_TRANSFER:
-		return g.Transfer(ctx, to)
-	}
-	return eggs.E("node.ChangeMembers", eggs.Invalid, fmt.Sprintf("change %d", r.Change))
+	return n.replicas.holders.Serve(ctx, q.Holder, send)
 }

@@ -33,8 +33,8 @@ type ledShards struct{ n *Node }
 func (s ledShards) Topology() safety.Topology { return s.n.router.Topology() }
 
 func (s ledShards) CountSafety(id eggs.ShardID, q *wire.CountSafety) *wire.SafetyPage {
-	shard := s.n.shards[id].Load()
-	if shard == nil || !s.n.leads(id) || s.n.writes() < wire.SafetyVersion {
+	shard := s.n.replicas.hosted(id)
+	if shard == nil || !s.n.replicas.leads(id) || s.n.writes() < wire.SafetyVersion {
 		return nil
 	}
 	return shard.CountSafety(q)
@@ -52,8 +52,8 @@ func (n *Node) fileSafety() *wire.Safety {
 	}
 	// A report moves from a shard to the scheduler, then into the shard's index. Reading in that order can't miss it.
 	pending := uint64(0)
-	for i := range n.shards {
-		if shard := n.shards[i].Load(); shard != nil {
+	for i := range n.replicas.shards {
+		if shard := n.replicas.shards[i].Load(); shard != nil {
 			pending += shard.Reported()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/blockd"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -27,7 +28,7 @@ func lossProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 			continue
 		}
 		p := &wire.Problem{
-			What:  fmt.Sprintf("disk %s (%s) of node %s has lost blocks", d.Path, shortDisk(d.Id), me),
+			What:  fmt.Sprintf("disk %s (%s) of node %s has lost blocks", d.Path, display.ShortID(d.Id), me),
 			Doing: "the node finds the files that had them, and they are rebuilt from parity",
 		}
 		switch {
@@ -46,7 +47,7 @@ func scrubProblems(me string, st *wire.NodeStatus, rate int64) []*wire.Problem {
 	var worst *wire.DiskStatus
 	count := 0
 	for _, d := range st.Disks {
-		if d.Scrub.GetOverdue() && !factOfDisk(st.Facts, d.Id).GetRetired() {
+		if d.Scrub.GetOverdue() && !clusterfacts.Disk(st.Facts, d.Id).GetRetired() {
 			if count++; worst == nil || d.Scrub.OldestNs > worst.Scrub.OldestNs {
 				worst = d
 			}

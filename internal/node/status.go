@@ -10,8 +10,11 @@ import (
 	"syscall"
 	"time"
 
+	"eggsfs/cdc"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/node/placer"
 	"eggsfs/wire"
 )
 
@@ -27,7 +30,7 @@ func (r reporter) ClusterStatus(ctx context.Context) (*client.ClusterStatus, err
 func (r reporter) Waiting() string { return r.n.waiting() }
 
 func (r reporter) Group(id eggs.GroupID) (s *wire.GroupStatus, hash, index uint64) {
-	g := r.n.host.Group(id)
+	g := r.n.replicas.Group(id)
 	if g == nil {
 		return nil, 0, 0
 	}
@@ -43,7 +46,7 @@ func statusFor(n *Node, q *wire.GetNodeStatus) *wire.NodeStatus {
 		return st
 	}
 	st := &wire.NodeStatus{Id: uint64(n.id), Cluster: n.router.Routes().Cluster}
-	for _, g := range n.host.Groups() {
+	for _, g := range n.replicas.host.Groups() {
 		st.Groups = append(st.Groups, g.Status())
 	}
 	return st
@@ -58,16 +61,16 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 		Id: uint64(n.id), Address: id.advertised(), Version: eggs.BuildVersion, Started: n.started.UnixNano(),
 		Ready: n.isReady.Load(), Events: n.events.all(), Cluster: uint64(id.cluster()), Domain: id.Domain,
 		Http: n.WebAddr(), Memory: resident(), CpuSeconds: cpuSeconds(), Disks: n.blocks.Disks(),
-		Host: hostName(), Facts: n.router.Facts(), Minutes: n.lastMinutes(n.clock().Std()),
+		Host: hostName(), Facts: n.router.Facts(), Minutes: n.lastMinutes(n.clock.Now().Std()),
 	}
 	st.Disks = append(st.Disks, id.absentDisks(n.id, st.Disks, st.Facts)...)
 	for s := range eggs.Shards {
-		if shard := n.shards[s].Load(); shard != nil && n.leads(eggs.ShardID(s)) {
+		if shard := n.replicas.shards[s].Load(); shard != nil && n.replicas.leads(eggs.ShardID(s)) {
 			st.NarrowSpans += shard.Narrow()
 		}
 	}
 	st.Safety, st.Rebalance = n.fileSafety(), n.repair.scheduler.RebalanceStatus()
-	for _, g := range n.host.Groups() {
+	for _, g := range n.replicas.host.Groups() {
 		st.Groups = append(st.Groups, g.Status())
 	}
 	for _, nv := range n.gossip.View().Nodes {
@@ -80,20 +83,15 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 		d.Node = uint64(n.id)
 	}
 	n.addWork(st)
-	if c := n.cdc.Load(); c != nil {
-		if g := n.host.Group(eggs.CDCGroup); g != nil && g.Leads() {
-			st.Cdc = n.cdcStat(c)
-		}
+	if c := n.replicas.cdc.Load(); c != nil && n.replicas.leadsCDC() {
+		st.Cdc = n.cdcStat(c)
 	}
 	st.Lineage, st.Backup = id.Lineage.message(), n.backupStatus()
 	st.Problems = n.problems(st)
 	return st
 }
 
-func (n *Node) cdcStat(c interface {
-	Query(context.Context, *wire.CdcQuery) (*wire.CdcAnswer, error)
-},
-) *wire.CdcStatAnswer {
+func (n *Node) cdcStat(c *cdc.CDC) *wire.CdcStatAnswer {
 	ctx, cancel := context.WithTimeout(n.ctx, time.Second)
 	defer cancel()
 	a, err := c.Query(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_CdcStat{CdcStat: &wire.CdcStat{}}})
@@ -127,7 +125,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	default:
 		all = append(all, &wire.Problem{What: fmt.Sprintf("node %s is not ready: %s", me, why)})
 	}
-	if p := n.timeProblem(); p != nil {
+	if p := n.clock.Problem(n.replicas.ledTimes()); p != nil {
 		all = append(all, p)
 	}
 	if r := n.dataSpace.Load(); r != nil {
@@ -136,7 +134,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 		}
 	}
 	for _, d := range st.Disks {
-		if f := factOfDisk(st.Facts, d.Id); f != nil && f.Retired && d.Error == "" &&
+		if f := clusterfacts.Disk(st.Facts, d.Id); f != nil && f.Retired && d.Error == "" &&
 			!strings.HasPrefix(f.Why, "asked for") {
 			all = append(all, &wire.Problem{
 				What: fmt.Sprintf("disk %s of node %s was retired (%s) and takes no new blocks", d.Path, me, f.Why),
@@ -157,8 +155,8 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	all = append(all, lossProblems(me, st)...)
 	all = append(all, inodeProblems(me, st.Disks)...)
 	all = append(all, scrubProblems(me, st, n.cfg.ScrubRate)...)
-	all = append(all, n.downProblems()...)
-	all = append(all, placementProblems(n.router.Facts(), n.aliveNodes())...)
+	all = append(all, placer.DownProblems(n.router.Facts(), n.gossip.View())...)
+	all = append(all, placer.Problems(n.router.Facts(), n.aliveNodes())...)
 	return all
 }
 
@@ -170,7 +168,7 @@ func (id *identity) absentDisks(me eggs.NodeID, served []*wire.DiskStatus, facts
 		if err != nil || slices.ContainsFunc(served, func(s *wire.DiskStatus) bool { return s.Id == uint64(n) }) {
 			continue
 		}
-		if f := factOfDisk(facts, uint64(n)); f == nil || f.Retired || f.Node != uint64(me) {
+		if f := clusterfacts.Disk(facts, uint64(n)); f == nil || f.Retired || f.Node != uint64(me) {
 			continue
 		}
 		all = append(all, &wire.DiskStatus{

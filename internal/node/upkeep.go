@@ -17,25 +17,19 @@ import (
 // Upkeep, the background maintenance, is garbage collection, usage reports, repair and scrubbing. Only a shard's leader
 // does them for the shard, so they run on every node, whatever its roles.
 
-// leads reports whether this node leads a shard's group, as far as it knows.
-func (n *Node) leads(s eggs.ShardID) bool {
-	g := n.host.Group(s.Group())
-	return g != nil && g.Leads()
-}
-
 // isHeld reports whether the cluster was restored and the operator has not confirmed that yet. A node of a restored
 // cluster assumes so until it has the facts.
 func isHeld(n *Node) bool {
 	f := n.router.Facts()
-	return n.identity.Lineage != nil && f.GetCluster() == 0 || safety.HeldUntil(f, n.clock()) != 0
+	return n.identity.Lineage != nil && f.GetCluster() == 0 || safety.HeldUntil(f, n.clock.Now()) != 0
 }
 
 // collect runs the collector on the shards that this node leads.
 func (n *Node) collect(ctx context.Context) {
 	gc.NewCollector(gc.Config{
 		Client: n.client, Interval: n.cfg.GCInterval, Logger: n.log, Event: n.events.add,
-		Leads: func(s eggs.ShardID) bool { return n.leads(s) && !n.clockVerdict().pauses() && !isHeld(n) },
-		Facts: n.router.Facts, Clock: n.clock,
+		Leads: func(s eggs.ShardID) bool { return n.replicas.leads(s) && !n.clock.Verdict().Pauses() && !isHeld(n) },
+		Facts: n.router.Facts, Clock: n.clock.Now,
 	}).Run(ctx)
 }
 
@@ -44,8 +38,8 @@ func (n *Node) reportUsage(ctx context.Context) {
 	u := usage.NewReporter(usage.Config{
 		Client: n.client, Logger: n.log,
 		Changed: func(s eggs.ShardID) bool {
-			shard := n.shards[s].Load()
-			return shard != nil && shard.Unreported() > 0 && n.leads(s)
+			shard := n.replicas.hosted(s)
+			return shard != nil && shard.Unreported() > 0 && n.replicas.leads(s)
 		},
 	})
 	n.usage.Store(u)
@@ -66,7 +60,7 @@ func (n *Node) openRepair() error {
 		Rate: n.cfg.RepairRate, Disks: len(n.identity.Disks), Background: true, Logger: n.log,
 	})
 	dispatcher := repair.NewDispatcher(worker, n.sendReplacement, rand.Uint64())
-	shards := localShards{&n.shards, n.leads}
+	shards := localShards{&n.replicas.shards, n.replicas.leads}
 	n.repair.worker = worker
 	n.repair.scheduler = repair.NewScheduler(n.client, shards, dispatcher, repair.SchedulerConfig{
 		Facts: n.router.Facts, Held: func() bool { return isHeld(n) }, Logger: n.log, Event: n.events.add,
@@ -131,5 +125,5 @@ func (n *Node) scrub(ctx context.Context) {
 		Rate: n.cfg.ScrubRate, Logger: n.log, Bad: n.repair.scheduler.Report,
 	})
 	n.repair.verifier.Store(v)
-	v.RunUntilDisksScrub(ctx, n.leads, n.writes)
+	v.RunUntilDisksScrub(ctx, n.replicas.leads, n.writes)
 }

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -18,11 +19,11 @@ func TestMemberKnowsVersion(t *testing.T) {
 	})
 	require.NoError(t, err)
 	defer n.Close()
-	wait.Until(t, "the node is a member", func() bool { return factOfNode(first.cdcState.Facts(), n.id) != nil })
+	wait.Until(t, "the node is a member", func() bool { return clusterfacts.Node(first.replicas.cdcState.Facts(), n.id) != nil })
 	if v := n.writes(); v != wire.MaxVersion {
 		t.Errorf("a member writes entries of version %d", v)
 	}
-	if factOfNode(n.router.Facts(), first.id) == nil {
+	if clusterfacts.Node(n.router.Facts(), first.id) == nil {
 		t.Error("a member does not have the facts")
 	}
 }

@@ -1,8 +1,10 @@
-package node
+package views
 
 import (
 	"context"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -49,8 +51,8 @@ type takenView struct {
 	behind bool // the replica did not have the entry when it was asked
 }
 
-// pinViews keeps the state of groups until the caller ends the stream; see wire.HoldViews.
-func (n *Node) pinViews(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
+// Hold keeps the state of groups until the caller ends the stream; see wire.HoldViews.
+func (s *Server) Hold(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
 	q := &wire.HoldViews{}
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.HoldViews", Kind: eggs.Invalid, Err: err}
@@ -58,24 +60,22 @@ func (n *Node) pinViews(ctx context.Context, body []byte, _ *wire.Hello, send fu
 	if len(q.Indexes) > 0 && len(q.Indexes) != len(q.Groups) {
 		return eggs.E("node.HoldViews", eggs.Invalid, "an index for each group, or none")
 	}
-	id, err := newID()
-	if err != nil {
-		return err
-	}
+	id := 1 + rand.Uint64N(math.MaxUint64) // 0 stands for no pin
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(n.ctx, cancel)()
+	defer context.AfterFunc(s.ctx, cancel)()
 	pin := &viewPin{id: id, ctx: ctx, follower: len(q.Indexes) > 0, views: map[eggs.GroupID]statestore.View{}}
-	if err := n.pinnedViews.add(pin); err != nil {
+	if err := s.pins.add(pin); err != nil {
 		return err
 	}
-	defer n.pinnedViews.release(pin, cancel)
+	defer s.pins.release(pin, cancel)
 	taken := make(chan takenView, eggs.Groups)
-	if err := send(pin.firstAnswer(taken, n.takeViews(pin, q, taken))); err != nil {
+	if err := send(pin.firstAnswer(taken, s.takeViews(pin, q, taken))); err != nil {
 		return err
 	}
 	began, tick := time.Now(), time.NewTicker(time.Minute)
 	defer tick.Stop()
+	var err error
 	for err == nil {
 		select {
 		case t := <-taken:
@@ -83,7 +83,7 @@ func (n *Node) pinViews(ctx context.Context, body []byte, _ *wire.Hello, send fu
 				err = send(&wire.Held{Cut: id, Groups: []uint32{t.group}, Indexes: []uint64{t.index}})
 			}
 		case <-tick.C:
-			err = pinExpired(time.Since(began), n.readDataSpace().short(n.cfg.Reserve))
+			err = pinExpired(time.Since(began), s.cfg.ShortOfSpace())
 		case <-ctx.Done():
 			return nil
 		}
@@ -106,7 +106,7 @@ func pinExpired(age time.Duration, short bool) error {
 type expectedViews struct{ all, prompt int }
 
 // takeViews starts to pin each of the groups that has a replica here, and reports each attempt to taken.
-func (n *Node) takeViews(pin *viewPin, q *wire.HoldViews, taken chan<- takenView) (expected expectedViews) {
+func (s *Server) takeViews(pin *viewPin, q *wire.HoldViews, taken chan<- takenView) (expected expectedViews) {
 	take := func(i int, g *raftgroup.Group) (statestore.View, error) {
 		if pin.follower {
 			ctx, cancel := context.WithTimeout(pin.ctx, followerWait)
@@ -114,11 +114,7 @@ func (n *Node) takeViews(pin *viewPin, q *wire.HoldViews, taken chan<- takenView
 			return g.ViewAt(ctx, q.Indexes[i])
 		}
 		if q.Groups[i] < eggs.Shards && !q.Flushed {
-			s, err := n.shard(q.Groups[i])
-			if err == nil {
-				err = s.FlushHolders(pin.ctx)
-			}
-			if err != nil {
+			if err := s.cfg.Replicas.FlushHolders(pin.ctx, q.Groups[i]); err != nil {
 				return nil, err
 			}
 		}
@@ -130,7 +126,7 @@ func (n *Node) takeViews(pin *viewPin, q *wire.HoldViews, taken chan<- takenView
 			continue
 		}
 		seen[id] = true
-		g := n.host.Group(eggs.GroupID(id))
+		g := s.cfg.Replicas.Group(eggs.GroupID(id))
 		if g == nil {
 			continue
 		}
@@ -141,9 +137,9 @@ func (n *Node) takeViews(pin *viewPin, q *wire.HoldViews, taken chan<- takenView
 		pin.users.Go(func() {
 			if v, err := take(i, g); err == nil {
 				t.index, t.ok = statestore.IndexOf(v), true
-				n.pinnedViews.mu.Lock()
+				s.pins.mu.Lock()
 				pin.views[eggs.GroupID(id)] = v
-				n.pinnedViews.mu.Unlock()
+				s.pins.mu.Unlock()
 			}
 			taken <- t
 		})

@@ -1,4 +1,4 @@
-package node
+package placer
 
 import (
 	"fmt"
@@ -8,15 +8,17 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 
-// downProblems reports the members that are down, and what happens to their disks.
-func (n *Node) downProblems() []*wire.Problem {
-	facts, view := n.router.Facts(), n.gossip.View()
+// DownProblems reports the members that are down, and what happens to their disks.
+func DownProblems(facts *wire.Facts, view *gossip.View) []*wire.Problem {
 	var all []*wire.Problem
 	for _, nv := range view.Nodes {
-		f := factOfNode(facts, nv.ID)
+		f := clusterfacts.Node(facts, nv.ID)
 		if nv.State != gossip.Dead || f == nil || f.Removed || f.Lost {
 			continue
 		}
@@ -25,7 +27,7 @@ func (n *Node) downProblems() []*wire.Problem {
 		for _, other := range view.Nodes { // two identities have one address when a node lost its data directory
 			if other.ID != nv.ID && other.Addr == nv.Addr && other.State == gossip.Alive {
 				doing = fmt.Sprintf("node %s answers at its address now: if its data is gone, "+
-					"'eggs node remove --lost %s'", shortNode(other.ID), shortNode(nv.ID))
+					"'eggs node remove --lost %s'", display.ShortID(other.ID), display.ShortID(nv.ID))
 			}
 		}
 		for _, d := range facts.Disks {
@@ -36,7 +38,7 @@ func (n *Node) downProblems() []*wire.Problem {
 			}
 		}
 		all = append(all, &wire.Problem{
-			What: fmt.Sprintf("node %s (%s) is down since %s", shortNode(nv.ID), nv.Addr,
+			What: fmt.Sprintf("node %s (%s) is down since %s", display.ShortID(nv.ID), nv.Addr,
 				nv.Since.Std().Format(time.TimeOnly)),
 			Doing: doing,
 		})
@@ -44,15 +46,13 @@ func (n *Node) downProblems() []*wire.Problem {
 	return all
 }
 
-func shortNode(id eggs.NodeID) string { return id.String()[:8] }
-
-// placementProblems reports groups without a majority, groups with voters that are down, nodes that are lost, and
+// Problems reports groups without a majority, groups with voters that are down, nodes that are lost, and
 // drains that can't go on, each with what can be done about it.
-func placementProblems(facts *wire.Facts, alive map[uint64]bool) []*wire.Problem {
+func Problems(facts *wire.Facts, alive map[uint64]bool) []*wire.Problem {
 	gone, fit := map[uint64]bool{}, 0
 	for _, x := range facts.Nodes {
 		gone[x.Id] = x.Lost || x.Removed
-		if x.Roles&RoleMeta != 0 && !x.Draining && !gone[x.Id] {
+		if x.Roles&placement.RoleMeta != 0 && !x.Draining && !gone[x.Id] {
 			fit++
 		}
 	}
@@ -98,25 +98,25 @@ func placementProblems(facts *wire.Facts, alive map[uint64]bool) []*wire.Problem
 // nodeProblems reports lost nodes that records still name, and drains for which there are too few other nodes.
 func nodeProblems(facts *wire.Facts, fit, voters int) (all []*wire.Problem) {
 	for _, x := range facts.Nodes {
-		left := holdings(facts, x.Id)
+		left := clusterfacts.CountReplicas(facts, x.Id)
 		switch {
 		case x.Removed || left == 0:
 		case x.Lost && fit < voters:
 			all = append(all, &wire.Problem{
 				What: fmt.Sprintf("node %s is lost, and %d replicas of it can't be replaced: a group has %d voters "+
-					"and only %d other nodes hold replicas", shortNode(eggs.NodeID(x.Id)), left, voters, fit),
+					"and only %d other nodes hold replicas", display.ShortID(x.Id), left, voters, fit),
 				Doing: "join another node",
 			})
 		case x.Lost:
 			all = append(all, &wire.Problem{
 				What: fmt.Sprintf("node %s is lost: %d of its replicas are not replaced yet",
-					shortNode(eggs.NodeID(x.Id)), left),
+					display.ShortID(x.Id), left),
 				Doing: "others are made voters instead, a few groups at a time",
 			})
 		case x.Draining && fit < voters:
 			all = append(all, &wire.Problem{
 				What: fmt.Sprintf("node %s can't drain: a group has %d voters and only %d other nodes hold replicas",
-					shortNode(eggs.NodeID(x.Id)), voters, fit),
+					display.ShortID(x.Id), voters, fit),
 				Doing: "join another node, or take the drain back with 'eggs node drain --undo'",
 			})
 		}

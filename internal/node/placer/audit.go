@@ -1,4 +1,4 @@
-package node
+package placer
 
 import (
 	"errors"
@@ -6,19 +6,20 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
 // audit compares the records with what the nodes hold, and corrects the differences. facts must be older than the
 // nodes' answers.
 func (p *placer) audit(facts *wire.Facts, alive map[uint64]bool) error {
-	all := p.n.statuses(p.ctx, alive)
+	all := statuses(p.ctx, p.Call, alive)
 	leaders := leaderViews(all)
 	err := errors.Join(p.recordRealMembers(facts, leaders), p.restoreVoters(facts, all, leaders))
 	for _, st := range all {
 		if groups := strayReplicas(facts, st, leaders); len(groups) > 0 {
 			err := p.askHost(st.Id, &wire.HostGroup{Groups: groups, Drop: true, Version: facts.Version})
-			p.n.log.Info("replicas that no record names are dropped", "node", eggs.NodeID(st.Id),
+			p.Logger.Info("replicas that no record names are dropped", "node", eggs.NodeID(st.Id),
 				"groups", len(groups), "err", err)
 		}
 	}
@@ -41,7 +42,7 @@ func (p *placer) recordRealMembers(facts *wire.Facts, leaders map[uint32]*wire.G
 		if mismatched[r.Group] = real.String(); p.mismatched[r.Group] != mismatched[r.Group] {
 			continue
 		}
-		p.n.events.add("warn", fmt.Sprintf("group %s has other members than recorded: %d voters instead of %d",
+		p.Event("warn", fmt.Sprintf("group %s has other members than recorded: %d voters instead of %d",
 			eggs.GroupID(r.Group), len(real.Voters), len(r.Voters)))
 		if err := p.record(real); err != nil {
 			errs = err
@@ -55,8 +56,8 @@ func (p *placer) recordRealMembers(facts *wire.Facts, leaders map[uint32]*wire.G
 // Nodes check that themselves, but those of older releases do not.
 func strayReplicas(facts *wire.Facts, st *wire.NodeStatus, leaders map[uint32]*wire.GroupStatus) (groups []uint32) {
 	for _, g := range st.Groups {
-		r := recordOf(facts, g.Group)
-		if r != nil && !names(r, st.Id) && checkRemoved(st.Id, g, leaders[g.Group]) == nil {
+		r := clusterfacts.Group(facts, g.Group)
+		if r != nil && !clusterfacts.Names(r, st.Id) && CheckRemoved(st.Id, g, leaders[g.Group]) == nil {
 			groups = append(groups, g.Group)
 		}
 	}
@@ -71,7 +72,7 @@ func realMembers(facts *wire.Facts, r *wire.PutReplicas, l *wire.GroupStatus) *w
 	}
 	real := &wire.PutReplicas{Group: r.Group, Version: r.Version, Leaving: slices.Clone(l.Learners)}
 	for _, v := range has {
-		if x := factOfNode(facts, eggs.NodeID(v)); x == nil || x.Removed {
+		if x := clusterfacts.Node(facts, eggs.NodeID(v)); x == nil || x.Removed {
 			real.Leaving = append(real.Leaving, v)
 			continue
 		}

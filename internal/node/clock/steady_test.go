@@ -1,4 +1,4 @@
-package node
+package clock
 
 import (
 	"strings"
@@ -48,16 +48,16 @@ func TestSteadyClock(t *testing.T) {
 	} {
 		const origin = eggs.Time(1e18)
 		var slept, running time.Duration
-		c := newSteadyClock(clockReading{wall: origin}, func() time.Duration { return slept })
+		c := newSteadyClock(reading{wall: origin}, func() time.Duration { return slept })
 		for i, p := range phases {
 			var peers []eggs.Time
 			for _, d := range p.peers {
 				peers = append(peers, origin+eggs.Time(d))
 			}
 			slept = p.slept
-			var r clockReading
+			var r reading
 			for end := running + p.lasts; running < end; running += s {
-				r = clockReading{wall: origin + eggs.Time(running+p.wall), running: running}
+				r = reading{wall: origin + eggs.Time(running+p.wall), running: running}
 				c.confirm(r, peers, p.disputed)
 			}
 			if got := time.Duration(c.now(r)-origin) - r.running; got != p.want {

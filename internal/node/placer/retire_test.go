@@ -1,4 +1,4 @@
-package node
+package placer
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -40,7 +41,7 @@ func (s *silentDisks) run(t *testing.T) (retired []uint64, blocked string) {
 		if v == nil {
 			return retired, h
 		}
-		d := factOfDisk(s.facts, v.disk.Id)
+		d := clusterfacts.Disk(s.facts, v.disk.Id)
 		switch v.mask {
 		case maskSilent:
 			d.SilentSince = v.disk.SilentSince
@@ -145,8 +146,8 @@ func TestReadOnlyDiskIsDrained(t *testing.T) {
 		s.observe(&gossip.View{Nodes: []gossip.NodeView{{
 			NodeInfo: gossip.NodeInfo{ID: 1, Disks: []gossip.DiskInfo{{ID: 100, ReadOnly: readOnly}}}, State: gossip.Alive,
 		}}})
-		if retired, _ := s.run(t); retired != nil || factOfDisk(s.facts, 100).Draining != want {
-			t.Fatalf("retired %v; %v", retired, factOfDisk(s.facts, 100))
+		if retired, _ := s.run(t); retired != nil || clusterfacts.Disk(s.facts, 100).Draining != want {
+			t.Fatalf("retired %v; %v", retired, clusterfacts.Disk(s.facts, 100))
 		}
 	}
 	after(0, true, false)

@@ -1,11 +1,14 @@
-package node
+package placer
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 
@@ -15,12 +18,12 @@ func TestPlacementProblems(t *testing.T) {
 	facts := &wire.Facts{Replicas: 3}
 	alive := map[uint64]bool{1: true, 2: true, 3: true}
 	for id := range uint64(3) {
-		facts.Nodes = append(facts.Nodes, &wire.NodeFact{Id: id + 1, Roles: RoleMeta})
+		facts.Nodes = append(facts.Nodes, &wire.NodeFact{Id: id + 1, Roles: placement.RoleMeta})
 	}
 	facts.Groups = []*wire.PutReplicas{{Group: 0, Voters: []uint64{1, 2, 3}}, {Group: 1, Voters: []uint64{1, 2, 3}}}
 	expect := func(when string, unavailable bool, words ...string) {
 		t.Helper()
-		got := placementProblems(facts, alive)
+		got := Problems(facts, alive)
 		if len(got) != len(words) {
 			t.Fatalf("%s: %v, want %q", when, got, words)
 		}
@@ -59,27 +62,6 @@ func TestRealMembers(t *testing.T) {
 	}
 	if got := realMembers(facts, r, &wire.GroupStatus{Voters: []uint64{4}}); got != nil {
 		t.Fatalf("a record without a voter that belongs: %v", got)
-	}
-}
-
-// TestRemovedFromCluster: a node that was removed or declared lost gets an error that says how to come back. Others
-// get none.
-func TestRemovedFromCluster(t *testing.T) {
-	n := &Node{id: 5}
-	for _, c := range []struct {
-		fact *wire.NodeFact
-		want string
-	}{
-		{&wire.NodeFact{Id: 5}, ""},
-		{&wire.NodeFact{Id: 6, Removed: true}, ""},
-		{&wire.NodeFact{Id: 5, Lost: true}, "declared lost"},
-		{&wire.NodeFact{Id: 5, Lost: true, Removed: true}, "removed from the cluster"},
-	} {
-		err := n.removedFromCluster(&wire.Facts{Nodes: []*wire.NodeFact{c.fact}})
-		if (err != nil) != (c.want != "") || err != nil && (!strings.Contains(err.Error(), c.want) ||
-			!strings.Contains(err.Error(), "--join") || eggs.KindOf(err) != eggs.Permission) {
-			t.Errorf("%v: %v", c.fact, err)
-		}
 	}
 }
 
@@ -149,6 +131,54 @@ func TestTieBreaker(t *testing.T) {
 	} {
 		if got := tieBreaker(facts, &wire.PutReplicas{Voters: c.voters}, c.views); got != c.want {
 			t.Errorf("%s: got node %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+// fakeCluster is a coordinator with one group, and nodes that do what they are asked. It logs each step.
+type fakeCluster struct {
+	facts *wire.Facts
+	steps []string
+}
+
+func (c *fakeCluster) Facts() *wire.Facts            { return c.facts }
+func (c *fakeCluster) FactsChanged() <-chan struct{} { return nil }
+func (c *fakeCluster) Leaders() []eggs.NodeID        { return []eggs.NodeID{1} }
+func (c *fakeCluster) Voters(uint32) []uint64        { return nil }
+
+func (c *fakeCluster) record(_ context.Context, r *wire.CdcRequest) error {
+	g := r.GetPutReplicas()
+	c.facts = &wire.Facts{Groups: []*wire.PutReplicas{g}}
+	c.steps = append(c.steps, fmt.Sprintf("record %v leaving %v", g.Voters, g.Leaving))
+	return nil
+}
+
+func (c *fakeCluster) call(_ context.Context, to eggs.NodeID, _ wire.Method, req, _ wire.Message) error {
+	switch r := req.(type) {
+	case *wire.ChangeMembers:
+		c.steps = append(c.steps, fmt.Sprintf("%v %d", r.Change, r.Node))
+	case *wire.HostGroup:
+		c.steps = append(c.steps, fmt.Sprintf("drop=%v at %d", r.Drop, uint64(to)))
+	}
+	return nil
+}
+
+// TestMoveOrder: a replica is dropped only after its successor votes and both changes are recorded. No voter is removed
+// while the remaining ones lack a majority.
+func TestMoveOrder(t *testing.T) {
+	const promoted = "ADD_LEARNER 4, PROMOTE 4, record [1 2 3 4] leaving [3]"
+	for want, alive := range map[string]map[uint64]bool{
+		promoted + ", REMOVE 3, record [1 2 4] leaving [], drop=true at 3": {1: true, 3: true, 4: true},
+		promoted: {3: true, 4: true},
+	} {
+		c := &fakeCluster{}
+		p := newPlacer(t.Context(), Config{
+			Facts: c, Groups: c, Record: c.record, Call: c.call, Alive: func() map[uint64]bool { return alive },
+		})
+		move := &wire.PutReplicas{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}, Leaving: []uint64{3}}
+		err := p.execute(t.Context(), move)
+		if got := strings.Join(c.steps, ", "); got != want || (err != nil) != (want == promoted) {
+			t.Errorf("with %v alive: %s (%v), want %s", alive, got, err, want)
 		}
 	}
 }

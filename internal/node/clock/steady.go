@@ -1,4 +1,4 @@
-package node
+package clock
 
 import (
 	"time"
@@ -18,8 +18,8 @@ const (
 	clockHold = time.Minute
 )
 
-// clockReading is the wall clock and the monotonic clock at one moment.
-type clockReading struct {
+// reading is the wall clock and the monotonic clock at one moment.
+type reading struct {
 	wall    eggs.Time
 	running time.Duration // monotonic; it stops while the machine is suspended
 }
@@ -44,14 +44,14 @@ type steadyClock struct {
 	earlierUntil time.Duration // monotonic
 }
 
-func newSteadyClock(r clockReading, suspended func() time.Duration) steadyClock {
+func newSteadyClock(r reading, suspended func() time.Duration) steadyClock {
 	return steadyClock{suspended: suspended, slept: suspended(), origin: r.origin()}
 }
 
-func (r clockReading) origin() eggs.Time { return r.wall - eggs.Time(r.running) }
+func (r reading) origin() eggs.Time { return r.wall - eggs.Time(r.running) }
 
 // now returns the steady time at a reading.
-func (c *steadyClock) now(r clockReading) eggs.Time {
+func (c *steadyClock) now(r reading) eggs.Time {
 	origin := r.origin()
 	ahead := func() time.Duration { return time.Duration(origin - c.origin) }
 	if ahead() > clockStep {
@@ -78,7 +78,7 @@ func (c *steadyClock) follow(origin eggs.Time) { c.origin, c.jumped = origin, fa
 
 // confirm follows a held jump if most other nodes already use such a time, or if it has lasted for clockHold and the
 // other nodes' wall clocks do not dispute it. peers are the origins of their steady clocks, by our monotonic clock.
-func (c *steadyClock) confirm(r clockReading, peers []eggs.Time, disputed bool) {
+func (c *steadyClock) confirm(r reading, peers []eggs.Time, disputed bool) {
 	if c.now(r); !c.jumped {
 		return
 	}

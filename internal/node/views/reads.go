@@ -1,4 +1,4 @@
-package node
+package views
 
 import (
 	"cmp"
@@ -27,25 +27,25 @@ const (
 )
 
 // readGroup waits for its turn and gives a group's state to f: that of a pin, or with pin 0 the present one.
-func (n *Node) readGroup(
+func (s *Server) readGroup(
 	ctx context.Context, pin uint64, group uint32, f func(context.Context, statestore.View) error,
 ) error {
 	if group >= eggs.Groups {
 		return eggs.E("node.Survey", eggs.Invalid, fmt.Sprintf("group %d: there are %d", group, eggs.Groups))
 	}
 	select {
-	case n.readers <- struct{}{}:
-		defer func() { <-n.readers }()
+	case s.readers <- struct{}{}:
+		defer func() { <-s.readers }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	id := eggs.GroupID(group)
 	if pin != 0 {
-		return n.pinnedViews.read(ctx, pin, id, f)
+		return s.pins.read(ctx, pin, id, f)
 	}
-	g := n.host.Group(id)
+	g := s.cfg.Replicas.Group(id)
 	if g == nil {
-		return n.notHere(id)
+		return s.cfg.Replicas.NotHere(id)
 	}
 	v, err := g.Read(ctx)
 	if err != nil {
@@ -86,23 +86,9 @@ func relay(ctx context.Context, send func(wire.Message) error, produce func(cont
 	return cmp.Or(unsent, failed)
 }
 
-// tempDir returns temporary storage in the node's data directory. It refuses to write well before the node would be
-// short of space for log and state.
-func tempDir(ctx context.Context, n *Node) *spill.Dir { return spill.New(ctx, tempConfig(n)) }
-
-func tempConfig(n *Node) spill.Config {
-	return spill.Config{Path: n.cfg.Data, Allow: func() error {
-		space := n.readDataSpace()
-		if space.free -= space.free / 3; space.short(n.cfg.Reserve) {
-			return eggs.E("", eggs.NoSpace, "node "+n.id.String()+" keeps the remaining space for log and state")
-		}
-		return nil
-	}}
-}
-
-// hashGroups sends checksums of this node's replicas, also where it does not lead. Each is of the state after the entry
+// Hash sends checksums of this node's replicas, also where it does not lead. Each is of the state after the entry
 // that the request names.
-func (n *Node) hashGroups(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
+func (s *Server) Hash(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
 	q := &wire.HashGroups{}
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.HashGroups", Kind: eggs.Invalid, Err: err}
@@ -113,7 +99,7 @@ func (n *Node) hashGroups(ctx context.Context, body []byte, _ *wire.Hello, send 
 	sums := make(chan *wire.GroupHash)
 	turns := make(chan struct{}, maxReaders) // so that a backup does not queue behind all groups
 	for i, id := range q.Groups[:min(len(q.Groups), len(q.Indexes), eggs.Groups)] {
-		g := n.host.Group(eggs.GroupID(id))
+		g := s.cfg.Replicas.Group(eggs.GroupID(id))
 		if g == nil {
 			continue
 		}
@@ -128,7 +114,7 @@ func (n *Node) hashGroups(ctx context.Context, body []byte, _ *wire.Hello, send 
 				turns <- struct{}{}
 				defer func() { <-turns }()
 				select {
-				case n.readers <- struct{}{}:
+				case s.readers <- struct{}{}:
 				case <-ctx.Done():
 					return
 				}
@@ -136,7 +122,7 @@ func (n *Node) hashGroups(ctx context.Context, body []byte, _ *wire.Hello, send 
 				if !ended {
 					sum.Index, sum.Hash = g.HashOf(v)
 				}
-				if <-n.readers; ended {
+				if <-s.readers; ended {
 					return
 				}
 			}
@@ -156,31 +142,31 @@ func (n *Node) hashGroups(ctx context.Context, body []byte, _ *wire.Hello, send 
 	return err
 }
 
-// surveyGroup sends what a check of the whole cluster needs to know of one group.
-func (n *Node) surveyGroup(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
+// Survey sends what a check of the whole cluster needs to know of one group.
+func (s *Server) Survey(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
 	q := &wire.SurveyGroup{}
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.Survey", Kind: eggs.Invalid, Err: err}
 	}
 	return relay(ctx, send, func(ctx context.Context, out emitter) error {
-		return n.readGroup(ctx, q.Cut, q.Group, func(ctx context.Context, v statestore.View) error {
-			emit := func(s *wire.Survey) error { return out(ctx, s) }
+		return s.readGroup(ctx, q.Cut, q.Group, func(ctx context.Context, v statestore.View) error {
+			emit := func(part *wire.Survey) error { return out(ctx, part) }
 			if eggs.GroupID(q.Group) == eggs.CDCGroup {
 				return cdc.Survey(v, emit)
 			}
-			return raftshard.SurveyWith(ctx, v, q, tempDir(ctx, n), emit)
+			return raftshard.SurveyWith(ctx, v, q, spill.New(ctx, s.cfg.Temp), emit)
 		})
 	})
 }
 
-// copyGroup sends everything that a group's state machine has stored.
-func (n *Node) copyGroup(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
+// Copy sends everything that a group's state machine has stored.
+func (s *Server) Copy(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
 	q := &wire.CopyGroup{}
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.Copy", Kind: eggs.Invalid, Err: err}
 	}
 	return relay(ctx, send, func(ctx context.Context, out emitter) error {
-		return n.readGroup(ctx, q.Cut, q.Group, func(ctx context.Context, v statestore.View) error {
+		return s.readGroup(ctx, q.Cut, q.Group, func(ctx context.Context, v statestore.View) error {
 			return copyPairs(ctx, v, out)
 		})
 	})

@@ -1,15 +1,20 @@
-package node
+package placer
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"eggsfs/eggs"
+	"eggsfs/gossip"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
@@ -26,6 +31,35 @@ const (
 	placeAudit    = 15 * time.Second // between comparisons of the facts with the groups
 )
 
+// Config is what the placer needs of its node.
+type Config struct {
+	Facts   Facts
+	Groups  Groups
+	Alive   func() map[uint64]bool // by node
+	Members func() *gossip.View
+	Record  func(context.Context, *wire.CdcRequest) error // changes a fact
+	Call    CallFunc
+	Logger  *slog.Logger
+	Event   func(level, text string)
+}
+
+// Facts is the node's replica of the coordinator. A *cdc.Machine implements it.
+type Facts interface {
+	Facts() *wire.Facts
+	FactsChanged() <-chan struct{}
+}
+
+// Groups is what the node knows of the Raft groups.
+type Groups interface {
+	// Leaders returns the leaders by group, with 0 for an unknown one.
+	Leaders() []eggs.NodeID
+	// Voters returns the voters of a group according to the node's replica, or nil if it has none.
+	Voters(group uint32) []uint64
+}
+
+// CallFunc sends one request to a node, which may be the caller's own.
+type CallFunc func(ctx context.Context, to eggs.NodeID, m wire.Method, req, reply wire.Message) error
+
 // placer carries out the placement of replicas. It runs where the CDC leads. Package placement decides which nodes hold
 // which replicas and which should lead. The placer records each decision, with the version of the record that it
 // replaces, and then executes it:
@@ -36,7 +70,7 @@ const (
 // The next placer can repeat each step, and finds all that it needs in the record. A crash may leave a group with other
 // members than recorded, or a replica that no record names. audit finds both, and voters without a replica.
 type placer struct {
-	n   *Node
+	Config
 	ctx context.Context
 
 	wake chan struct{} // holds a token when there may be something to do
@@ -60,24 +94,13 @@ type hostedReplica struct {
 	group uint32
 }
 
-// placeReplicas runs a placer while this node leads the CDC. A node may lead before it serves, and only then answers
-// its own requests, so the placer waits for that.
-func (n *Node) placeReplicas(ctx context.Context) {
-	select {
-	case <-n.serving:
-	case <-ctx.Done():
-		return
-	case <-n.ctx.Done():
-		return
-	}
-	p := &placer{
-		n: n, ctx: ctx, wake: make(chan struct{}, 1), busy: map[uint32]bool{}, hosting: map[uint64]bool{},
-		hosts: map[hostedReplica]uint64{}, mismatched: map[uint32]string{}, audited: time.Now(),
-	}
+// Run places replicas until ctx ends. The caller ends it when the node no longer leads the coordinator.
+func Run(ctx context.Context, cfg Config) {
+	p := newPlacer(ctx, cfg)
 	for ctx.Err() == nil {
-		changed := n.cdcState.FactsChanged()
+		changed := p.Facts.FactsChanged()
 		if err := p.round(); err != nil && ctx.Err() == nil {
-			n.log.Warn("placing replicas", "err", err)
+			p.Logger.Warn("placing replicas", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -85,7 +108,7 @@ func (n *Node) placeReplicas(ctx context.Context) {
 		case <-time.After(placeEvery):
 		case <-p.wake:
 		case <-changed:
-			if len(n.cdcState.Facts().Nodes) > 1 { // several nodes often join at the same time
+			if len(p.Facts.Facts().Nodes) > 1 { // several nodes often join at the same time
 				select {
 				case <-ctx.Done():
 				case <-time.After(placeCoalesce):
@@ -95,31 +118,31 @@ func (n *Node) placeReplicas(ctx context.Context) {
 	}
 }
 
+func newPlacer(ctx context.Context, cfg Config) *placer {
+	return &placer{
+		Config: cfg, ctx: ctx, wake: make(chan struct{}, 1), busy: map[uint32]bool{}, hosting: map[uint64]bool{},
+		hosts: map[hostedReplica]uint64{}, mismatched: map[uint32]string{}, audited: time.Now(),
+	}
+}
+
 // round decides, records, and starts the execution of what is recorded. It waits for no node but the CDC's voters.
 func (p *placer) round() error {
-	n := p.n
-	facts := n.cdcState.Facts()
+	facts := p.Facts.Facts()
 	if facts.Cluster == 0 {
 		return nil // the first node has not recorded the cluster yet
 	}
-	alive, full := n.aliveNodes(), fullNodes(n.gossip.View().Nodes)
+	alive, full := p.Alive(), fullNodes(p.Members().Nodes)
 	if facts == p.convergedFacts && maps.Equal(alive, p.convergedAlive) && maps.Equal(full, p.convergedFull) {
 		return p.auditNow(facts, alive) // the planner would find nothing again
 	}
 	planned, busy := facts, p.busyGroups()
 	plan := placement.PlanReplicas(placement.Input{
-		Facts: facts, Alive: alive, Full: full, Busy: busy, MaxMoves: placeMoves,
-		Voters: func(g uint32) []uint64 {
-			if here := n.host.Group(eggs.GroupID(g)); here != nil {
-				return here.Status().Voters
-			}
-			return nil
-		},
+		Facts: facts, Alive: alive, Full: full, Busy: busy, MaxMoves: placeMoves, Voters: p.Groups.Voters,
 	})
 	if err := forEach(plan, func(r *wire.PutReplicas) error { return p.record(r) }); err != nil {
 		return err
 	}
-	facts = n.cdcState.Facts()
+	facts = p.Facts.Facts()
 	p.start(facts, alive)
 	if err := p.markPlaced(placedNodes(planned, facts, alive)); err != nil {
 		return err
@@ -127,7 +150,7 @@ func (p *placer) round() error {
 	if err := p.removeLost(facts); err != nil {
 		return err
 	}
-	if len(plan)+len(busy) == 0 && converged(planned) && planned == n.cdcState.Facts() {
+	if len(plan)+len(busy) == 0 && converged(planned) && planned == p.Facts.Facts() {
 		p.convergedFacts, p.convergedAlive, p.convergedFull = planned, alive, full
 	}
 	return p.auditNow(facts, alive)
@@ -159,21 +182,12 @@ func (p *placer) busyGroups() map[uint32]bool {
 	return busy
 }
 
-func (n *Node) aliveNodes() map[uint64]bool {
-	alive := map[uint64]bool{}
-	for _, x := range n.router.Routes().GetNodes() {
-		alive[x.Id] = x.Alive
-	}
-	alive[uint64(n.id)] = true
-	return alive
-}
-
 // record replaces a group's record, if it is still the one from which the decision was made. If another decision came
 // first, that is no error: the next round sees it.
 func (p *placer) record(r *wire.PutReplicas) error {
-	err := p.n.record(p.ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutReplicas{PutReplicas: r}})
+	err := p.Record(p.ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutReplicas{PutReplicas: r}})
 	if eggs.KindOf(err) == eggs.Conflict {
-		p.n.log.Debug("a placement was overtaken", "group", r.Group, "err", err)
+		p.Logger.Debug("a placement was overtaken", "group", r.Group, "err", err)
 		return nil
 	}
 	return err
@@ -207,7 +221,7 @@ func (p *placer) start(facts *wire.Facts, alive map[uint64]bool) {
 		go p.move(g)
 	}
 	if rest && p.moved > 0 {
-		p.n.events.add("info", fmt.Sprintf("placed %d replicas in %s", p.moved,
+		p.Event("info", fmt.Sprintf("placed %d replicas in %s", p.moved,
 			time.Since(p.since).Round(time.Millisecond)))
 		p.moved, p.since = 0, time.Time{}
 	}
@@ -229,7 +243,7 @@ func (p *placer) unhosted(g *wire.PutReplicas) []uint64 {
 func (p *placer) host(node uint64, groups []uint32, version uint64) {
 	err := p.askHost(node, &wire.HostGroup{Groups: groups, Version: version})
 	if err != nil && p.ctx.Err() == nil {
-		p.n.log.Warn("a node does not host replicas", "node", eggs.NodeID(node), "err", err)
+		p.Logger.Warn("a node does not host replicas", "node", eggs.NodeID(node), "err", err)
 		time.Sleep(placePause)
 	}
 	p.mu.Lock()
@@ -246,7 +260,7 @@ func (p *placer) host(node uint64, groups []uint32, version uint64) {
 // askHost asks a node to start or drop replicas.
 func (p *placer) askHost(node uint64, req *wire.HostGroup) error {
 	reply := &wire.HostGroupReply{}
-	if err := p.n.callNode(p.ctx, eggs.NodeID(node), wire.MethodHostGroup, req, reply); err != nil {
+	if err := p.Call(p.ctx, eggs.NodeID(node), wire.MethodHostGroup, req, reply); err != nil {
 		return err
 	}
 	return reply.Error.AsError()
@@ -274,7 +288,7 @@ func (p *placer) move(g *wire.PutReplicas) {
 		p.since = time.Now()
 	}
 	if err != nil && p.ctx.Err() == nil {
-		p.n.log.Info("a group's replicas do not move", "group", eggs.GroupID(g.Group), "err", err)
+		p.Logger.Info("a group's replicas do not move", "group", eggs.GroupID(g.Group), "err", err)
 		return // the next round starts it again
 	}
 	p.notify()
@@ -314,7 +328,7 @@ func (p *placer) execute(ctx context.Context, g *wire.PutReplicas) error {
 			next.Voters = append(next.Voters, v)
 		}
 	}
-	if up := countAlive(p.n.aliveNodes(), next.Voters); up <= len(next.Voters)/2 {
+	if up := countAlive(p.Alive(), next.Voters); up <= len(next.Voters)/2 {
 		return fmt.Errorf("group %s: %d of %d voters that would be left are up, so none is removed",
 			id, up, len(next.Voters))
 	}
@@ -343,7 +357,7 @@ func countAlive(alive map[uint64]bool, nodes []uint64) (up int) {
 
 // recorded returns the group's record, with its version, if it has the members that were wanted.
 func (p *placer) recorded(want *wire.PutReplicas) *wire.PutReplicas {
-	now := recordOf(p.n.cdcState.Facts(), want.Group)
+	now := clusterfacts.Group(p.Facts.Facts(), want.Group)
 	if now == nil || !slices.Equal(now.Voters, want.Voters) || !slices.Equal(now.Learners, want.Learners) ||
 		!slices.Equal(now.Leaving, want.Leaving) {
 		return nil
@@ -354,14 +368,14 @@ func (p *placer) recorded(want *wire.PutReplicas) *wire.PutReplicas {
 // drop has nodes delete a replica that was removed from its group. If a node does not answer, a later audit asks it
 // again.
 func (p *placer) drop(nodes []uint64, g *wire.PutReplicas) {
-	alive := p.n.aliveNodes()
+	alive := p.Alive()
 	for _, id := range nodes {
 		if !alive[id] {
 			continue
 		}
 		err := p.askHost(id, &wire.HostGroup{Groups: []uint32{g.Group}, Drop: true, Version: g.Version})
 		if err != nil && p.ctx.Err() == nil {
-			p.n.log.Info("a replica is not dropped yet", "node", eggs.NodeID(id), "group", eggs.GroupID(g.Group),
+			p.Logger.Info("a replica is not dropped yet", "node", eggs.NodeID(id), "group", eggs.GroupID(g.Group),
 				"err", err)
 		}
 	}
@@ -372,24 +386,23 @@ func (p *placer) drop(nodes []uint64, g *wire.PutReplicas) {
 func (p *placer) askLeader(ctx context.Context, group uint32, member uint64, change wire.ChangeMembers_Change,
 	needs uint64,
 ) error {
-	n := p.n
 	req := &wire.ChangeMembers{Group: group, Node: member, Change: change}
 	for {
-		if needs != 0 && !n.aliveNodes()[needs] {
+		if needs != 0 && !p.Alive()[needs] {
 			return &eggs.Error{
 				Op: "node.Place", Name: eggs.NodeID(needs).String(), Kind: eggs.Unavailable,
 				Err: errors.New("it is down"),
 			}
 		}
 		var leader eggs.NodeID
-		if leaders, _ := n.host.Leaders(); int(group) < len(leaders) {
+		if leaders := p.Groups.Leaders(); int(group) < len(leaders) {
 			leader = leaders[group]
 		}
 		err := error(&eggs.Error{Op: "node.Place", Kind: eggs.Unavailable, Err: errors.New("nobody leads")})
 		if leader != 0 {
 			asking, cancel := context.WithTimeout(ctx, placeAsk)
 			reply := &wire.ChangeMembersReply{}
-			if err = n.callNode(asking, leader, wire.MethodChangeMembers, req, reply); err == nil {
+			if err = p.Call(asking, leader, wire.MethodChangeMembers, req, reply); err == nil {
 				err = reply.Error.AsError()
 			}
 			cancel()
@@ -427,7 +440,7 @@ func placedNodes(planned, now *wire.Facts, alive map[uint64]bool) (placed []uint
 // markPlaced records that nodes have all their replicas. They are ready then.
 func (p *placer) markPlaced(nodes []uint64) error {
 	for _, id := range nodes {
-		if err := p.n.record(p.ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
+		if err := p.Record(p.ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
 			Node: &wire.NodeFact{Id: id, Placed: true}, Mask: 2,
 		}}}); err != nil {
 			return err
@@ -439,10 +452,10 @@ func (p *placer) markPlaced(nodes []uint64) error {
 // removeLost ends the membership of nodes that were declared lost, when no group's record names them any more.
 func (p *placer) removeLost(facts *wire.Facts) error {
 	for _, x := range facts.Nodes {
-		if !x.Lost || x.Removed || holdings(facts, x.Id) > 0 {
+		if !x.Lost || x.Removed || clusterfacts.CountReplicas(facts, x.Id) > 0 {
 			continue
 		}
-		err := p.n.record(p.ctx, &wire.CdcRequest{
+		err := p.Record(p.ctx, &wire.CdcRequest{
 			Op: &wire.CdcRequest_RemoveNode{RemoveNode: &wire.RemoveNode{Id: x.Id}},
 		})
 		if eggs.KindOf(err) == eggs.Conflict {
@@ -451,8 +464,29 @@ func (p *placer) removeLost(facts *wire.Facts) error {
 		if err != nil {
 			return err
 		}
-		p.n.events.add("info", fmt.Sprintf("node %s, declared lost, holds nothing any more and is removed",
+		p.Event("info", fmt.Sprintf("node %s, declared lost, holds nothing any more and is removed",
 			eggs.NodeID(x.Id)))
 	}
 	return nil
+}
+
+// forEach calls f for all of list, placeAtOnce at a time, and returns the first error.
+func forEach[T any](list []T, f func(T) error) error {
+	var group errgroup.Group
+	group.SetLimit(placeAtOnce)
+	for _, x := range list {
+		group.Go(func() error { return f(x) })
+	}
+	return group.Wait()
+}
+
+// fullNodes returns the members that report by gossip that they have no space for another replica.
+func fullNodes(members []gossip.NodeView) map[uint64]bool {
+	full := map[uint64]bool{}
+	for _, nv := range members {
+		if nv.Short || nv.Full {
+			full[uint64(nv.ID)] = true
+		}
+	}
+	return full
 }

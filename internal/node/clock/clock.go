@@ -1,8 +1,8 @@
-package node
+package clock
 
 import (
 	"context"
-	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strconv"
@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/mesh"
+	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/wire"
 )
 
@@ -26,8 +27,12 @@ const (
 	clockLeave = 10 * time.Second // how long one attempt to hand leaderships over may take
 )
 
-// clocks has what this node knows of its own and other nodes' clocks.
-type clocks struct {
+// Clock has what a node knows of its own and other nodes' clocks. It is safe for concurrent use.
+type Clock struct {
+	node  eggs.NodeID
+	log   *slog.Logger
+	event func(level, text string)
+
 	began   time.Time    // zero of the monotonic clock
 	file    string       // in tests: holds how far this node's clock is off, in ns
 	shift   atomic.Int64 // what the file says
@@ -35,20 +40,36 @@ type clocks struct {
 
 	mu      sync.Mutex
 	steady  steadyClock
-	offsets map[eggs.NodeID]clockOffset
-	verdict clockVerdict
+	offsets map[eggs.NodeID]offset
+	verdict Verdict
 }
 
-// clockOffset is the last comparison with another node's clock.
-type clockOffset struct {
+// Cluster is what Watch needs of its node.
+type Cluster struct {
+	// Plan returns which nodes to ask, and whether this is a metadata node.
+	Plan func() mesh.Plan
+	// Ping asks another node for its time.
+	Ping   func(context.Context, eggs.NodeID) (*wire.Pong, error)
+	Groups Groups
+}
+
+// Groups are the node's replicas, which must not lead while its clock is wrong. A *raftgroup.Host implements it.
+type Groups interface {
+	Abstain(bool)
+	Handover(context.Context) error
+	Stats() raftgroup.Stats
+}
+
+// offset is the last comparison with another node's clock.
+type offset struct {
 	ahead  time.Duration // its wall clock, of ours
 	origin eggs.Time     // of its steady clock, by our monotonic clock: it stays true when our wall clock jumps
 	at     time.Time
 	leads  bool // it is a metadata node, so it may lead
 }
 
-// clockVerdict is the result of the last comparison of clocks.
-type clockVerdict struct {
+// Verdict is the result of the last comparison of clocks.
+type Verdict struct {
 	off    bool          // ours is wrong
 	by     time.Duration // by this much ahead of the median, if it is
 	unsure bool          // they differ, and there is no majority that shows whose is wrong
@@ -57,15 +78,18 @@ type clockVerdict struct {
 	storage bool // this is a storage node: nothing depends on its clock
 }
 
-// pauses reports whether the collector must pause, because it is not certain what has expired.
-func (v clockVerdict) pauses() bool { return v.off || v.unsure || v.others > 0 }
+// Wrong reports whether this node's clock is wrong, or may be.
+func (v Verdict) Wrong() bool { return v.off || v.unsure }
+
+// Pauses reports whether the collector must pause, because it is not certain what has expired.
+func (v Verdict) Pauses() bool { return v.off || v.unsure || v.others > 0 }
 
 // compareClocks compares our clock with others, given how far those are ahead of it. It uses the median of all
 // clocks, ours included, so that among three nodes the wrong one can't make another look wrong. With an even number
 // the median is the range between the two in the middle, and our clock is wrong only if it is far from both. was is
 // whether our clock was wrong before. The clocks of storage nodes count for the median, but a wrong one is no reason to
 // pause: it is written into no log.
-func compareClocks(ahead, storage []time.Duration, was bool) clockVerdict {
+func compareClocks(ahead, storage []time.Duration, was bool) Verdict {
 	all := slices.Concat([]time.Duration{0}, ahead, storage)
 	slices.Sort(all)
 	lo, hi := all[(len(all)-1)/2], all[len(all)/2]
@@ -73,7 +97,7 @@ func compareClocks(ahead, storage []time.Duration, was bool) clockVerdict {
 	if was {
 		limit = clockBack
 	}
-	v := clockVerdict{unsure: hi-lo > clockLimit}
+	v := Verdict{unsure: hi-lo > clockLimit}
 	switch {
 	case lo > limit:
 		v.off, v.by = true, -lo
@@ -88,26 +112,26 @@ func compareClocks(ahead, storage []time.Duration, was bool) clockVerdict {
 	return v
 }
 
-// openClocks sets up this node's clock. It trusts the wall clock that it finds.
-func (n *Node) openClocks() {
-	c := &n.clocks
-	c.began, c.file, c.offsets = time.Now(), n.cfg.TestClockFile, map[eggs.NodeID]clockOffset{}
-	n.readShift()
+// New returns the clock of a node. It trusts the wall clock that it finds. testFile is "" except in tests: see
+// readShift.
+func New(node eggs.NodeID, testFile string, log *slog.Logger, event func(level, text string)) *Clock {
+	c := &Clock{
+		node: node, log: log, event: event, began: time.Now(), file: testFile, offsets: map[eggs.NodeID]offset{},
+	}
+	c.readShift()
 	c.steady = newSteadyClock(c.read(), func() time.Duration {
 		return timeSuspended() + time.Duration(c.skipped.Load())
 	})
+	return c
 }
 
-func (c *clocks) read() clockReading {
+func (c *Clock) read() reading {
 	now := time.Now()
-	return clockReading{wall: eggs.TimeOf(now) + eggs.Time(c.shift.Load()), running: now.Sub(c.began)}
+	return reading{wall: eggs.TimeOf(now) + eggs.Time(c.shift.Load()), running: now.Sub(c.began)}
 }
 
 // now returns the steady time, and how far the wall clock is ahead of it.
-func (c *clocks) now() (steady eggs.Time, held time.Duration) {
-	if c.began.IsZero() { // the node is not started, as in a restore
-		return eggs.TimeOf(time.Now()), 0
-	}
+func (c *Clock) now() (steady eggs.Time, held time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.read()
@@ -115,42 +139,42 @@ func (c *clocks) now() (steady eggs.Time, held time.Duration) {
 	return steady, time.Duration(r.wall - steady)
 }
 
-// clock returns the time that this node writes into entries, and by which it decides what has expired.
-func (n *Node) clock() eggs.Time {
-	now, _ := n.clocks.now()
+// Now returns the time that this node writes into entries, and by which it decides what has expired.
+func (c *Clock) Now() eggs.Time {
+	now, _ := c.now()
 	return now
 }
 
-// pong answers another node's request for the time.
-func (n *Node) pong() *wire.Pong {
-	now, held := n.clocks.now()
+// Pong answers another node's request for the time.
+func (c *Clock) Pong() *wire.Pong {
+	now, held := c.now()
 	return &wire.Pong{Clock: int64(now) + int64(held), Held: int64(held)}
 }
 
 // readShift reads a test's clock file. If there is none, the clock is right. A number with a plus sign says that the
 // time has really passed, as if the machine had been suspended.
-func (n *Node) readShift() {
-	if n.clocks.file == "" {
+func (c *Clock) readShift() {
+	if c.file == "" {
 		return
 	}
-	b, err := os.ReadFile(n.clocks.file)
+	b, err := os.ReadFile(c.file)
 	if os.IsNotExist(err) {
 		b, err = []byte("0"), nil
 	}
 	shift, perr := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
 	if err != nil || perr != nil { // it is just being written
-		n.log.Warn("the clock file cannot be read", "path", n.clocks.file, "err", err, "text", string(b))
+		c.log.Warn("the clock file cannot be read", "path", c.file, "err", err, "text", string(b))
 		return
 	}
-	n.clocks.mu.Lock()
-	defer n.clocks.mu.Unlock()
-	if was := n.clocks.shift.Swap(shift); b[0] == '+' {
-		n.clocks.skipped.Add(max(shift-was, 0))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if was := c.shift.Swap(shift); b[0] == '+' {
+		c.skipped.Add(max(shift-was, 0))
 	}
 }
 
-// watchClocks compares this node's clock with those of other members. While it is wrong, the node leads no group.
-func (n *Node) watchClocks(ctx context.Context) {
+// Watch compares this node's clock with those of other members. While it is wrong, the node leads no group.
+func (c *Clock) Watch(ctx context.Context, cluster Cluster) {
 	tick := time.NewTicker(clockEvery)
 	defer tick.Stop()
 	var left time.Time
@@ -161,25 +185,24 @@ func (n *Node) watchClocks(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		n.readShift()
-		in, _ := meshInput(n.id, n.host, n.router.Facts(), n.gossip.View())
-		plan := mesh.New(in)
-		n.askClocks(ctx, plan.Clocks)
-		was, is := n.evaluateClock(plan.Metadata)
-		held = n.logJump(held)
+		c.readShift()
+		plan := cluster.Plan()
+		c.ask(ctx, cluster, plan.Clocks)
+		was, is := c.evaluate(plan.Metadata)
+		held = c.logJump(held)
 		switch {
 		case is.off && !was.off:
-			n.events.add("warn", n.clockProblem(is).What)
-			n.host.Abstain(true)
+			c.event("warn", c.clockProblem(is).What)
+			cluster.Groups.Abstain(true)
 			left = time.Now()
 		case !is.off && was.off:
-			n.events.add("info", "this node's clock is right again")
-			n.host.Abstain(false)
-		case is.off && time.Since(left) > clockLeave && n.host.Stats().Leads > 0:
+			c.event("info", "this node's clock is right again")
+			cluster.Groups.Abstain(false)
+		case is.off && time.Since(left) > clockLeave && cluster.Groups.Stats().Leads > 0:
 			left = time.Now()
 			hctx, cancel := context.WithTimeout(ctx, clockLeave)
-			if err := n.host.Handover(hctx); err != nil {
-				n.log.Warn("this node's clock is wrong and it still leads", "err", err)
+			if err := cluster.Groups.Handover(hctx); err != nil {
+				c.log.Warn("this node's clock is wrong and it still leads", "err", err)
 			}
 			cancel()
 		}
@@ -187,49 +210,46 @@ func (n *Node) watchClocks(ctx context.Context) {
 }
 
 // logJump logs when the node begins or ends to hold back a jump. It takes and returns how much is held.
-func (n *Node) logJump(was time.Duration) time.Duration {
-	_, held := n.clocks.now()
+func (c *Clock) logJump(was time.Duration) time.Duration {
+	_, held := c.now()
 	switch {
 	case held > 0 && was == 0:
-		n.events.add("warn", n.jumpProblem(held).What)
+		c.event("warn", c.jumpProblem(held).What)
 	case held == 0 && was > 0:
-		n.events.add("info", "this node follows its clock again")
+		c.event("info", "this node follows its clock again")
 	}
 	return held
 }
 
-// askClocks asks the nodes of mesh.Plan.Clocks at once.
-func (n *Node) askClocks(ctx context.Context, nodes map[eggs.NodeID]bool) {
+// ask asks the nodes of mesh.Plan.Clocks at once.
+func (c *Clock) ask(ctx context.Context, cluster Cluster, nodes map[eggs.NodeID]bool) {
 	ctx, cancel := context.WithTimeout(ctx, clockSlow)
 	defer cancel()
 	var all sync.WaitGroup
 	for id, leads := range nodes {
 		all.Go(func() {
-			begin := n.clocks.read()
-			m, err := n.client.CallNode(ctx, id, wire.MethodPing, &wire.Ping{},
-				func() wire.Message { return &wire.Pong{} })
-			end := n.clocks.read()
-			pong, ok := m.(*wire.Pong)
-			if err != nil || !ok {
+			begin := c.read()
+			pong, err := cluster.Ping(ctx, id)
+			end := c.read()
+			if err != nil {
 				return
 			}
 			half := (end.running - begin.running) / 2
-			n.clocks.mu.Lock()
-			n.clocks.offsets[id] = clockOffset{
+			c.mu.Lock()
+			c.offsets[id] = offset{
 				ahead:  time.Duration(eggs.Time(pong.Clock)-end.wall) + half,
 				origin: eggs.Time(pong.Clock-pong.Held) - eggs.Time(end.running-half), at: time.Now(),
 				leads: leads,
 			}
-			n.clocks.mu.Unlock()
+			c.mu.Unlock()
 		})
 	}
 	all.Wait()
 }
 
-// evaluateClock compares the clocks that answered lately, confirms a jump if they allow it, and returns the last
+// evaluate compares the clocks that answered lately, confirms a jump if they allow it, and returns the last
 // verdict and the new one.
-func (n *Node) evaluateClock(metadata bool) (was, is clockVerdict) {
-	c := &n.clocks
+func (c *Clock) evaluate(metadata bool) (was, is Verdict) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var ahead, storage []time.Duration
@@ -252,37 +272,9 @@ func (n *Node) evaluateClock(metadata bool) (was, is clockVerdict) {
 	return was, c.verdict
 }
 
-func (n *Node) clockVerdict() clockVerdict {
-	n.clocks.mu.Lock()
-	defer n.clocks.mu.Unlock()
-	return n.clocks.verdict
-}
-
-// clockProblem reports what is wrong with the clocks, nil if nothing is.
-func (n *Node) clockProblem(v clockVerdict) *wire.Problem {
-	me := n.id.String()[:8]
-	whileOff := "the node leads nothing, and garbage is kept, until its clock is set right"
-	whileUnsure := "garbage is kept until they agree; set the clocks"
-	if v.storage {
-		whileOff, whileUnsure = "set its clock; the node holds no replicas, so nothing waits for that", "set the clocks"
-	}
-	switch {
-	case v.off && v.by > 0:
-		return &wire.Problem{
-			What:  fmt.Sprintf("the clock of node %s is %v ahead of the others'", me, v.by.Round(time.Second)),
-			Doing: whileOff,
-		}
-	case v.off:
-		return &wire.Problem{
-			What:  fmt.Sprintf("the clock of node %s is %v behind the others'", me, (-v.by).Round(time.Second)),
-			Doing: whileOff,
-		}
-	case v.unsure:
-		return &wire.Problem{
-			What: fmt.Sprintf("the clocks of node %s and of others differ by more than %v, and nobody can tell "+
-				"whose is wrong", me, clockLimit),
-			Doing: whileUnsure,
-		}
-	}
-	return nil
+// Verdict returns the result of the last comparison.
+func (c *Clock) Verdict() Verdict {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.verdict
 }

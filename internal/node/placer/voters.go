@@ -1,4 +1,4 @@
-package node
+package placer
 
 import (
 	"errors"
@@ -24,12 +24,12 @@ func (p *placer) restoreVoters(facts *wire.Facts, all []*wire.NodeStatus, leader
 		}
 		group := eggs.GroupID(r.Group)
 		if node := tieBreaker(facts, r, views); node != 0 {
-			p.n.events.add("warn", fmt.Sprintf("half of the voters of group %s have no replica: starting an empty one "+
+			p.Event("warn", fmt.Sprintf("half of the voters of group %s have no replica: starting an empty one "+
 				"on node %s, so that the group can elect a leader", group, eggs.NodeID(node)))
 			start := &wire.HostGroup{Groups: []uint32{r.Group}, Version: facts.Version}
 			errs = errors.Join(errs, p.askHost(node, start))
 		} else if leaders[r.Group] != nil && len(r.Learners)+len(r.Leaving) == 0 && 2*len(missing) < len(r.Voters) {
-			p.n.events.add("warn", fmt.Sprintf("%d of the %d voters of group %s have no replica: replacing them",
+			p.Event("warn", fmt.Sprintf("%d of the %d voters of group %s have no replica: replacing them",
 				len(missing), len(r.Voters), group))
 			errs = errors.Join(errs, p.record(withoutVoters(r, missing)))
 		}

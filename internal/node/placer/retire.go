@@ -1,9 +1,10 @@
-package node
+package placer
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -97,16 +99,16 @@ func (s *silentDisks) decide() (v *diskDecision, blocked string) {
 	}
 	if seen, all := s.members(); 2*seen <= all {
 		return nil, fmt.Sprintf("disk %s is silent, but only %d of %d nodes are in sight",
-			shortDisk(due[0].Id), seen, all)
+			display.ShortID(due[0].Id), seen, all)
 	}
 	if left := s.usable(); left < s.need {
 		return nil, fmt.Sprintf("disk %s is silent, but only %d disks are left and a span needs %d: add disks",
-			shortDisk(due[0].Id), left, s.need)
+			display.ShortID(due[0].Id), left, s.need)
 	}
 	for _, d := range due {
-		if other := s.recentlyRetired(domainOf(s.facts, d.Node), after); other != nil {
+		if other := s.recentlyRetired(clusterfacts.Domain(s.facts, d.Node), after); other != nil {
 			blocked = fmt.Sprintf("disk %s is silent, but disk %s of another failure domain was retired %s ago",
-				shortDisk(d.Id), shortDisk(other.Id), age(s.now, other.RetiredAt))
+				display.ShortID(d.Id), display.ShortID(other.Id), age(s.now, other.RetiredAt))
 			continue
 		}
 		why := fmt.Sprintf("silent since %s", eggs.Time(d.SilentSince).Std().UTC().Format(time.RFC3339))
@@ -114,7 +116,7 @@ func (s *silentDisks) decide() (v *diskDecision, blocked string) {
 			disk: &wire.DiskFact{Id: d.Id, Retired: true, Why: why}, mask: maskRetired, level: "warn",
 			text: fmt.Sprintf("disk %s of node %s is retired permanently: no node has served it for %s; what was "+
 				"on it is rebuilt from parity",
-				shortDisk(d.Id), eggs.NodeID(d.Node).String()[:8], age(s.now, d.SilentSince)),
+				display.ShortID(d.Id), display.ShortID(d.Node), age(s.now, d.SilentSince)),
 		}, ""
 	}
 	return nil, blocked
@@ -131,7 +133,7 @@ func (s *silentDisks) drainReadOnly(after time.Duration) *diskDecision {
 		return &diskDecision{
 			disk: &wire.DiskFact{Id: d.Id, Draining: true}, mask: maskDiskDraining, level: "warn",
 			text: fmt.Sprintf("disk %s of node %s is being drained: it has been read-only for %s",
-				shortDisk(d.Id), eggs.NodeID(d.Node).String()[:8], age(s.now, int64(since))),
+				display.ShortID(d.Id), display.ShortID(d.Node), age(s.now, int64(since))),
 		}
 	}
 	return nil
@@ -160,8 +162,6 @@ func age(now eggs.Time, since int64) time.Duration {
 	return time.Duration(int64(now) - since).Round(time.Second)
 }
 
-func shortDisk(id uint64) string { return eggs.DiskID(id).String()[:8] }
-
 // mark returns the decision to record that a disk is silent, or no longer is.
 func (s *silentDisks) mark(after time.Duration) *diskDecision {
 	for _, d := range s.facts.GetDisks() {
@@ -170,7 +170,7 @@ func (s *silentDisks) mark(after time.Duration) *diskDecision {
 		case s.served[d.Id] && d.SilentSince != 0:
 			return &diskDecision{
 				disk: &wire.DiskFact{Id: d.Id}, mask: maskSilent, level: "info",
-				text: fmt.Sprintf("disk %s serves again after %s", shortDisk(d.Id), age(s.now, d.SilentSince)),
+				text: fmt.Sprintf("disk %s serves again after %s", display.ShortID(d.Id), age(s.now, d.SilentSince)),
 			}
 		case !s.served[d.Id] && d.SilentSince == 0 && s.longUnserved(d.Id):
 			then := "it is not retired by itself"
@@ -180,7 +180,7 @@ func (s *silentDisks) mark(after time.Duration) *diskDecision {
 			return &diskDecision{
 				disk: &wire.DiskFact{Id: d.Id, SilentSince: int64(s.unserved[d.Id])}, mask: maskSilent, level: "warn",
 				text: fmt.Sprintf("no living node serves disk %s of node %s; %s",
-					shortDisk(d.Id), eggs.NodeID(d.Node).String()[:8], then),
+					display.ShortID(d.Id), display.ShortID(d.Node), then),
 			}
 		}
 	}
@@ -233,15 +233,33 @@ func (s *silentDisks) usable() (n int) {
 func (s *silentDisks) recentlyRetired(domain string, after time.Duration) *wire.DiskFact {
 	for _, d := range s.facts.GetDisks() {
 		if d.Retired && d.SilentSince != 0 && s.now-eggs.Time(d.RetiredAt) < eggs.Time(after) &&
-			domainOf(s.facts, d.Node) != domain {
+			clusterfacts.Domain(s.facts, d.Node) != domain {
 			return d
 		}
 	}
 	return nil
 }
 
-// retire watches for silent and read-only disks while this node leads the CDC. It starts when the node serves.
-func (n *Node) retire(ctx context.Context) {
+// RetireConfig is what RetireDisks needs of its node.
+type RetireConfig struct {
+	Node    eggs.NodeID
+	Client  Client
+	Leads   func() bool                                // the coordinator
+	Facts   func(context.Context) (*wire.Facts, error) // reads them from the coordinator's leader
+	Members func() *gossip.View
+	Clock   func() eggs.Time
+	Logger  *slog.Logger
+	Event   func(level, text string)
+}
+
+// Client is the part of *client.Client that RetireDisks uses.
+type Client interface {
+	Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+	CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error)
+}
+
+// RetireDisks watches for silent and read-only disks whenever the node leads the coordinator, until ctx ends.
+func RetireDisks(ctx context.Context, c RetireConfig) {
 	var since eggs.Time // when we began to lead
 	unserved, readOnly := map[uint64]eggs.Time{}, map[uint64]eggs.Time{}
 	wasBlocked := ""
@@ -253,50 +271,49 @@ func (n *Node) retire(ctx context.Context) {
 		case <-time.After(pause):
 		}
 		pause = retireEvery
-		g := n.host.Group(eggs.CDCGroup)
-		if g == nil || !g.Leads() {
+		if !c.Leads() {
 			since = 0
 			clear(unserved)
 			clear(readOnly)
 			continue
 		}
 		if since == 0 {
-			since = n.clock()
+			since = c.Clock()
 		}
-		v, blocked, err := n.silent(ctx, since, unserved, readOnly)
+		v, blocked, err := c.silent(ctx, since, unserved, readOnly)
 		if err == nil && v != nil {
-			err = n.recordDecision(ctx, v)
+			err = c.recordDecision(ctx, v)
 		}
 		if err != nil && ctx.Err() == nil {
-			n.log.Debug("silent disks", "err", err)
+			c.Logger.Debug("silent disks", "err", err)
 			pause = retireRetry
 		}
 		if blocked != "" && wasBlocked == "" {
-			n.events.add("warn", blocked)
+			c.Event("warn", blocked)
 		}
 		wasBlocked = blocked
 	}
 }
 
 // silent returns the next decision, with the version of the facts from which it was made.
-func (n *Node) silent(ctx context.Context, since eggs.Time, unserved, readOnly map[uint64]eggs.Time) (
+func (c *RetireConfig) silent(ctx context.Context, since eggs.Time, unserved, readOnly map[uint64]eggs.Time) (
 	*diskDecision, string, error,
 ) {
-	facts, err := n.queryFacts(ctx)
+	facts, err := c.Facts(ctx)
 	if err != nil {
 		return nil, "", err
 	}
 	s := &silentDisks{
-		facts: facts, served: map[uint64]bool{}, alive: map[uint64]bool{uint64(n.id): true},
-		now: n.clock(), since: since, unserved: unserved, readOnly: readOnly,
+		facts: facts, served: map[uint64]bool{}, alive: map[uint64]bool{uint64(c.Node): true},
+		now: c.Clock(), since: since, unserved: unserved, readOnly: readOnly,
 	}
-	s.observe(n.gossip.View())
-	p, err := n.client.Policies(ctx, eggs.Root)
+	s.observe(c.Members())
+	p, err := c.Client.Policies(ctx, eggs.Root)
 	if err != nil {
 		return nil, "", err
 	}
-	for _, c := range p.Span {
-		s.need = max(s.need, c.Parity.Blocks())
+	for _, class := range p.Span {
+		s.need = max(s.need, class.Parity.Blocks())
 	}
 	s.noteUnserved()
 	v, blocked := s.decide()
@@ -308,8 +325,8 @@ func (n *Node) silent(ctx context.Context, since eggs.Time, unserved, readOnly m
 
 // recordDecision records a decision if the facts are still those from which it was made. It fails with Kind Unsupported
 // when that changes nothing.
-func (n *Node) recordDecision(ctx context.Context, v *diskDecision) error {
-	reply, err := n.client.CDC(ctx, &wire.CdcRequest{
+func (c *RetireConfig) recordDecision(ctx context.Context, v *diskDecision) error {
+	reply, err := c.Client.CDC(ctx, &wire.CdcRequest{
 		IfVersion: v.version,
 		Op:        &wire.CdcRequest_PutDisk{PutDisk: &wire.PutDisk{Disk: v.disk, Mask: v.mask}},
 	})
@@ -319,6 +336,6 @@ func (n *Node) recordDecision(ctx context.Context, v *diskDecision) error {
 	if reply.Version == v.version {
 		return eggs.E("node.Retire", eggs.Unsupported, "the coordinator does not record silence")
 	}
-	n.events.add(v.level, v.text)
+	c.Event(v.level, v.text)
 	return nil
 }
