@@ -4,83 +4,34 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path/filepath"
-	"strconv"
 	"time"
 
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/wire"
 )
 
-// Defaults and limits of automatic backups.
-const (
-	DefaultBackupInterval = time.Hour
-	DefaultBackupKeep     = 24
-	// minBackupInterval is the resolution of the time in a backup's name.
-	minBackupInterval = time.Second
-	// backupsOff, as the directory, turns them off.
-	backupsOff = "off"
-	// backupStopTime is how long a stopping node waits for a backup to remove its temporary file. A longer wait means
-	// that the folder's file system hangs.
-	backupStopTime = 2 * time.Second
-)
-
-func (c *Config) checkBackups() error {
-	if c.BackupInterval != 0 && c.BackupInterval < minBackupInterval {
-		return invalid("--backup-interval %s: must be at least %s", c.BackupInterval, minBackupInterval)
-	}
-	if c.BackupKeep < 0 {
-		return invalid("--backup-keep %d: must be at least 1", c.BackupKeep)
-	}
-	return nil
-}
-
-// rememberBackups updates the identity's schedule with the settings that were given.
-func (id *identity) rememberBackups(c *Config) error {
-	if c.BackupDir == backupsOff {
-		id.Backup = nil
-		return nil
-	}
-	s := *cmp.Or(id.Backup, &backup.Schedule{Interval: DefaultBackupInterval, Keep: DefaultBackupKeep})
-	if c.BackupDir != "" {
-		var err error
-		if s.Dir, err = filepath.Abs(c.BackupDir); err != nil {
-			return err
-		}
-	}
-	s.Interval, s.Keep = cmp.Or(c.BackupInterval, s.Interval), cmp.Or(c.BackupKeep, s.Keep)
-	switch {
-	case s.Dir != "":
-		id.Backup = &s
-	case c.BackupInterval != 0 || c.BackupKeep != 0:
-		return invalid("--backup-interval and --backup-keep need --backup-dir: without it no backup is made")
-	}
-	return nil
-}
-
-// addBackupSettings adds the schedule to remembered settings, by the names of the flags.
-func (id *identity) addBackupSettings(m map[string]string) {
-	if s := id.Backup; s != nil {
-		m["backup-dir"], m["backup-keep"] = s.Dir, strconv.Itoa(s.Keep)
-		m["backup-interval"] = display.Duration(s.Interval)
-	}
-}
+// backupStopTime is how long a stopping node waits for a backup to remove its temporary file. A longer wait means that
+// the folder's file system hangs.
+const backupStopTime = 2 * time.Second
 
 // openBackups makes the scheduler of automatic backups, if the node has a directory for them.
 func (n *Node) openBackups() error {
-	if s := n.identity.Backup; s != nil {
+	if s := n.dir.Identity().Backup; s != nil {
 		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock.Now().Std() }, Temp: s.Dir}
-		n.backups = backup.NewScheduler(*s, source, n.identity.cluster(), n.id, n.events.add)
+		n.backups = backup.NewScheduler(*s, source, n.dir.Identity().ClusterID(), n.id, n.events.add)
 		remember := func(mountPoint string) error {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			if err := n.ctx.Err(); err != nil { // the data folder may have another owner by now; see runBackups
-				return err
-			}
-			s.MountPoint = mountPoint
-			return n.identity.save(n.cfg.Data)
+			var stopped error
+			err := n.dir.Update(func(id *datadir.Identity) bool {
+				// After a stop the data folder may have another owner; see runBackups.
+				if stopped = n.ctx.Err(); stopped == nil {
+					id.Backup.MountPoint = mountPoint
+				}
+				return stopped == nil
+			})
+			return cmp.Or(stopped, err)
 		}
 		n.backups.CheckFolder = (&backupVolume{
 			dir: s.Dir, data: n.cfg.Data, mountPoint: s.MountPoint, remember: remember, event: n.events.add,

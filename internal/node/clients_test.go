@@ -24,7 +24,7 @@ func checkClientList(t *testing.T, n *Node) {
 	}
 	_, err = mount.Stat(t.Context(), eggs.Root)
 	require.NoError(t, err)
-	operator := open(t, n, n.identity.KeyFile)
+	operator := open(t, n, n.dir.Identity().KeyFile)
 	listed := func() (all []client.ConnectedClient) {
 		wait.NoError(t, "the node lists its clients", func() error { // it is left out if it takes seconds
 			found, unanswered, err := operator.ConnectedClients(t.Context())

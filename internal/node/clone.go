@@ -3,15 +3,12 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 
@@ -33,7 +30,7 @@ func (n *Node) cloneError(format string, a ...any) error {
 // refuseClone fails if this node runs elsewhere, or has run with a newer copy of its data directory. It comes before
 // the node listens, so whatever answers with this node's id is another process.
 func (n *Node) refuseClone() error {
-	id := n.identity
+	id := n.dir.Identity()
 	if !id.LogExists {
 		return nil
 	}
@@ -63,9 +60,9 @@ func (n *Node) refuseRunningAt(addr string) error {
 	if addr == "" {
 		return nil
 	}
-	moved := !n.identity.isOwnAddress(n.ctx, addr)
+	moved := !n.dir.Identity().IsOwnAddress(n.ctx, addr)
 	for round := 0; n.ctx.Err() == nil; round++ {
-		node, stalled := n.nodeAt(addr)
+		node, stalled := n.prober().NodeAt(n.ctx, addr)
 		switch {
 		case node == n.id:
 			return n.cloneError("node %s is already running at %s, so this process is a clone of it; to move the "+
@@ -84,39 +81,13 @@ func (n *Node) refuseRunningAt(addr string) error {
 	return n.ctx.Err()
 }
 
-// nodeAt returns the node that listens at addr, by its certificate, or 0. stalled means that the connection was
-// accepted and the handshake timed out.
-func (n *Node) nodeAt(addr string) (node eggs.NodeID, stalled bool) {
-	conf, err := n.key.ClientTLS(auth.Identity{}, wire.ALPNRPC)
-	if err != nil {
-		return 0, false
-	}
-	ctx, cancel := context.WithTimeout(n.ctx, seedLimit)
-	defer cancel()
-	raw, err := n.cfg.Network.Dial(ctx, addr)
-	if err != nil {
-		return 0, false
-	}
-	defer raw.Close()
-	conn := tls.Client(raw, conf)
-	if err := conn.HandshakeContext(ctx); err != nil {
-		return 0, ctx.Err() != nil
-	}
-	who, _ := auth.PeerOf(conn.ConnectionState()) // the handshake has verified it
-	return who.Node, false
-}
-
 // askPeers returns the view of a seed or remembered peer, preferably of one that knows this node. It returns nil if
 // none answers in time: after a power failure some node has to start first.
 func (n *Node) askPeers() *clusterView {
-	id := n.identity
-	var addrs []string
-	for _, i := range rand.Perm(len(id.Peers)) {
-		if _, addr, ok := strings.Cut(id.Peers[i], "="); ok && len(addrs) < maxAskedPeers {
-			addrs = append(addrs, addr)
-		}
-	}
-	addrs = append(addrs, n.otherSeeds(id)...)
+	id := n.dir.Identity()
+	addrs := id.PeerAddresses()
+	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	addrs = append(addrs[:min(len(addrs), maxAskedPeers)], id.OtherSeeds(n.ctx, n.cfg.Join)...)
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
 	ctx, cancel := context.WithTimeout(n.ctx, dialTimeout)
@@ -141,8 +112,8 @@ func (n *Node) askPeers() *clusterView {
 func (n *Node) askStatus(ctx context.Context, addr string) *wire.NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	st, err := n.statusAt(ctx, addr)
-	if err != nil || st.Cluster != uint64(n.identity.cluster()) {
+	st, err := n.prober().StatusAt(ctx, addr)
+	if err != nil || st.Cluster != uint64(n.dir.Identity().ClusterID()) {
 		n.log.Debug("no status of this cluster", "addr", addr, "err", err)
 		return nil
 	}
@@ -156,21 +127,6 @@ const epochEvery = time.Minute
 
 // beginEpoch gives this process its start: an epoch later than all that the data directory has had.
 func (n *Node) beginEpoch() (err error) {
-	n.start, err = n.advanceEpoch(0)
+	n.start, err = n.dir.AdvanceEpoch(0)
 	return err
-}
-
-// advanceEpoch raises the epoch in node.json above its present value and above least, and returns it. The epoch is the
-// time in ns, unless the clock is behind. Gossip announces it only after it is durable.
-func (n *Node) advanceEpoch(least int64) (int64, error) {
-	const jitter = 1 << 20 // ns; makes the epochs of two copies differ whatever their clocks say
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	old := n.identity.Epoch
-	n.identity.Epoch = max(old, least, time.Now().UnixNano()) + 1 + rand.Int64N(jitter)
-	if err := n.identity.save(n.cfg.Data); err != nil {
-		n.identity.Epoch = old
-		return 0, err
-	}
-	return n.identity.Epoch, nil
 }

@@ -12,6 +12,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/node/datadir"
+	"eggsfs/internal/node/probe"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
@@ -38,9 +40,10 @@ func newClones(t *testing.T) *clones {
 	c := &clones{t: t, dir: t.TempDir(), net: memnet.New(1)}
 	cfg := c.config(originalHost)
 	cfg.BlockServices = 1
-	id := usedDataDir(t, cfg)
-	id.Peers, id.Epoch = []string{eggs.NodeID(3).String() + "=" + peerHost + nodePort}, 100
-	require.NoError(t, errors.Join(id.save(cfg.Data), os.CopyFS(c.config(cloneHost).Data, os.DirFS(cfg.Data))))
+	edit(t, usedDataDir(t, cfg), func(id *datadir.Identity) {
+		id.Peers, id.Epoch = []string{eggs.NodeID(3).String() + "=" + peerHost + nodePort}, 100
+	})
+	require.NoError(t, os.CopyFS(c.config(cloneHost).Data, os.DirFS(cfg.Data)))
 	c.original, c.clone = c.take(cfg), c.take(c.config(cloneHost))
 	return c
 }
@@ -82,8 +85,8 @@ func (c *clones) run(n *Node) {
 }
 
 func (c *clones) runPeer(st *wire.NodeStatus) {
-	st.Id, st.Address, st.Cluster = 3, peerHost+nodePort, uint64(c.original.identity.cluster())
-	hello := func() *wire.Hello { return wire.NewHello(c.original.identity.cluster(), 3, "test") }
+	st.Id, st.Address, st.Cluster = 3, peerHost+nodePort, uint64(c.original.dir.Identity().ClusterID())
+	hello := func() *wire.Hello { return wire.NewHello(c.original.dir.Identity().ClusterID(), 3, "test") }
 	c.answer(peerHost, wire.ServerConfig{Hello: hello}, st)
 }
 
@@ -123,7 +126,7 @@ func TestCloneIsRefusedAtStart(t *testing.T) {
 			l, err := c.net.Host(originalHost).Listen(originalHost + nodePort)
 			require.NoError(t, err)
 			defer l.Close()
-			ctx, cancel := context.WithTimeout(t.Context(), 5*seedLimit+seedLimit/2) // during the sixth probe
+			ctx, cancel := context.WithTimeout(t.Context(), 5*probe.Timeout+probe.Timeout/2) // during the sixth probe
 			defer cancel()
 			c.clone.ctx = ctx
 			if err := c.clone.refuseClone(); !errors.Is(err, context.DeadlineExceeded) {
@@ -135,7 +138,7 @@ func TestCloneIsRefusedAtStart(t *testing.T) {
 			require.NoError(t, c.clone.refuseClone())
 		},
 		"a released binary has dropped the epoch": func(t *testing.T, c *clones) {
-			asReleased(t, c.clone.cfg.Data)
+			edit(t, c.clone, func(id *datadir.Identity) { id.Data, id.Epoch, id.Recorded = "", 0, "" })
 			c.runPeer(c.knows(originalHost+nodePort, 100))
 			require.NoError(t, c.take(c.config(cloneHost)).refuseClone())
 		},
@@ -180,7 +183,7 @@ func TestOwnClientIsNoClone(t *testing.T) {
 		n := c.original
 		c.run(n)
 		conn, err := wire.Dial(t.Context(), wire.DialConfig{
-			Addr: n.Addr(), Hello: wire.NewHello(n.identity.cluster(), n.id, "test"),
+			Addr: n.Addr(), Hello: wire.NewHello(n.dir.Identity().ClusterID(), n.id, "test"),
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNRPC) },
 		})
 		require.NoError(t, err)
@@ -196,9 +199,9 @@ func TestEpochIgnoresSlowClock(t *testing.T) {
 	n, err := openDataDir(t, Config{Data: t.TempDir(), BlockServices: -1})
 	require.NoError(t, err)
 	ahead := time.Now().Add(time.Hour).UnixNano()
-	n.identity.Epoch = ahead
+	edit(t, n, func(id *datadir.Identity) { id.Epoch = ahead })
 	require.NoError(t, n.beginEpoch())
-	if saved, err := loadIdentity(n.cfg.Data); err != nil || n.start <= ahead || saved.Epoch != n.start {
+	if saved, err := datadir.Load(n.cfg.Data); err != nil || n.start <= ahead || saved.Epoch != n.start {
 		t.Errorf("start %d after epoch %d; saved %+v, %v", n.start, ahead, saved, err)
 	}
 }
@@ -209,7 +212,7 @@ func TestCopiedDisksOfNewNode(t *testing.T) {
 	for _, ownerServes := range []bool{true, false} {
 		bubble.Run(t, func(t *testing.T) {
 			c := newClones(t)
-			copied := c.clone.identity.Disks[0]
+			copied := c.clone.dir.Identity().Disks[0]
 			disk, _ := eggs.ParseNodeID(copied.ID)
 			st := &wire.NodeStatus{Facts: &wire.Facts{
 				Version: 1, Nodes: []*wire.NodeFact{{Id: 3, Address: peerHost + nodePort}},
@@ -222,11 +225,11 @@ func TestCopiedDisksOfNewNode(t *testing.T) {
 			cfg := c.config("10.0.0.4")
 			cfg.Join, cfg.Disks = []string{peerHost + nodePort}, []Disk{{Path: copied.Path}}
 			n := c.take(cfg)
-			n.identity.Cluster = c.original.identity.Cluster
+			edit(t, n, func(id *datadir.Identity) { id.Cluster = c.original.dir.Identity().Cluster })
 			if err := n.findDisks(); ownerServes {
 				wantCloneError(t, err, "copy of disk "+copied.ID)
-			} else if err != nil || n.identity.Disks[0].ID != copied.ID {
-				t.Fatalf("a disk that has moved: %v, %v", err, n.identity.Disks)
+			} else if err != nil || n.dir.Identity().Disks[0].ID != copied.ID {
+				t.Fatalf("a disk that has moved: %v, %v", err, n.dir.Identity().Disks)
 			}
 		})
 	}
@@ -243,7 +246,7 @@ func TestCopiedDiskOfMember(t *testing.T) {
 func checkCopiedDisk(t *testing.T, remedy string) {
 	c := newClones(t)
 	path := c.dir + "/" + originalHost + "/blocks/01"
-	copied := formatDisk(t, path, c.original.identity.cluster())
+	copied := formatDisk(t, path, c.original.dir.Identity().ClusterID())
 	disk, _ := eggs.ParseNodeID(copied)
 	cfg := c.config(originalHost)
 	cfg.BlockServices = 2
@@ -272,9 +275,9 @@ func checkCopiedDisk(t *testing.T, remedy string) {
 	if served != "" {
 		t.Fatal("the copy is served")
 	}
-	_, err := n.attachDisk(diskIdentity{Path: path, Added: true})
+	_, err := n.attachDisk(datadir.Disk{Path: path, Added: true})
 	require.NoError(t, err)
-	if d := n.identity.Disks[1]; servedIDs(n)[1] != copied || d != (diskIdentity{Path: path, ID: copied}) {
+	if d := n.dir.Identity().Disks[1]; servedIDs(n)[1] != copied || d != (datadir.Disk{Path: path, ID: copied}) {
 		t.Errorf("after it was added: %v, %+v", n.blocks.Disks()[1], d)
 	}
 }
@@ -285,7 +288,7 @@ func TestSeedsOfTwoClusters(t *testing.T) {
 		bubble.Run(t, func(t *testing.T) {
 			c := newClones(t)
 			c.runPeer(&wire.NodeStatus{})
-			cluster := c.original.identity.cluster()
+			cluster := c.original.dir.Identity().ClusterID()
 			if !same {
 				cluster++
 			}
@@ -294,7 +297,7 @@ func TestSeedsOfTwoClusters(t *testing.T) {
 			cfg := c.config("10.0.0.4")
 			cfg.Join = []string{peerHost + nodePort, "10.0.0.8" + nodePort, "10.0.0.9" + nodePort}
 			err := c.take(cfg).learnCluster()
-			joined := c.take(cfg).identity.Cluster != ""
+			joined := c.take(cfg).dir.Identity().Cluster != ""
 			if joined != same || errors.Is(err, eggs.WrongCluster) == same {
 				t.Errorf("one cluster: %v, joined: %v, %v", same, joined, err)
 			}

@@ -87,7 +87,7 @@ func (n *Node) watchClones(ctx context.Context) {
 }
 
 func (n *Node) announceEpoch() {
-	if _, err := n.advanceEpoch(n.suspects.epoch.Load()); err != nil {
+	if _, err := n.dir.AdvanceEpoch(n.suspects.epoch.Load()); err != nil {
 		n.log.Warn("cannot advance the epoch of the data folder", "err", err)
 	}
 	n.gossip.Update()

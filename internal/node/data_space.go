@@ -4,88 +4,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"syscall"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"eggsfs/eggs"
-	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
 
-// Limits of the free space for log and state. Blocks leave the reserve free. So when less than half of the reserve is
-// left, names, small files or other programs have taken it.
-const (
-	shortPart = 20 // at most one part in so many of the file system is kept for removals
-	warnPart  = 15 // per cent free below which the status warns, where log and state have a file system of their own
-)
-
 // noDataSpace is the operation of the error that data directories are full. Disks for blocks have others.
 const noDataSpace = "node.Room"
-
-// dataSpace is the space on the data directory's file system, in bytes.
-type dataSpace struct {
-	free, capacity uint64
-	own            bool // no disk for blocks is on it
-
-	oversized []eggs.GroupID // their snapshots did not fit lately
-}
-
-// minFree returns the bytes that are kept for removals.
-func (r dataSpace) minFree(reserve uint64) uint64 { return min(reserve/2, r.capacity/shortPart) }
-
-// short reports whether the log takes only removals from now on. Removals need the log too, and so does a start.
-func (r dataSpace) short(reserve uint64) bool {
-	return r.capacity > 0 && r.free < r.minFree(reserve)
-}
-
-// problem reports that the space for log and state runs out. It is nil while there is enough.
-func (r dataSpace) problem(me, data string, reserve uint64) *wire.Problem {
-	left := fmt.Sprintf("%s of %s are left for log and state of node %s, in %s",
-		humanize.IBytes(r.free), humanize.IBytes(r.capacity), me, data)
-	switch {
-	case r.short(reserve):
-		return &wire.Problem{
-			What: "only " + left,
-			Doing: "free up space there, or enlarge the file system; when most replicas of a group are low on " +
-				"space, it accepts only removals",
-		}
-	case len(r.oversized) > 0:
-		return &wire.Problem{
-			What: fmt.Sprintf("a replica of group %s did not fit: %s", r.oversized[0], left),
-			Doing: "free up space there, or enlarge the file system; for an hour, or until the node restarts, " +
-				"it gets only replicas that no other node can take",
-		}
-	case r.own && r.free*100 < r.capacity*warnPart:
-		return &wire.Problem{
-			What:  left,
-			Doing: "free up space there, or enlarge the file system, before metadata and small files run out of space",
-		}
-	}
-	return nil
-}
-
-// readDataSpace reads the space on the data directory's file system. The zero value means that it can't be read.
-func (n *Node) readDataSpace() dataSpace {
-	var here syscall.Stat_t
-	space, err := disk.SpaceAt(n.cfg.Data)
-	if err != nil || syscall.Stat(n.cfg.Data, &here) != nil {
-		return dataSpace{}
-	}
-	r := dataSpace{free: space.Free, capacity: space.Capacity, own: true}
-	n.mu.Lock()
-	disks := slices.Clone(n.identity.Disks)
-	n.mu.Unlock()
-	for _, d := range disks {
-		var there syscall.Stat_t
-		if syscall.Stat(d.Path, &there) == nil && there.Dev == here.Dev {
-			r.own = false
-		}
-	}
-	return r
-}
 
 // refuseWithoutSpace fails with Kind NoSpace when a request needs space and a majority of the group's replicas is
 // short of it. A minority does not stop the group.
@@ -163,8 +90,8 @@ func (n *Node) reportDisks(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		r := n.readDataSpace()
-		r.oversized = n.replicas.host.Oversized()
+		r := n.dir.Space()
+		r.Oversized = n.replicas.host.Oversized()
 		n.dataSpace.Store(&r)
 		n.gossip.Update()
 	}
@@ -174,8 +101,8 @@ func (n *Node) reportDisks(ctx context.Context) {
 // of space for log and state.
 func (n *Node) tempConfig() spill.Config {
 	return spill.Config{Path: n.cfg.Data, Allow: func() error {
-		space := n.readDataSpace()
-		if space.free -= space.free / 3; space.short(n.cfg.Reserve) {
+		space := n.dir.Space()
+		if space.Free -= space.Free / 3; space.Short(n.cfg.Reserve) {
 			return eggs.E("", eggs.NoSpace, "node "+n.id.String()+" keeps the remaining space for log and state")
 		}
 		return nil

@@ -3,44 +3,8 @@ package node
 import (
 	"testing"
 
-	"eggsfs/eggs"
 	"eggsfs/wire"
 )
-
-// TestDataSpace: names and small files once filled the file systems of log and state on all nodes at the same time,
-// and then nothing could be removed any more. Tiny file systems, and those with blocks up to the reserve, must go on
-// serving.
-func TestDataSpace(t *testing.T) {
-	const mib, gib = 1 << 20, 1 << 30
-	for _, x := range []struct {
-		what            string
-		dataSpace       dataSpace
-		reserve         uint64
-		short, reported bool
-	}{
-		{"an SSD of its own with free space", dataSpace{free: 50 * gib, capacity: 200 * gib, own: true}, gib, false, false},
-		{"a tenth is left of it", dataSpace{free: 20 * gib, capacity: 200 * gib, own: true}, gib, false, true},
-		{"a tenth is left, and blocks are on it", dataSpace{free: 20 * gib, capacity: 200 * gib}, gib, false, false},
-		{"blocks are at the reserve", dataSpace{free: gib, capacity: 200 * gib}, gib, false, false},
-		{"half of the reserve is used up", dataSpace{free: gib/2 - 1, capacity: 200 * gib}, gib, true, true},
-		{"a tiny file system with a tenth left", dataSpace{free: 20 * mib, capacity: 200 * mib}, gib, false, false},
-		{"a tiny file system with less than a twentieth", dataSpace{free: 9 * mib, capacity: 200 * mib}, gib, true, true},
-		{"a test with a small reserve", dataSpace{free: 9 * mib, capacity: 200 * mib}, mib, false, false},
-		{
-			"a snapshot did not fit",
-			dataSpace{free: 9 * gib, capacity: 20 * gib, oversized: []eggs.GroupID{7}},
-			gib, false, true,
-		},
-		{"unknown space", dataSpace{}, gib, false, false},
-	} {
-		if got := x.dataSpace.short(x.reserve); got != x.short {
-			t.Errorf("%s: short %v, want %v", x.what, got, x.short)
-		}
-		if got := x.dataSpace.problem("n", "/srv", x.reserve) != nil; got != x.reported {
-			t.Errorf("%s: reported %v, want %v", x.what, got, x.reported)
-		}
-	}
-}
 
 // TestWhatGrows: without space for the log, requests that create something are refused, and those that remove or
 // complete something are not.

@@ -10,6 +10,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/node/config"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/wire"
 )
 
@@ -23,24 +25,24 @@ func (n *Node) addDisk(ctx context.Context, r *wire.AddDisk) (wire.Message, erro
 }
 
 func (n *Node) tryAddDisk(ctx context.Context, r *wire.AddDisk, reply *wire.AddDiskReply) error {
-	if n.identity.Lineage.isDrill() {
+	if n.dir.Identity().Lineage.IsDrill() {
 		return addDiskError(r.Path, eggs.Invalid, "a restore drill has no disks")
 	}
 	if !filepath.IsAbs(r.Path) || r.Class > uint32(eggs.ClassFlash) {
 		return addDiskError(r.Path, eggs.Invalid, "expected an absolute path, and a known class")
 	}
 	path := filepath.Clean(r.Path)
-	if err := checkDiskPath(n.cfg.Data, path); err != nil {
+	if err := datadir.CheckDiskPath(n.cfg.Data, path); err != nil {
 		return err
 	}
 	facts, err := n.queryFacts(ctx) // without a majority, fail before anything is changed
 	if err != nil {
 		return err
 	}
-	if text := creationWarning(n.cfg.Data, path); text != "" {
+	if text := datadir.CreationWarning(n.cfg.Data, path); text != "" {
 		reply.Warnings = append(reply.Warnings, text)
 	}
-	id, err := n.attachDisk(diskIdentity{Path: path, Class: uint8(r.Class), Added: true})
+	id, err := n.attachDisk(datadir.Disk{Path: path, Class: uint8(r.Class), Added: true})
 	if err != nil {
 		return err
 	}
@@ -50,11 +52,8 @@ func (n *Node) tryAddDisk(ctx context.Context, r *wire.AddDisk, reply *wire.AddD
 			reply.Disk = d
 		}
 	}
-	n.mu.Lock()
-	known := identity{Data: n.cfg.Data, Disks: slices.Clone(n.identity.Disks)}
-	n.mu.Unlock()
-	for _, shared := range sharedDevices(&known) {
-		if slices.Contains(shared.paths, path) {
+	for _, shared := range n.dir.Identity().SharedDevices() {
+		if slices.Contains(shared.Paths, path) {
 			reply.Warnings = append(reply.Warnings, shared.String())
 		}
 	}
@@ -76,14 +75,14 @@ func addDiskError(path string, kind eggs.Kind, text string) error {
 }
 
 // attachDisk opens a disk at a new path, or at a configured path that could not be opened so far, and remembers it.
-func (n *Node) attachDisk(d diskIdentity) (eggs.DiskID, error) {
+func (n *Node) attachDisk(d datadir.Disk) (eggs.DiskID, error) {
 	n.disksMu.Lock()
 	defer n.disksMu.Unlock()
 	d, err := n.recordOfAdded(d)
 	if err != nil {
 		return 0, err
 	}
-	found := n.identity.readDiskIDs([]string{d.Path})
+	found := n.dir.Identity().ReadDiskIDs([]string{d.Path})
 	if err := n.findCopies(n.ownView(), found)[d.Path]; err != nil {
 		return 0, addDiskError(d.Path, eggs.InUse, err.Error())
 	}
@@ -96,18 +95,16 @@ func (n *Node) attachDisk(d diskIdentity) (eggs.DiskID, error) {
 	if err != nil {
 		return 0, err
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	disks := slices.Clone(n.identity.Disks)
-	i := slices.IndexFunc(disks, func(x diskIdentity) bool { return x.Path == d.Path })
-	if i < 0 {
-		i, disks = len(disks), append(disks, d)
-	}
-	disks[i] = d
-	disks[i].Copy = ""
-	n.identity.Disks = disks
-	n.matchDisks(n.identity, map[string]string{d.Path: id.String()})
-	if err := n.identity.save(n.cfg.Data); err != nil {
+	d.Copy = ""
+	if err := n.dir.Update(func(record *datadir.Identity) bool {
+		if i := slices.IndexFunc(record.Disks, func(x datadir.Disk) bool { return x.Path == d.Path }); i >= 0 {
+			record.Disks[i] = d
+		} else {
+			record.Disks = append(record.Disks, d)
+		}
+		record.MatchDisks(map[string]string{d.Path: id.String()}, n.events.add)
+		return true
+	}); err != nil {
 		n.blocks.Withdraw(id, err) // it must get no blocks, since the next start would not know it
 		return 0, err
 	}
@@ -116,17 +113,17 @@ func (n *Node) attachDisk(d diskIdentity) (eggs.DiskID, error) {
 
 // recordOfAdded returns the record with which to open an added disk. A path that expects a disk keeps expecting it,
 // unless that disk is retired.
-func (n *Node) recordOfAdded(d diskIdentity) (diskIdentity, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	i := slices.IndexFunc(n.identity.Disks, func(x diskIdentity) bool { return x.Path == d.Path })
+func (n *Node) recordOfAdded(d datadir.Disk) (datadir.Disk, error) {
+	disks := n.dir.Identity().Disks
+	i := slices.IndexFunc(disks, func(x datadir.Disk) bool { return x.Path == d.Path })
 	if i < 0 {
-		if len(n.identity.Disks) >= MaxBlockServices {
-			return d, addDiskError(d.Path, eggs.TooLarge, fmt.Sprintf("a node has at most %d disks", MaxBlockServices))
+		if len(disks) >= config.MaxBlockServices {
+			return d, addDiskError(d.Path, eggs.TooLarge,
+				fmt.Sprintf("a node has at most %d disks", config.MaxBlockServices))
 		}
 		return d, nil
 	}
-	known := n.identity.Disks[i]
+	known := disks[i]
 	if d.Class != eggs.ClassAny && d.Class != known.Class {
 		return d, addDiskError(d.Path, eggs.Conflict, "the node has this path with another class; change its settings")
 	}

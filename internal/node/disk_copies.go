@@ -57,7 +57,8 @@ func (n *Node) findCopies(view *clusterView, found map[string]string) map[string
 			continue
 		}
 		owner, ok := asked[f.Node]
-		if addr := view.addressOf(eggs.NodeID(f.Node)); !ok && addr != "" && !n.identity.isOwnAddress(n.ctx, addr) {
+		addr := view.addressOf(eggs.NodeID(f.Node))
+		if !ok && addr != "" && !n.dir.Identity().IsOwnAddress(n.ctx, addr) {
 			owner = n.askStatus(n.ctx, addr)
 			asked[f.Node] = owner
 		}
@@ -66,30 +67,6 @@ func (n *Node) findCopies(view *clusterView, found map[string]string) map[string
 		}
 	}
 	return copies
-}
-
-// excludeCopies removes the copies from found, and records them. It adds to copies those that were recorded earlier: a
-// copy must not replace its original just because that is down now. It reports whether a record changed.
-func (id *identity) excludeCopies(found map[string]string, copies map[string]error) (changed bool) {
-	disks := slices.Clone(id.Disks)
-	for i := range disks {
-		d, here := &disks[i], found[disks[i].Path]
-		if here == "" {
-			continue
-		}
-		if here == d.Copy && copies[d.Path] == nil {
-			copies[d.Path] = fmt.Errorf("it is a copy of disk %s, which another node has served; to serve it in place "+
-				"of the original, use 'eggs disk add'", here)
-		}
-		before := d.Copy
-		if d.Copy = ""; copies[d.Path] != nil {
-			d.Copy = here
-			delete(found, d.Path)
-		}
-		changed = changed || d.Copy != before
-	}
-	id.Disks = disks
-	return changed
 }
 
 // servedDisk returns the status of a disk if the node serves it, else nil.

@@ -2,10 +2,8 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/wire"
 )
 
@@ -22,8 +21,8 @@ const watchDisksEvery = 2 * time.Second
 
 // findDisks records which disk is at which path, and which of them another node serves.
 func (n *Node) findDisks() error {
-	id := n.identity
-	found := id.readDiskIDs(id.diskPaths())
+	id := n.dir.Identity()
+	found := id.ReadDiskIDs(id.DiskPaths())
 	if n.peerView == nil && !id.LogExists && len(found) > 0 {
 		n.peerView = n.askPeers()
 	}
@@ -35,29 +34,22 @@ func (n *Node) findDisks() error {
 				"%v; a new node needs disks of its own", err)}}
 		}
 	}
-	changed := id.excludeCopies(found, n.copies)
-	changed = n.matchDisks(id, found) || changed
-	n.replaceRetiredDisks()
-	if changed {
-		return id.save(n.cfg.Data)
-	}
-	return nil
+	return n.dir.Update(func(id *datadir.Identity) bool {
+		changed := id.ExcludeCopies(found, n.copies)
+		changed = id.MatchDisks(found, n.events.add) || changed
+		id.ReplaceRetiredDisks(n.events.add)
+		return changed
+	})
 }
 
 // diskConfig returns how to open a disk.
-func (n *Node) diskConfig(d diskIdentity) blockd.DiskConfig {
-	want, _ := eggs.ParseNodeID(d.ID)
-	c := blockd.DiskConfig{Path: d.Path, Class: d.Class, Want: eggs.DiskID(want), Device: deviceOf(n.cfg.Data, d.Path)}
-	switch {
-	case n.copies[d.Path] != nil:
-		c.Want, c.Refuse = 0, n.copies[d.Path]
-	case d.ID != "":
-	case d.Vacated && !isEmptyDisk(d.Path, filepath.Join(n.cfg.Data, "blocks")):
-		c.Refuse = errors.New("the disk that was here is at another path now, and no empty disk is mounted here")
-	case d.Copy != "" && !isEmptyDisk(d.Path, filepath.Join(n.cfg.Data, "blocks")):
-		c.Refuse = errors.New("a copy of another node's disk was here, and no empty disk is mounted in its place")
-	default:
-		c.Refuse = checkDiskPath(n.cfg.Data, d.Path)
+func (n *Node) diskConfig(d datadir.Disk) blockd.DiskConfig {
+	c := blockd.DiskConfig{
+		Path: d.Path, Class: d.Class, Device: datadir.DeviceOf(n.cfg.Data, d.Path), Refuse: n.copies[d.Path],
+	}
+	if c.Refuse == nil {
+		want, _ := eggs.ParseNodeID(d.ID)
+		c.Want, c.Refuse = eggs.DiskID(want), d.Refusal(n.cfg.Data)
 	}
 	return c
 }
@@ -65,14 +57,14 @@ func (n *Node) diskConfig(d diskIdentity) blockd.DiskConfig {
 // openDisks opens the block services. A disk that fails is shown in the status, and the others serve.
 func (n *Node) openDisks() error {
 	conf := blockd.Config{
-		Auth: n.key.Blocks(), Node: n.id, Cluster: n.identity.cluster(), Reserve: n.cfg.Reserve,
-		Adopt: n.diskAdopter(), Ancestor: n.identity.Lineage.first(),
+		Auth: n.key.Blocks(), Node: n.id, Cluster: n.dir.Identity().ClusterID(), Reserve: n.cfg.Reserve,
+		Adopt: n.diskAdopter(), Ancestor: n.dir.Identity().Lineage.First(),
 		RepairRate: n.cfg.RepairRate, Scrub: scrubConfig(n),
 		// Below this version a node may go back to a binary that refuses disks with segments.
 		Segments: func() bool { return n.writes() >= wire.SmallFilesVersion && !n.cfg.TestBlockFiles },
 		Logger:   n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },
 	}
-	for _, d := range n.identity.Disks {
+	for _, d := range n.dir.Identity().Disks {
 		conf.Disks = append(conf.Disks, n.diskConfig(d))
 	}
 	blocks, err := blockd.Open(conf)
@@ -83,20 +75,15 @@ func (n *Node) openDisks() error {
 // rememberIDs writes the ids of newly formatted disks into the identity.
 func (n *Node) rememberIDs() error {
 	served := n.blocks.Disks()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	disks, changed := slices.Clone(n.identity.Disks), false
-	for _, st := range served {
-		i := slices.IndexFunc(disks, func(d diskIdentity) bool { return d.Path == st.Path })
-		if i >= 0 && disks[i].ID == "" && st.Id != 0 && st.Error == "" {
-			disks[i].ID, disks[i].Vacated, changed = eggs.DiskID(st.Id).String(), false, true
+	return n.dir.Update(func(id *datadir.Identity) (changed bool) {
+		for _, st := range served {
+			i := slices.IndexFunc(id.Disks, func(d datadir.Disk) bool { return d.Path == st.Path })
+			if i >= 0 && id.Disks[i].ID == "" && st.Id != 0 && st.Error == "" {
+				id.Disks[i].ID, id.Disks[i].Vacated, changed = eggs.DiskID(st.Id).String(), false, true
+			}
 		}
-	}
-	if !changed {
-		return nil
-	}
-	n.identity.Disks = disks
-	return n.identity.save(n.cfg.Data)
+		return changed
+	})
 }
 
 // watchDisks opens disks that appear after the start, divides the space of shared file systems, and resolves conflicts
@@ -141,28 +128,27 @@ func (n *Node) openLateDisks() error {
 }
 
 // identifyDisks is findDisks for some unopened paths of a running node. It returns their records. n.disksMu is held.
-func (n *Node) identifyDisks(paths []string) (disks []diskIdentity, err error) {
-	found := n.identity.readDiskIDs(paths)
+func (n *Node) identifyDisks(paths []string) (disks []datadir.Disk, err error) {
+	found := n.dir.Identity().ReadDiskIDs(paths)
 	for path, why := range n.findCopies(n.ownView(), found) {
 		n.copies[path] = why
 		n.events.add("error", fmt.Sprintf("disk at %s is not served: %v", path, why))
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	changed := n.identity.excludeCopies(found, n.copies)
-	for _, d := range n.identity.Disks {
-		if !slices.Contains(paths, d.Path) {
-			found[d.Path] = d.ID
+	err = n.dir.Update(func(id *datadir.Identity) bool {
+		changed := id.ExcludeCopies(found, n.copies)
+		for _, d := range id.Disks {
+			if !slices.Contains(paths, d.Path) {
+				found[d.Path] = d.ID
+			}
 		}
-	}
-	if n.matchDisks(n.identity, found) || changed {
-		err = n.identity.save(n.cfg.Data)
-	}
-	for _, d := range n.identity.Disks {
-		if slices.Contains(paths, d.Path) {
-			disks = append(disks, d)
+		changed = id.MatchDisks(found, n.events.add) || changed
+		for _, d := range id.Disks {
+			if slices.Contains(paths, d.Path) {
+				disks = append(disks, d)
+			}
 		}
-	}
+		return changed
+	})
 	return disks, err
 }
 

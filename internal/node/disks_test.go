@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"io/fs"
 	"math"
 	"os"
 	"slices"
@@ -10,67 +11,12 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
-
-// TestMatchDisks: after mount points were swapped, every disk was refused. Each string has one letter for each path: a
-// disk, or "-" for none.
-func TestMatchDisks(t *testing.T) {
-	for _, c := range []struct{ name, known, found, want, absent string }{
-		{"in place", "AB", "AB", "AB", ""},
-		{"swapped", "AB", "BA", "BA", ""},
-		{"rotated", "ABC", "CAB", "CAB", ""},
-		{"shifted, and one is not mounted", "ABC", "-AB", "CAB", ""},
-		{"at a new path", "A-", "-A", "-A", ""},
-		{"another disk of the cluster", "AB", "AX", "AX", "B"},
-		{"displaced to a new path", "A-", "XA", "XA", ""},
-		{"a copy", "AB", "AA", "AB", ""},
-	} {
-		id, found := &identity{}, map[string]string{}
-		for i := range c.known {
-			path := string(rune('0' + i))
-			id.Disks = append(id.Disks, diskIdentity{Path: path, ID: strings.Trim(c.known[i:i+1], "-")})
-			found[path] = strings.Trim(c.found[i:i+1], "-")
-		}
-		changed := unstarted(t, Config{Data: "x"}).matchDisks(id, found)
-		got, absent := "", ""
-		for _, d := range id.Disks {
-			got += (d.ID + "-")[:1]
-		}
-		for _, d := range id.Absent {
-			absent += d.ID
-		}
-		if got != c.want || absent != c.absent || changed != (c.want != c.known) {
-			t.Errorf("%s: %s, absent %q, changed %v; want %s and %q", c.name, got, absent, changed, c.want, c.absent)
-		}
-	}
-}
-
-// TestNewDiskPaths: a mistyped --disk was created, with all its parents, on whatever file system was there.
-func TestNewDiskPaths(t *testing.T) {
-	dir := t.TempDir()
-	for path, refused := range map[string]bool{"/typo/d1": true, "/d*": true, "/d1": false, "/data/a/b": false} {
-		_, err := Check(Config{Data: dir + "/data", Disks: []Disk{{Path: dir + path}}})
-		if refused != errors.Is(err, eggs.Invalid) || !refused && err != nil {
-			t.Errorf("%s: %v", path, err)
-		}
-	}
-	p, err := Check(Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/d1"}, {Path: dir + "/d2"}}})
-	require.NoError(t, err)
-	if text := strings.Join(p.Warnings, "\n"); !strings.Contains(text, "share device") ||
-		!strings.Contains(text, "/d2 is a new folder") {
-		t.Errorf("warnings: %q", text)
-	}
-	if p, err = Check(Config{Data: dir + "/data"}); err != nil || len(p.Warnings) > 0 {
-		t.Errorf("simulated disks: %v, %v", p, err)
-	}
-	if names, _ := os.ReadDir(dir); len(names) > 0 {
-		t.Errorf("Check created %v", names)
-	}
-}
 
 // withDisks starts the disks and the gossip of a node, without any groups.
 func withDisks(t *testing.T, cfg Config) *Node {
@@ -85,7 +31,7 @@ func withDisks(t *testing.T, cfg Config) *Node {
 	require.NoError(t, err)
 	n.udp = udp
 	n.gossip, err = gossip.Open(gossip.Config{
-		Node: n.id, Cluster: n.identity.cluster(), Advertise: n.Addr(), Keys: n.key.GossipKeys(), UDP: udp,
+		Node: n.id, Cluster: n.dir.Identity().ClusterID(), Advertise: n.Addr(), Keys: n.key.GossipKeys(), UDP: udp,
 		Dial: n.cfg.Network.Dial, Self: n.nodeInfo,
 	})
 	require.NoError(t, err)
@@ -109,16 +55,16 @@ func TestDisksAppearLater(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(dir+"/mnt", 0o755))
 	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/mnt/a"}, {Path: dir + "/mnt/b"}}}
-	known := usedDataDir(t, cfg).Disks
+	known := usedDataDir(t, cfg).dir.Identity().Disks
 	require.NoError(t, os.Rename(dir+"/mnt", dir+"/away"))
 	n := withDisks(t, cfg)
 	require.NoError(t, n.openLateDisks())
-	if got := servedIDs(n); !slices.Equal(got, []string{"", ""}) || !isMissing(dir+"/mnt") {
+	if got := servedIDs(n); !slices.Equal(got, []string{"", ""}) || !missingFile(dir+"/mnt") {
 		t.Fatalf("served %q", got)
 	}
 	require.NoError(t, errors.Join(os.MkdirAll(dir+"/mnt/a", 0o755), os.Rename(dir+"/away/a", dir+"/mnt/b")))
 	require.NoError(t, n.openLateDisks())
-	if got := servedIDs(n); !slices.Equal(got, []string{"", known[0].ID}) || !isMissing(dir+"/mnt/a/identity") {
+	if got := servedIDs(n); !slices.Equal(got, []string{"", known[0].ID}) || !missingFile(dir+"/mnt/a/identity") {
 		t.Fatalf("served %q; the empty mount point must stay empty", got)
 	}
 	require.NoError(t, errors.Join(os.Remove(dir+"/mnt/a"), os.Rename(dir+"/away/b", dir+"/mnt/a")))
@@ -141,11 +87,11 @@ func TestAddedDiskIsRemembered(t *testing.T) {
 		"/a": eggs.Exist, "/foreign": eggs.WrongCluster, "/copy": eggs.Conflict, "/typo/b": eggs.Invalid,
 		"/data": eggs.Conflict,
 	} {
-		if _, err := n.attachDisk(diskIdentity{Path: dir + path, Added: true}); eggs.KindOf(err) != want {
+		if _, err := n.attachDisk(datadir.Disk{Path: dir + path, Added: true}); eggs.KindOf(err) != want {
 			t.Errorf("%s: %v, want %v", path, err, want)
 		}
 	}
-	added, err := n.attachDisk(diskIdentity{Path: dir + "/b", Added: true})
+	added, err := n.attachDisk(datadir.Disk{Path: dir + "/b", Added: true})
 	require.NoError(t, err)
 	before := servedIDs(n)
 	if len(before) != 2 || before[1] != added.String() {
@@ -217,4 +163,9 @@ func TestSpaceIsCountedOnce(t *testing.T) {
 	if retired := got[1]; retired.Capacity != 0 || retired.Free != 0 || retired.Volume != 0 {
 		t.Errorf("a retired disk is announced as %+v", retired)
 	}
+}
+
+func missingFile(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }

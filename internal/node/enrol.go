@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/wire"
 )
 
@@ -41,13 +42,12 @@ func (n *Node) enrolAgain() {
 
 // rememberRecorded writes into node.json the address with which this node has enrolled.
 func (n *Node) rememberRecorded() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if addr := n.identity.advertised(); n.identity.Recorded != addr {
-		n.identity.Recorded = addr
-		if err := n.identity.save(n.cfg.Data); err != nil {
-			n.log.Warn("cannot remember the node's address", "err", err)
-		}
+	if err := n.dir.Update(func(id *datadir.Identity) bool {
+		was := id.Recorded
+		id.Recorded = id.Advertised()
+		return id.Recorded != was
+	}); err != nil {
+		n.log.Warn("cannot remember the node's address", "err", err)
 	}
 }
 
@@ -84,15 +84,13 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.mu.Lock()
-	id := *n.identity
-	n.mu.Unlock()
-	if facts.Cluster != 0 && facts.Cluster != uint64(id.cluster()) {
+	id := n.dir.Identity()
+	if facts.Cluster != 0 && facts.Cluster != uint64(id.ClusterID()) {
 		return eggs.E("node.Enrol", eggs.WrongCluster, "this data folder belongs to cluster "+id.Cluster)
 	}
 	if id.First && facts.Cluster == 0 {
 		if err := n.record(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{
-			Id: uint64(id.cluster()), Replicas: uint32(id.Replicas),
+			Id: uint64(id.ClusterID()), Replicas: uint32(id.Replicas),
 		}}}); err != nil {
 			return err
 		}
@@ -121,7 +119,7 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 	}
 	return n.record(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
 		Node: &wire.NodeFact{
-			Id: uint64(n.id), Address: id.advertised(), Domain: domain, Roles: id.Roles, Joined: int64(n.clock.Now()),
+			Id: uint64(n.id), Address: id.Advertised(), Domain: domain, Roles: id.Roles, Joined: int64(n.clock.Now()),
 			Protocol: announces(facts.Protocol), Host: hostName(),
 		},
 	}}})
@@ -144,13 +142,8 @@ func (e *RemovedError) Error() string {
 	if e.asked {
 		was = "was removed from the cluster"
 	}
-	return "this node " + was + ": " + joinAsNewNode
+	return "this node " + was + ": " + datadir.JoinAsNewNode
 }
-
-// joinAsNewNode is the advice for a node whose identity can't be used any more. Its directory and its disks may hold
-// the only copy of blocks, or the newest replica of a group.
-const joinAsNewNode = "--join as a new node with another --data folder, and keep this folder and the node's disks " +
-	"as they are until 'eggs status' says healthy"
 
 // enrolDisk records a disk that is new or comes from another node. A disk keeps its id, and belongs to the node that
 // serves it.

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/placer"
 	"eggsfs/wire"
 )
@@ -25,7 +26,13 @@ func (n *Node) hostGroups(ctx context.Context, r *wire.HostGroup) error {
 	case <-ctx.Done():
 		return &eggs.Error{Op: "node.HostGroup", Kind: eggs.Busy, Err: ctx.Err()}
 	}
-	add, drop, err := n.toHost(r, n.router.Facts())
+	var add, drop []int
+	var err error
+	facts := n.router.Facts()
+	_ = n.dir.Update(func(id *datadir.Identity) bool {
+		add, drop, err = toHost(id, r, facts)
+		return false // rememberGroups writes it
+	})
 	if err != nil {
 		return err
 	}
@@ -45,26 +52,25 @@ func (n *Node) hostGroups(ctx context.Context, r *wire.HostGroup) error {
 }
 
 // toHost returns the replicas that a request starts and drops. It refuses late requests: a drop that was decided before
-// the replica was last hosted, and a start that would give a voter an empty replica and so erase its votes.
-func (n *Node) toHost(r *wire.HostGroup, facts *wire.Facts) (add, drop []int, err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.identity.Hosted == nil {
-		n.identity.Hosted = map[int]uint64{}
+// the replica was last hosted, and a start that would give a voter an empty replica and so erase its votes. It
+// notes in id the version at which each replica is hosted.
+func toHost(id *datadir.Identity, r *wire.HostGroup, facts *wire.Facts) (add, drop []int, err error) {
+	if id.Hosted == nil {
+		id.Hosted = map[int]uint64{}
 	}
 	for _, g := range r.Groups {
 		g := int(g)
-		held, record := slices.Contains(n.identity.Groups, g), clusterfacts.Group(facts, uint32(g))
+		held, record := slices.Contains(id.Groups, g), clusterfacts.Group(facts, uint32(g))
 		switch {
 		case g >= eggs.Groups:
 			text := fmt.Sprintf("group %d: there are %d", g, eggs.Groups)
 			return nil, nil, eggs.E("node.HostGroup", eggs.Invalid, text)
-		case r.Drop && r.Version <= n.identity.Hosted[g]:
+		case r.Drop && r.Version <= id.Hosted[g]:
 			return nil, nil, &eggs.Error{
 				Op: "node.HostGroup", Name: "group " + eggs.GroupID(g).String(), Kind: eggs.Stale,
-				Err: fmt.Errorf("a drop decided at version %d, hosted at %d", r.Version, n.identity.Hosted[g]),
+				Err: fmt.Errorf("a drop decided at version %d, hosted at %d", r.Version, id.Hosted[g]),
 			}
-		case !r.Drop && !held && record.GetVersion() > r.Version && slices.Contains(record.Voters, uint64(n.id)):
+		case !r.Drop && !held && record.GetVersion() > r.Version && slices.Contains(record.Voters, uint64(id.NodeID())):
 			return nil, nil, &eggs.Error{
 				Op: "node.HostGroup", Name: "group " + eggs.GroupID(g).String(), Kind: eggs.Stale,
 				Err: fmt.Errorf("a start decided at version %d, recorded as a voter at %d", r.Version, record.Version),
@@ -75,7 +81,7 @@ func (n *Node) toHost(r *wire.HostGroup, facts *wire.Facts) (add, drop []int, er
 			if !held && !slices.Contains(add, g) {
 				add = append(add, g)
 			}
-			n.identity.Hosted[g] = max(n.identity.Hosted[g], r.Version)
+			id.Hosted[g] = max(id.Hosted[g], r.Version)
 		}
 	}
 	return add, drop, nil
@@ -83,13 +89,12 @@ func (n *Node) toHost(r *wire.HostGroup, facts *wire.Facts) (add, drop []int, er
 
 // rememberGroups writes into node.json which replicas this node has.
 func (n *Node) rememberGroups(add, gone []int) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	held := slices.Concat(n.identity.Groups, add)
-	held = slices.DeleteFunc(held, func(g int) bool { return slices.Contains(gone, g) })
-	slices.Sort(held)
-	n.identity.Groups = held
-	return n.identity.save(n.cfg.Data)
+	return n.dir.Update(func(id *datadir.Identity) bool {
+		id.Groups = slices.Concat(id.Groups, add)
+		id.Groups = slices.DeleteFunc(id.Groups, func(g int) bool { return slices.Contains(gone, g) })
+		slices.Sort(id.Groups)
+		return true
+	})
 }
 
 // releasable returns those of the groups whose replica this node may delete, and an error for the others. A request to

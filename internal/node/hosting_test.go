@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -13,7 +14,7 @@ import (
 // TestLateHostRequests: a late request must neither delete a replica nor give a voter an empty one. Both would make a
 // voter forget its votes.
 func TestLateHostRequests(t *testing.T) {
-	n := &Node{id: 1, identity: &identity{Groups: []int{3}, Hosted: map[int]uint64{3: 20}}}
+	id := &datadir.Identity{Node: eggs.NodeID(1).String(), Groups: []int{3}, Hosted: map[int]uint64{3: 20}}
 	facts := &wire.Facts{Groups: []*wire.PutReplicas{{Group: 4, Voters: []uint64{1, 2}, Version: 30}}}
 	for _, r := range []*wire.HostGroup{
 		{Groups: []uint32{3}, Drop: true},
@@ -21,7 +22,7 @@ func TestLateHostRequests(t *testing.T) {
 		{Groups: []uint32{3}, Drop: true, Version: 20},
 		{Groups: []uint32{4}, Version: 29},
 	} {
-		if add, drop, err := n.toHost(r, facts); eggs.KindOf(err) != eggs.Stale || len(add)+len(drop) > 0 {
+		if add, drop, err := toHost(id, r, facts); eggs.KindOf(err) != eggs.Stale || len(add)+len(drop) > 0 {
 			t.Errorf("%v: starts %v, drops %v, error %v", r, add, drop, err)
 		}
 	}
@@ -42,7 +43,7 @@ func TestDropAsksLeader(t *testing.T) {
 	}
 	drop := &wire.HostGroup{Groups: []uint32{group}, Drop: true, Version: n.replicas.cdcState.Facts().Version}
 	err := n.hostGroups(t.Context(), drop)
-	if eggs.KindOf(err) != eggs.Stale || n.replicas.Group(group) == nil || !slices.Contains(n.identity.Groups, group) {
+	if eggs.KindOf(err) != eggs.Stale || n.replicas.Group(group) == nil || !slices.Contains(n.dir.Identity().Groups, group) {
 		t.Errorf("the only voter was asked to drop its replica: error %v, replica kept: %t", err, n.replicas.Group(group) != nil)
 	}
 }

@@ -6,31 +6,33 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/node/config"
+	"eggsfs/internal/node/datadir"
+	"eggsfs/internal/node/probe"
 	"eggsfs/wire"
 )
 
-const (
-	joinRetry = 250 * time.Millisecond // between rounds over the seeds
-	seedLimit = time.Second            // how long a start waits for seeds that belong to another cluster
-)
+// joinRetry is the time between rounds over the seeds.
+const joinRetry = 250 * time.Millisecond
 
 // learnCluster asks the seeds for the cluster's id at the first start. At later ones it only refuses seeds that
 // belong to another cluster.
 func (n *Node) learnCluster() error {
-	if n.identity.Cluster != "" {
+	if n.dir.Identity().Cluster != "" {
 		return n.sameCluster()
 	}
 	if len(n.cfg.Join) == 0 {
-		return invalid("%s is the data folder of a node that has not joined its cluster yet: give --join; "+
+		return config.Invalid("%s is the data folder of a node that has not joined its cluster yet: give --join; "+
 			"a new cluster needs a new data folder", n.cfg.Data)
 	}
 	for round := 0; ; round++ {
-		seeds := n.otherSeeds(n.identity) // a name may resolve to other nodes later
+		seeds := n.dir.Identity().OtherSeeds(n.ctx, n.cfg.Join) // a name may resolve to other nodes later
 		if len(seeds) == 0 && round%20 == 0 {
 			n.log.Info("waiting for a node to join, but --join names only this one; the first node of a cluster is " +
 				"started without --join, or without a key")
@@ -40,13 +42,16 @@ func (n *Node) learnCluster() error {
 			if err == nil {
 				err = n.checkSeedsAgree(seeds, addr, cluster)
 			}
+			var lineage *datadir.Lineage
 			if err == nil {
-				err = n.learnLineage(addr, cluster)
+				lineage, err = n.askLineage(addr, cluster)
 			}
 			switch {
 			case err == nil:
-				n.identity.Cluster = cluster.String()
-				return n.identity.save(n.cfg.Data)
+				return n.dir.Update(func(id *datadir.Identity) bool {
+					id.Cluster, id.Lineage = cluster.String(), lineage
+					return true
+				})
 			case errors.Is(err, eggs.Permission), errors.Is(err, eggs.Version), errors.Is(err, eggs.WrongCluster):
 				return err
 			case round%20 == 0:
@@ -65,7 +70,7 @@ func (n *Node) learnCluster() error {
 // checkSeedsAgree fails with Kind WrongCluster if a seed accepts the key and belongs to another cluster than source
 // does, as the two sides of a restore do. It does not wait long for seeds that do not answer.
 func (n *Node) checkSeedsAgree(seeds []string, source string, cluster eggs.ClusterID) error {
-	ctx, cancel := context.WithTimeout(n.ctx, seedLimit)
+	ctx, cancel := context.WithTimeout(n.ctx, probe.Timeout)
 	defer cancel()
 	var asking errgroup.Group
 	for _, addr := range seeds {
@@ -86,7 +91,7 @@ func (n *Node) checkSeedsAgree(seeds []string, source string, cluster eggs.Clust
 // sameCluster fails when a seed belongs to another cluster than this data directory. It does not wait long for seeds
 // that do not answer: after the first start they are a hint only.
 func (n *Node) sameCluster() error {
-	seeds := n.otherSeeds(n.identity)
+	seeds := n.dir.Identity().OtherSeeds(n.ctx, n.cfg.Join)
 	answers := make(chan error, len(seeds))
 	for _, addr := range seeds {
 		go func() {
@@ -97,7 +102,7 @@ func (n *Node) sameCluster() error {
 			answers <- err
 		}()
 	}
-	limit := time.After(seedLimit)
+	limit := time.After(probe.Timeout)
 	for range seeds {
 		select {
 		case err := <-answers:
@@ -108,7 +113,7 @@ func (n *Node) sameCluster() error {
 				return &eggs.Error{
 					Op: "node.Join", Name: n.cfg.Data, Kind: eggs.WrongCluster,
 					Err: fmt.Errorf("this data folder belongs to cluster %s, which goes on without --join: %w",
-						n.identity.Cluster, err),
+						n.dir.Identity().Cluster, err),
 				}
 			}
 		case <-limit:
@@ -138,7 +143,36 @@ func (n *Node) askCluster(ctx context.Context, addr string) (eggs.ClusterID, err
 }
 
 func (n *Node) hello() *wire.Hello {
-	h := wire.NewHello(n.identity.cluster(), n.id, eggs.BuildVersion)
+	h := wire.NewHello(n.dir.Identity().ClusterID(), n.id, eggs.BuildVersion)
 	h.Start = n.start
 	return h
+}
+
+// askLineage asks the seed that has named the cluster for its lineage. A joining node needs it before it opens its
+// disks.
+func (n *Node) askLineage(seed string, cluster eggs.ClusterID) (*datadir.Lineage, error) {
+	st, err := n.prober().StatusAt(n.ctx, seed)
+	switch {
+	case err != nil:
+		return nil, err
+	case st.Cluster != uint64(cluster):
+		return nil, eggs.E("node.Join", eggs.Unavailable, seed+" has changed its cluster")
+	case st.Lineage.GetDrill():
+		return nil, eggs.E("node.Join", eggs.WrongCluster, seed+" is a restore drill, which no node can join")
+	}
+	return datadir.LineageOf(st.Lineage), nil
+}
+
+var errSuperseded = errors.New("keep the folder, which may have newer metadata than the backup, and see restore.md " +
+	"in the runbook")
+
+// supersededBy returns errSuperseded if a seed's cluster was restored from a backup of this node's, and else nil.
+func (n *Node) supersededBy(seed string) error {
+	st, err := n.prober().StatusAt(n.ctx, seed)
+	if err != nil || !slices.Contains(st.Lineage.GetAncestors(), uint64(n.dir.Identity().ClusterID())) {
+		return nil
+	}
+	return &eggs.Error{Op: "node.Join", Name: n.cfg.Data, Kind: eggs.WrongCluster, Err: fmt.Errorf(
+		"this data folder belongs to cluster %s, and %s to cluster %s, which was restored from a backup of it: %w",
+		n.dir.Identity().Cluster, seed, eggs.ClusterID(st.Cluster), errSuperseded)}
 }

@@ -22,10 +22,7 @@ func (n *Node) changeKey(ring []byte) error {
 	if next, err = n.key.Step(next); err != nil {
 		return err
 	}
-	n.mu.Lock()
-	file := n.identity.KeyFile
-	n.mu.Unlock()
-	if err := next.Save(file); err != nil {
+	if err := next.Save(n.dir.Identity().KeyFile); err != nil {
 		return fmt.Errorf("%w; restart the node with a writable copy as its --key-file", err)
 	}
 	if next == n.key {

@@ -7,22 +7,25 @@ import (
 	"fmt"
 	"net"
 	"syscall"
-	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/authz"
+	"eggsfs/internal/node/datadir"
+	"eggsfs/internal/node/probe"
 	"eggsfs/internal/node/views"
 	"eggsfs/wire"
 )
 
 // dialTimeout is how long a dial may take. A peer that needs longer counts as unreachable.
-const dialTimeout = 2 * time.Second
+const dialTimeout = probe.DialTimeout
 
 // portTries is how many ports a node tries for port 0. The kernel checks only that the port is free for TCP.
 const portTries = 10
 
 func (n *Node) self() auth.Identity { return auth.Identity{Node: n.id} }
+
+func (n *Node) prober() probe.Prober { return probe.Prober{Network: n.cfg.Network, Key: n.key} }
 
 // listen takes the node's one address, TCP and UDP.
 func (n *Node) listen() error {
@@ -30,9 +33,10 @@ func (n *Node) listen() error {
 	if err != nil {
 		return err
 	}
-	_, port, _ := net.SplitHostPort(n.identity.Listen)
+	id := n.dir.Identity()
+	_, port, _ := net.SplitHostPort(id.Listen)
 	for tries := 1; ; tries++ {
-		n.listener, err = wire.Listen(n.cfg.Network, n.identity.Listen, conf, n.identity.BlockTLS != "on", n.log)
+		n.listener, err = wire.Listen(n.cfg.Network, id.Listen, conf, id.BlockTLS != "on", n.log)
 		if err != nil {
 			return err
 		}
@@ -48,8 +52,10 @@ func (n *Node) listen() error {
 	n.onClose(func() { n.listener.Close() })
 	n.onClose(func() { n.udp.Close() })
 	if port == "0" {
-		n.identity.Listen = n.listener.Addr().String()
-		return n.identity.save(n.cfg.Data)
+		return n.dir.Update(func(id *datadir.Identity) bool {
+			id.Listen = n.listener.Addr().String()
+			return true
+		})
 	}
 	return nil
 }
@@ -102,7 +108,7 @@ func (n *Node) serve() error {
 	})
 	n.views = views.NewServer(n.ctx, views.Config{
 		Replicas: n.replicas, Temp: n.tempConfig(),
-		ShortOfSpace: func() bool { return n.readDataSpace().short(n.cfg.Reserve) },
+		ShortOfSpace: func() bool { return n.dir.Space().Short(n.cfg.Reserve) },
 	})
 	n.handle(n.rpc)
 	unary(n.rpc, wire.MethodRenewKey, keys.renew)
@@ -149,7 +155,38 @@ func (n *Node) admit(conn net.Conn, peer *wire.Hello) error {
 		n.meetClone(peer, host) // it is admitted, so that it gets this process's hello
 	}
 	if peer.Node != 0 {
-		return wire.CheckCluster(n.version.Load(), peer.MinVersion, peer.MaxVersion)
+		return wire.CheckCluster(n.protocol(), peer.MinVersion, peer.MaxVersion)
 	}
 	return nil
+}
+
+// findAddress finds the address that others dial when this node listens on all addresses. It does so at each start,
+// as a machine may get another address.
+func (n *Node) findAddress() error {
+	id := n.dir.Identity()
+	host, port, err := net.SplitHostPort(id.Listen)
+	if err != nil || !probe.Unspecified(id.Listen) || id.Advertise != "" && !probe.Unspecified(id.Advertise) {
+		return n.dir.Update(func(id *datadir.Identity) bool {
+			id.Found = ""
+			return false
+		})
+	}
+	addr, err := probe.FindAddress(n.ctx, n.cfg.Join, host == "0.0.0.0")
+	if err != nil {
+		err = &eggs.Error{
+			Op: "node.Listen", Name: id.Listen, Kind: eggs.Invalid,
+			Err: fmt.Errorf("%w; say with --advertise HOST:PORT what others are to dial", err),
+		}
+		if !id.LogExists {
+			return err
+		}
+		n.events.add("warn", err.Error()) // so far it served its own machine, and it still can
+		return nil
+	}
+	found := net.JoinHostPort(addr.String(), port)
+	n.events.add("info", fmt.Sprintf("listening on %s; others dial %s (--advertise changes that)", id.Listen, found))
+	return n.dir.Update(func(id *datadir.Identity) bool {
+		id.Found = found
+		return true
+	})
 }

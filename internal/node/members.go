@@ -6,11 +6,11 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/raft/mesh"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/wire"
@@ -79,14 +79,7 @@ func (n *Node) askFacts(ctx context.Context) {
 
 // joinGossip dials the seeds and the nodes that this one knew, in the background, until one answers.
 func (n *Node) joinGossip(ctx context.Context) {
-	n.mu.Lock()
-	addrs := append([]string(nil), n.cfg.Join...)
-	for _, p := range n.identity.Peers {
-		if _, addr, ok := strings.Cut(p, "="); ok {
-			addrs = append(addrs, addr)
-		}
-	}
-	n.mu.Unlock()
+	addrs := slices.Concat(n.cfg.Join, n.dir.Identity().PeerAddresses())
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] }) // see gossip.Join
@@ -113,12 +106,11 @@ func (n *Node) joinGossip(ctx context.Context) {
 func (n *Node) updateRaftPeers() {
 	view, facts := n.gossip.View(), n.router.Facts()
 	in, addrs := meshInput(n.id, n.replicas.host, facts, view)
-	n.rememberPeers(addrs)
-	n.rememberRetired(facts)
+	n.rememberMembers(addrs, facts)
 	n.gossip.SetRoster(rosterOf(n.replicas.host, facts))
 	// A new node, at version 0, needs no relay frames yet: it learns the leaders as it connects, and from nodes that
 	// dial all others.
-	if v := n.version.Load(); v > 0 && v < wire.LargeClusterVersion {
+	if v := n.protocol(); v > 0 && v < wire.LargeClusterVersion {
 		n.replicas.host.SetPeers(slices.Collect(maps.Keys(addrs)))
 	} else {
 		plan := mesh.New(in)
@@ -138,31 +130,14 @@ func (n *Node) updateRaftPeers() {
 	}
 }
 
-// rememberPeers writes the peers' addresses into node.json, for a start at which no node answers.
-func (n *Node) rememberPeers(peers map[eggs.NodeID]string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	known := map[string]string{}
-	for _, p := range n.identity.Peers {
-		id, addr, _ := strings.Cut(p, "=")
-		known[id] = addr
-	}
-	changed := false
-	for id, addr := range peers {
-		if addr != "" && known[id.String()] != addr {
-			known[id.String()], changed = addr, true
-		}
-	}
-	if !changed {
-		return
-	}
-	n.identity.Peers = nil
-	for id, addr := range known {
-		n.identity.Peers = append(n.identity.Peers, id+"="+addr)
-	}
-	slices.Sort(n.identity.Peers)
-	if err := n.identity.save(n.cfg.Data); err != nil {
+// rememberMembers writes into node.json what the next start needs before any node answers: the peers' addresses, and
+// which of this node's disks are retired.
+func (n *Node) rememberMembers(peers map[eggs.NodeID]string, facts *wire.Facts) {
+	if err := n.dir.Update(func(id *datadir.Identity) bool { return id.RememberPeers(peers) }); err != nil {
 		n.log.Warn("cannot remember the peers' addresses", "err", err)
+	}
+	if err := n.dir.Update(func(id *datadir.Identity) bool { return id.MarkRetired(facts) }); err != nil {
+		n.log.Warn("cannot remember which disks are retired", "err", err)
 	}
 }
 
@@ -173,27 +148,19 @@ func (n *Node) addrOf(id eggs.NodeID) string {
 			return nv.Addr
 		}
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, p := range n.identity.Peers {
-		if name, addr, _ := strings.Cut(p, "="); name == id.String() {
-			return addr
-		}
-	}
-	return ""
+	return n.dir.Identity().PeerAddress(id)
 }
 
 // nodeInfo returns what this node reports by gossip.
 func (n *Node) nodeInfo() gossip.NodeInfo {
-	n.mu.Lock()
+	id := n.dir.AwaitIdentity() // a disk that is being added gets no blocks before node.json has it
 	info := gossip.NodeInfo{
-		ID: n.id, Addr: n.identity.advertised(), Domain: n.identity.Domain, Roles: n.identity.Roles,
-		Version: eggs.BuildVersion, Clock: n.clock.Now(), Start: n.start, Epoch: n.identity.Epoch,
+		ID: n.id, Addr: id.Advertised(), Domain: id.Domain, Roles: id.Roles,
+		Version: eggs.BuildVersion, Clock: n.clock.Now(), Start: n.start, Epoch: id.Epoch,
 	}
 	if r := n.dataSpace.Load(); r != nil {
-		info.Short, info.Full = r.short(n.cfg.Reserve), len(r.oversized) > 0
+		info.Short, info.Full = r.Short(n.cfg.Reserve), len(r.Oversized) > 0
 	}
-	n.mu.Unlock()
 	info.HTTP = n.WebAddr()
 	if info.Domain == "" {
 		info.Domain = n.id.String()

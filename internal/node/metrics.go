@@ -18,8 +18,8 @@ func (r reporter) Measure(to metrics.Sink) {
 func (n *Node) measureSelf(to metrics.Sink) {
 	to.Value(metrics.ClockWrong, metrics.Truth(n.clock.Verdict().Wrong()))
 	if at := n.dataSpace.Load(); at != nil {
-		to.Value(metrics.DataFree, float64(at.free))
-		to.Value(metrics.DataShort, metrics.Truth(at.problem("", "", n.cfg.Reserve) != nil))
+		to.Value(metrics.DataFree, float64(at.Free))
+		to.Value(metrics.DataShort, metrics.Truth(at.Problem("", "", n.cfg.Reserve) != nil))
 	}
 	down, alive := 0, n.aliveNodes()
 	for _, f := range n.router.Facts().GetNodes() {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/node/clock"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/views"
 	"eggsfs/internal/node/web"
 	"eggsfs/wire"
@@ -34,12 +34,8 @@ type Node struct {
 	started time.Time
 	id      eggs.NodeID
 	key     *auth.Key
-	keyMu   sync.Mutex    // held while the key is replaced
-	version atomic.Uint32 // the cluster's, as far as is known here
-
-	mu       sync.Mutex // guards identity, which says what is on the disk
-	identity *identity
-	lock     *os.File
+	keyMu   sync.Mutex // held while the key is replaced
+	dir     *datadir.Dir
 
 	start     int64        // the epoch at which this process started
 	peerView  *clusterView // what a peer knew at the start; nil afterwards
@@ -81,7 +77,7 @@ type Node struct {
 	enrolled  atomic.Bool
 	reenrol   chan struct{}          // holds a token when the facts about this node must be recorded again
 	refused   atomic.Pointer[string] // why enrolment is refused
-	dataSpace atomic.Pointer[dataSpace]
+	dataSpace atomic.Pointer[datadir.Space]
 	clock     *clock.Clock
 	ready     chan struct{}
 	isReady   atomic.Bool
@@ -145,7 +141,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.watchDisks)
 	n.background(n.reportUsage)
 	n.background(n.safety.Run)
-	if !n.identity.Lineage.isDrill() {
+	if !n.dir.Identity().Lineage.IsDrill() {
 		n.background(n.collect)
 		n.background(n.repair.scheduler.Run)
 		n.background(n.upgradeParity)
@@ -184,11 +180,7 @@ func (n *Node) fail(err error) {
 }
 
 // Addr returns the address that others dial.
-func (n *Node) Addr() string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.identity.advertised()
-}
+func (n *Node) Addr() string { return n.dir.Identity().Advertised() }
 
 // WebAddr returns the address of the status page, or "" without one.
 func (n *Node) WebAddr() string {
@@ -200,9 +192,10 @@ func (n *Node) WebAddr() string {
 
 // ReadyLine returns what the process prints when it is ready: how to mount.
 func (n *Node) ReadyLine() string {
-	key := n.identity.KeyFile
+	id := n.dir.Identity()
+	key := id.KeyFile
 	line := fmt.Sprintf("ready: mount with  eggsfuse --key-file %s %s MOUNTPOINT", key, n.Addr())
-	if n.identity.First && !n.identity.Lineage.isDrill() { // a drill's key must not replace the live cluster's
+	if id.First && !id.Lineage.IsDrill() { // a drill's key must not replace the live cluster's
 		line += fmt.Sprintf("   (copy the key to /etc/eggsfs/cluster.key and --key-file can be left out;"+
 			" another node joins with  eggsnode --data DIR --listen HOST:PORT --join %s --key-file %s)",
 			n.Addr(), key)
@@ -241,8 +234,8 @@ func (n *Node) Close() {
 			n.closers[i]()
 		}
 		n.wg.Wait()
-		if n.lock != nil {
-			n.lock.Close()
+		if n.dir != nil {
+			n.dir.Close()
 		}
 	})
 }

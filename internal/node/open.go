@@ -11,6 +11,8 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/node/clock"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/web"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/raft/statestore"
@@ -18,10 +20,21 @@ import (
 	"eggsfs/wire"
 )
 
+// openDataDir locks the data directory, and reads or makes the node's identity.
+func (n *Node) openDataDir() (err error) {
+	if n.dir, n.key, err = (datadir.Setup{Config: &n.cfg, Event: n.events.add}).Open(n.ctx); err != nil {
+		return err
+	}
+	n.id = n.dir.Identity().NodeID()
+	n.clock = clock.New(n.id, n.cfg.TestClockFile, n.log, n.events.add)
+	return nil
+}
+
 // openGroups opens the log and the state of all groups and starts this node's replicas.
 func (n *Node) openGroups() error {
+	id := n.dir.Identity()
 	host, err := raftgroup.Open(raftgroup.Config{
-		Dir: n.cfg.Data, Node: n.id, Cluster: n.identity.cluster(), Logger: n.log, MustExist: n.identity.LogExists,
+		Dir: n.cfg.Data, Node: n.id, Cluster: id.ClusterID(), Logger: n.log, MustExist: id.LogExists,
 		Dial: func(ctx context.Context, to eggs.NodeID) (net.Conn, error) {
 			addr := n.addrOf(to)
 			if addr == "" {
@@ -30,7 +43,7 @@ func (n *Node) openGroups() error {
 			return n.dial(ctx, addr, wire.ALPNRaft)
 		},
 		Fatal: n.cfg.Fatal, Event: n.events.add, Proposed: n.countCommit,
-		Version: n.writes, Reserve: int64(n.cfg.Reserve), MinFree: n.readDataSpace().minFree(n.cfg.Reserve),
+		Version: n.writes, Reserve: int64(n.cfg.Reserve), MinFree: n.dir.Space().MinFree(n.cfg.Reserve),
 	})
 	if err != nil {
 		return err
@@ -41,18 +54,20 @@ func (n *Node) openGroups() error {
 			n.log.Error("closing the groups", "err", err)
 		}
 	})
-	first := !n.identity.LogExists
-	if err := n.addGroups(n.identity.Groups); err != nil {
+	first := !id.LogExists
+	if err := n.addGroups(id.Groups); err != nil {
 		return err
 	}
-	if first && n.identity.First {
+	if first && id.First {
 		if err := host.BootstrapAll([]eggs.NodeID{n.id}); err != nil {
 			return err
 		}
 	}
 	if first {
-		n.identity.LogExists = true
-		return n.identity.save(n.cfg.Data)
+		return n.dir.Update(func(id *datadir.Identity) bool {
+			id.LogExists = true
+			return true
+		})
 	}
 	return nil
 }
@@ -107,9 +122,10 @@ func (n *Node) openStores() error {
 
 // openGossip joins the gossip.
 func (n *Node) openGossip() error {
+	id := n.dir.Identity()
 	var err error
 	n.gossip, err = gossip.Open(gossip.Config{
-		Node: n.id, Cluster: n.identity.cluster(), Advertise: n.identity.advertised(), Keys: n.key.GossipKeys(),
+		Node: n.id, Cluster: id.ClusterID(), Advertise: id.Advertised(), Keys: n.key.GossipKeys(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNGossip) },
 		UDP:  n.udp, Self: n.nodeInfo, Clock: n.clock.Now, SameID: n.suspects.announced, Logger: n.log,
 		Seeds: n.cfg.Join,
@@ -127,8 +143,8 @@ func (n *Node) openClient() error {
 	n.router = newRouter(n)
 	var err error
 	n.client, err = client.New(client.Options{
-		Router: n.router, Key: n.key, Cluster: n.identity.cluster(), Self: n.id, Local: n.own,
-		Software: eggs.BuildVersion, Logger: n.log, BlockTLS: n.identity.BlockTLS, Network: n.cfg.Network,
+		Router: n.router, Key: n.key, Cluster: n.dir.Identity().ClusterID(), Self: n.id, Local: n.own,
+		Software: eggs.BuildVersion, Logger: n.log, BlockTLS: n.dir.Identity().BlockTLS, Network: n.cfg.Network,
 	})
 	if err != nil {
 		return err
@@ -157,10 +173,10 @@ func (n *Node) openPprof() error {
 
 // openWeb opens the status page.
 func (n *Node) openWeb() error {
-	if n.identity.HTTP == "off" {
+	if n.dir.Identity().HTTP == "off" {
 		return nil
 	}
-	ln, err := n.cfg.Network.Listen(n.identity.HTTP)
+	ln, err := n.cfg.Network.Listen(n.dir.Identity().HTTP)
 	if err != nil { // Docker's registry has the same port, and a node without a page still serves files
 		n.events.add("warn", fmt.Sprintf("there is no status page: %v; choose another address with --http", err))
 		return nil

@@ -46,7 +46,7 @@ func (n *Node) waiting() string {
 	if me == nil || !me.Placed {
 		return "replicas are being placed"
 	}
-	if n.version.Load() < facts.Protocol && n.mayLag() == 0 { // its shards would refuse the newer verbs
+	if n.protocol() < facts.Protocol && n.mayLag() == 0 { // its shards would refuse the newer verbs
 		return fmt.Sprintf("protocol %d of the cluster is not in use here yet", facts.Protocol)
 	}
 	for _, g := range facts.GetGroups() {
@@ -85,9 +85,8 @@ func (n *Node) noMajority(facts *wire.Facts) string {
 // movedProblem returns the advice for a node without a majority that has not enrolled with its new address, since the
 // others may have moved too. It returns nil if the address has not changed.
 func (n *Node) movedProblem() *wire.Problem {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	from, to := n.identity.Recorded, n.identity.advertised()
+	id := n.dir.Identity()
+	from, to := id.Recorded, id.Advertised()
 	if from == "" || from == to {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -51,7 +52,7 @@ func TestRetryWithoutSpace(t *testing.T) {
 	} {
 		// reportDisks may replace this value at any time, so each attempt sets it again.
 		report := func(free uint64) {
-			n.dataSpace.Store(&dataSpace{free: free, capacity: 1 << 30})
+			n.dataSpace.Store(&datadir.Space{Free: free, Capacity: 1 << 30})
 			n.gossip.Update()
 		}
 		var first wire.Message

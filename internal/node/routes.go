@@ -34,7 +34,7 @@ type router struct {
 }
 
 func newRouter(n *Node) *router {
-	return &router{n: n, Publisher: delta.NewPublisher(&wire.Routes{Cluster: uint64(n.identity.cluster())})}
+	return &router{n: n, Publisher: delta.NewPublisher(&wire.Routes{Cluster: uint64(n.dir.Identity().ClusterID())})}
 }
 
 // Facts returns the newest durable facts that this node has, never nil: those of its replica of the coordinator, which
@@ -64,7 +64,7 @@ func (r *router) refresh() {
 	n := r.n
 	leaders, terms := n.replicas.host.Leaders()
 	r.Update(r.builder.build(routeSources{
-		cluster: n.identity.cluster(), key: n.key.Signs(), view: n.gossip.View(), facts: r.Facts(),
+		cluster: n.dir.Identity().ClusterID(), key: n.key.Signs(), view: n.gossip.View(), facts: r.Facts(),
 		down: n.replicas.host.Down(), leaders: leaders, terms: terms,
 	}), time.Now())
 }

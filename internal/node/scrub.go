@@ -12,7 +12,7 @@ import (
 
 // scrubConfig has the disks of a node scrub themselves once all shards can list what they expect on a disk.
 func scrubConfig(n *Node) blockd.ScrubConfig {
-	if n.identity.Lineage.isDrill() {
+	if n.dir.Identity().Lineage.IsDrill() {
 		return blockd.ScrubConfig{}
 	}
 	return blockd.ScrubConfig{

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/node/placer"
+	"eggsfs/internal/node/restore"
 	"eggsfs/wire"
 )
 
@@ -54,16 +54,14 @@ func statusFor(n *Node, q *wire.GetNodeStatus) *wire.NodeStatus {
 
 // nodeStatus returns the status of this node.
 func (n *Node) nodeStatus() *wire.NodeStatus {
-	n.mu.Lock()
-	id := *n.identity
-	n.mu.Unlock()
+	id := n.dir.Identity()
 	st := &wire.NodeStatus{
-		Id: uint64(n.id), Address: id.advertised(), Version: eggs.BuildVersion, Started: n.started.UnixNano(),
-		Ready: n.isReady.Load(), Events: n.events.all(), Cluster: uint64(id.cluster()), Domain: id.Domain,
+		Id: uint64(n.id), Address: id.Advertised(), Version: eggs.BuildVersion, Started: n.started.UnixNano(),
+		Ready: n.isReady.Load(), Events: n.events.all(), Cluster: uint64(id.ClusterID()), Domain: id.Domain,
 		Http: n.WebAddr(), Memory: resident(), CpuSeconds: cpuSeconds(), Disks: n.blocks.Disks(),
 		Host: hostName(), Facts: n.router.Facts(), Minutes: n.lastMinutes(n.clock.Now().Std()),
 	}
-	st.Disks = append(st.Disks, id.absentDisks(n.id, st.Disks, st.Facts)...)
+	st.Disks = append(st.Disks, id.AbsentDisks(n.id, st.Disks, st.Facts)...)
 	for s := range eggs.Shards {
 		if shard := n.replicas.shards[s].Load(); shard != nil && n.replicas.leads(eggs.ShardID(s)) {
 			st.NarrowSpans += shard.Narrow()
@@ -86,7 +84,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 	if c := n.replicas.cdc.Load(); c != nil && n.replicas.leadsCDC() {
 		st.Cdc = n.cdcStat(c)
 	}
-	st.Lineage, st.Backup = id.Lineage.message(), n.backupStatus()
+	st.Lineage, st.Backup = id.Lineage.Message(), n.backupStatus()
 	st.Problems = n.problems(st)
 	return st
 }
@@ -106,7 +104,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	var all []*wire.Problem
 	me := n.id.String()[:8]
 	if st.Lineage.GetDrill() {
-		all = append(all, drillProblem())
+		all = append(all, restore.DrillProblem())
 	}
 	if p := n.searchProblem(me); p != nil {
 		all = append(all, p)
@@ -129,7 +127,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 		all = append(all, p)
 	}
 	if r := n.dataSpace.Load(); r != nil {
-		if p := r.problem(me, n.cfg.Data, n.cfg.Reserve); p != nil {
+		if p := r.Problem(me, n.cfg.Data, n.cfg.Reserve); p != nil {
 			all = append(all, p)
 		}
 	}
@@ -157,25 +155,6 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	all = append(all, scrubProblems(me, st, n.cfg.ScrubRate)...)
 	all = append(all, placer.DownProblems(n.router.Facts(), n.gossip.View())...)
 	all = append(all, placer.Problems(n.router.Facts(), n.aliveNodes())...)
-	return all
-}
-
-// absentDisks returns the disks that this node served before and was not started with this time, while they belong to
-// it.
-func (id *identity) absentDisks(me eggs.NodeID, served []*wire.DiskStatus, facts *wire.Facts) (all []*wire.DiskStatus) {
-	for _, d := range id.Absent {
-		n, err := eggs.ParseNodeID(d.ID)
-		if err != nil || slices.ContainsFunc(served, func(s *wire.DiskStatus) bool { return s.Id == uint64(n) }) {
-			continue
-		}
-		if f := clusterfacts.Disk(facts, uint64(n)); f == nil || f.Retired || f.Node != uint64(me) {
-			continue
-		}
-		all = append(all, &wire.DiskStatus{
-			Id: uint64(n), Path: d.Path, Class: uint32(d.Class), Node: uint64(me),
-			Error: "not among the disks that the node was started with (--disk)",
-		})
-	}
 	return all
 }
 

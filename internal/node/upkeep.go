@@ -21,7 +21,7 @@ import (
 // cluster assumes so until it has the facts.
 func isHeld(n *Node) bool {
 	f := n.router.Facts()
-	return n.identity.Lineage != nil && f.GetCluster() == 0 || safety.HeldUntil(f, n.clock.Now()) != 0
+	return n.dir.Identity().Lineage != nil && f.GetCluster() == 0 || safety.HeldUntil(f, n.clock.Now()) != 0
 }
 
 // collect runs the collector on the shards that this node leads.
@@ -57,7 +57,7 @@ type repairParts struct {
 func (n *Node) openRepair() error {
 	n.safety = safety.NewMonitor(ledShards{n}, n.log)
 	worker := repair.NewWorker(n.client, repair.WorkerConfig{
-		Rate: n.cfg.RepairRate, Disks: len(n.identity.Disks), Background: true, Logger: n.log,
+		Rate: n.cfg.RepairRate, Disks: len(n.dir.Identity().Disks), Background: true, Logger: n.log,
 	})
 	dispatcher := repair.NewDispatcher(worker, n.sendReplacement, rand.Uint64())
 	shards := localShards{&n.replicas.shards, n.replicas.leads}

@@ -3,20 +3,15 @@ package node
 import (
 	"fmt"
 
-	"eggsfs/eggs"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/wire"
 )
 
-// writes returns the version in which this node's shards write entries.
-func (n *Node) writes() uint32 { return wire.Writes(n.version.Load()) }
+// protocol returns the cluster's version as far as it is known here, or 0.
+func (n *Node) protocol() uint32 { return n.dir.Identity().Protocol }
 
-// understands fails with Kind Version when this binary can't be a node of a cluster of this version.
-func (n *Node) understands(cluster uint32) error {
-	if err := wire.CheckCluster(cluster, wire.MinVersion, wire.MaxVersion); err != nil {
-		return &eggs.Error{Op: "node.Start", Name: n.cfg.Data, Kind: eggs.Version, Err: err}
-	}
-	return nil
-}
+// writes returns the version in which this node's shards write entries.
+func (n *Node) writes() uint32 { return wire.Writes(n.protocol()) }
 
 // announces returns the newest version that a node names to a cluster of a version; 0: to a new one. A cluster rises by
 // one version at a time, and its members refuse nodes that name more than the next one.
@@ -31,22 +26,24 @@ func announces(cluster uint32) uint32 {
 // refuses the data directory before it changes anything. Then it names the next version, if it speaks that.
 func (n *Node) followVersion(facts *wire.Facts) error {
 	v := facts.Protocol
-	if v <= n.version.Load() {
+	if v <= n.protocol() {
 		return nil
 	}
-	if err := n.understands(v); err != nil {
+	if err := datadir.CheckProtocol(n.cfg.Data, v); err != nil {
 		return err
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if v <= n.version.Load() { // a concurrent call was first
-		return nil
-	}
-	n.identity.Protocol = v
-	if err := n.identity.save(n.cfg.Data); err != nil {
+	raised := false
+	if err := n.dir.Update(func(id *datadir.Identity) bool {
+		if raised = v > id.Protocol; raised { // else a concurrent call was first
+			id.Protocol = v
+		}
+		return raised
+	}); err != nil {
 		n.log.Warn("the cluster's version is not noted", "err", err) // log and state have it, too
 	}
-	n.version.Store(v)
+	if !raised {
+		return nil
+	}
 	if v < wire.MaxVersion || n.lacksHostName(facts) {
 		n.enrolAgain()
 	}

@@ -1,0 +1,58 @@
+package node
+
+import (
+	"eggsfs/internal/node/config"
+	"eggsfs/internal/node/datadir"
+	"eggsfs/internal/node/restore"
+)
+
+// This file has what programs use besides a running node. They import no package below this one.
+
+// The settings of a node; see package config.
+type (
+	Config = config.Config
+	Disk   = config.Disk
+)
+
+// Roles and defaults; see package config.
+const (
+	RoleMeta   = config.RoleMeta
+	RoleBlock  = config.RoleBlock
+	RoleUpkeep = config.RoleUpkeep
+
+	DefaultListen         = config.DefaultListen
+	DefaultHTTP           = config.DefaultHTTP
+	DefaultBlockServices  = config.DefaultBlockServices
+	DefaultReplicas       = config.DefaultReplicas
+	DefaultBackupInterval = config.DefaultBackupInterval
+	DefaultBackupKeep     = config.DefaultBackupKeep
+)
+
+// ParseDisk reads "PATH[,class=hdd|flash]".
+func ParseDisk(s string) (Disk, error) { return config.ParseDisk(s) }
+
+// ParseRoles reads "meta,block,upkeep".
+func ParseRoles(s string) (uint32, error) { return config.ParseRoles(s) }
+
+// RolesText returns what ParseRoles reads; "" for none.
+func RolesText(roles uint32) string { return config.RolesText(roles) }
+
+// Remembered returns the settings that a data directory remembers; see [datadir.Remembered].
+func Remembered(data string) (map[string]string, error) { return datadir.Remembered(data) }
+
+// Check returns what a start with cfg would do, and changes nothing; see [datadir.Check].
+func Check(cfg Config) (*datadir.Preview, error) { return datadir.Check(cfg) }
+
+// RestoreOptions are the choices of a restore besides the node's settings.
+type RestoreOptions = restore.Options
+
+// Restore makes the data directory of a new cluster's first node from a backup; see [restore.Run].
+func Restore(cfg Config, file string, o RestoreOptions) (*restore.Restored, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	return restore.Run(cfg, file, o, newEvents(cfg.Logger).add)
+}
+
+// Export writes a backup from the data directory of a stopped node; see [restore.Export].
+func Export(cfg Config, file string) (*restore.Exported, error) { return restore.Export(cfg, file) }

@@ -1,0 +1,90 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/node/config"
+)
+
+// CheckDiskPath fails if a new disk can't be at path. A missing directory is created, but not its parent: that is a
+// mistyped path or a volume that is not mounted.
+func CheckDiskPath(data, path string) error {
+	if _, own := below(data, path); own || !isMissing(path) {
+		return nil
+	}
+	if parent := filepath.Dir(path); isMissing(parent) {
+		return config.Invalid("--disk %s: the folder %s does not exist; mount the volume, or correct the path",
+			path, parent)
+	}
+	if strings.ContainsAny(filepath.Base(path), "*?[") {
+		return config.Invalid("--disk %s: no such folder, and patterns are not expanded; name each disk", path)
+	}
+	return nil
+}
+
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// checkNewDisk is CheckDiskPath with a warning if the directory has to be created.
+func (s Setup) checkNewDisk(path string) error {
+	if err := CheckDiskPath(s.Config.Data, path); err != nil {
+		return err
+	}
+	if text := CreationWarning(s.Config.Data, path); text != "" {
+		s.Event("warn", text)
+	}
+	return nil
+}
+
+// CreationWarning returns a warning if the directory of a new disk does not exist yet, else "".
+func CreationWarning(data, path string) string {
+	if _, own := below(data, path); own || !isMissing(path) {
+		return ""
+	}
+	return fmt.Sprintf("disk %s is a new folder on the file system of %s, not a mount point", path, filepath.Dir(path))
+}
+
+// DeviceOf returns the device of a disk, or "" for a simulated disk, which is expected to share one.
+func DeviceOf(data, path string) string {
+	if isSimulated(data, path) {
+		return ""
+	}
+	return disk.DeviceOf(path)
+}
+
+// SharedDevice is a device that holds several disks of this node.
+type SharedDevice struct {
+	device string
+	Paths  []string
+}
+
+func (s SharedDevice) String() string {
+	return fmt.Sprintf("disks %s share device %s and fail together, but count as %d disks for redundancy",
+		strings.Join(s.Paths, ", "), s.device, len(s.Paths))
+}
+
+// SharedDevices returns the devices that hold more than one disk.
+func (id *Identity) SharedDevices() []SharedDevice {
+	var all []SharedDevice
+	for _, d := range id.Disks {
+		device := DeviceOf(id.Data, d.Path)
+		if device == "" || d.Retired {
+			continue
+		}
+		i := slices.IndexFunc(all, func(s SharedDevice) bool { return s.device == device })
+		if i < 0 {
+			i, all = len(all), append(all, SharedDevice{device: device})
+		}
+		all[i].Paths = append(all[i].Paths, d.Path)
+	}
+	return slices.DeleteFunc(all, func(s SharedDevice) bool { return len(s.Paths) < 2 })
+}

@@ -1,0 +1,60 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/node/probe"
+)
+
+// foundsCluster reports whether a node with a new data directory and seeds creates a cluster instead of joining one. It
+// does if it is the first seed and nothing indicates that the cluster exists, so all nodes can have the same seeds.
+func (s Setup) foundsCluster(ctx context.Context, id *Identity) bool {
+	if !s.isFirstSeed(ctx, id) {
+		return false
+	}
+	if _, err := os.Stat(id.KeyFile); !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	return !slices.ContainsFunc(id.OtherSeeds(ctx, s.Config.Join), func(seed string) bool {
+		return probe.Accepts(ctx, s.Config.Network, seed)
+	})
+}
+
+func (s Setup) isFirstSeed(ctx context.Context, id *Identity) bool {
+	return len(s.Config.Join) > 0 && id.IsOwnAddress(ctx, s.Config.Join[0])
+}
+
+// OtherSeeds returns the addresses of --join that are not this node's.
+func (id *Identity) OtherSeeds(ctx context.Context, seeds []string) []string {
+	return slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool { return id.IsOwnAddress(ctx, seed) })
+}
+
+// refuseSecondCluster fails if this node is about to create a cluster while one of its disks belongs to another. Its
+// data directory is then lost or not mounted, and clients would find an empty file system at the old address.
+func refuseSecondCluster(id *Identity) error {
+	if !id.First || id.LogExists {
+		return nil
+	}
+	paths := id.DiskPaths()
+	simulated, _ := os.ReadDir(filepath.Join(id.Data, "blocks")) // it is missing in most new directories
+	for _, entry := range simulated {
+		paths = append(paths, filepath.Join(id.Data, "blocks", entry.Name()))
+	}
+	for _, path := range paths {
+		if d, err := disk.ReadIdentity(path); err == nil && d.Cluster != 0 && d.Cluster != id.ClusterID() {
+			return &eggs.Error{Op: "node.Start", Name: id.Data, Kind: eggs.WrongCluster, Err: fmt.Errorf(
+				"refusing to create a new cluster, because disk %s belongs to cluster %s: mount the data folder if it "+
+					"is missing; if it is lost, rejoin with --join and the cluster's --key-file, or, if no node is "+
+					"left, use 'eggs restore'", path, d.Cluster)}
+		}
+	}
+	return nil
+}

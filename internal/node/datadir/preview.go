@@ -1,0 +1,44 @@
+package datadir
+
+import (
+	"context"
+
+	"eggsfs/internal/node/config"
+)
+
+// Preview is what a start would do.
+type Preview struct {
+	Remembered map[string]string // as by the function of that name, with the given settings applied
+	Founds     bool              // a new cluster is created
+	Warnings   []string
+}
+
+// Check returns what a start with cfg would do, or the error with which it would refuse the data directory or a disk.
+// It changes nothing.
+func Check(cfg config.Config) (*Preview, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	known, err := Remembered(cfg.Data)
+	if err != nil {
+		return nil, err
+	}
+	p := &Preview{}
+	setup := Setup{Config: &cfg, Event: func(level, text string) {
+		if level == "warn" {
+			p.Warnings = append(p.Warnings, text)
+		}
+	}}
+	id, err := setup.prepareIdentity(context.Background())
+	if err != nil {
+		return nil, err
+	}
+	p.Founds = known == nil && id.First
+	if known != nil {
+		p.Remembered = id.settings()
+	}
+	for _, shared := range id.SharedDevices() {
+		p.Warnings = append(p.Warnings, shared.String())
+	}
+	return p, nil
+}

@@ -1,0 +1,78 @@
+package datadir
+
+import (
+	"fmt"
+	"syscall"
+
+	"github.com/dustin/go-humanize"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/wire"
+)
+
+// Limits of the free space for log and state. Blocks leave the reserve free. So when less than half of the reserve is
+// left, names, small files or other programs have taken it.
+const (
+	shortPart = 20 // at most one part in so many of the file system is kept for removals
+	warnPart  = 15 // per cent free below which the status warns, where log and state have a file system of their own
+)
+
+// Space is the space on the data directory's file system, in bytes.
+type Space struct {
+	Free, Capacity uint64
+	own            bool // no disk for blocks is on it
+
+	Oversized []eggs.GroupID // their snapshots did not fit lately
+}
+
+// MinFree returns the bytes that are kept for removals.
+func (s Space) MinFree(reserve uint64) uint64 { return min(reserve/2, s.Capacity/shortPart) }
+
+// Short reports whether the log takes only removals from now on. Removals need the log too, and so does a start.
+func (s Space) Short(reserve uint64) bool {
+	return s.Capacity > 0 && s.Free < s.MinFree(reserve)
+}
+
+// Problem reports that the space for log and state runs out. It is nil while there is enough.
+func (s Space) Problem(me, data string, reserve uint64) *wire.Problem {
+	left := fmt.Sprintf("%s of %s are left for log and state of node %s, in %s",
+		humanize.IBytes(s.Free), humanize.IBytes(s.Capacity), me, data)
+	switch {
+	case s.Short(reserve):
+		return &wire.Problem{
+			What: "only " + left,
+			Doing: "free up space there, or enlarge the file system; when most replicas of a group are low on " +
+				"space, it accepts only removals",
+		}
+	case len(s.Oversized) > 0:
+		return &wire.Problem{
+			What: fmt.Sprintf("a replica of group %s did not fit: %s", s.Oversized[0], left),
+			Doing: "free up space there, or enlarge the file system; for an hour, or until the node restarts, " +
+				"it gets only replicas that no other node can take",
+		}
+	case s.own && s.Free*100 < s.Capacity*warnPart:
+		return &wire.Problem{
+			What:  left,
+			Doing: "free up space there, or enlarge the file system, before metadata and small files run out of space",
+		}
+	}
+	return nil
+}
+
+// Space reads the space on the data directory's file system. The zero value means that it can't be read.
+func (d *Dir) Space() Space {
+	var here syscall.Stat_t
+	space, err := disk.SpaceAt(d.path)
+	if err != nil || syscall.Stat(d.path, &here) != nil {
+		return Space{}
+	}
+	s := Space{Free: space.Free, Capacity: space.Capacity, own: true}
+	for _, record := range d.Identity().Disks {
+		var there syscall.Stat_t
+		if syscall.Stat(record.Path, &there) == nil && there.Dev == here.Dev {
+			s.own = false
+		}
+	}
+	return s
+}
