@@ -12,7 +12,7 @@ import (
 	"eggsfs/wire"
 )
 
-// TestListWhileChanging lists a large directory (`make grow`: of 100,000 entries) in small pages while others make,
+// TestListWhileChanging lists a large directory (`make long SUITE=grow`: of 100,000 entries) in small pages while others make,
 // remove and rename entries all the time. What was there all the time is listed, once, in the order of the cursor; and
 // no name twice.
 func TestListWhileChanging(t *testing.T) {

@@ -344,7 +344,7 @@ func testModel(t *testing.T, o client.Options) {
 		count.unknown, count.done)
 }
 
-// modelRuns is how many sequences of operations a model test tries. `make models` tries more.
+// modelRuns is how many sequences of operations a model test tries. `make sim SUITE=models` tries more.
 const modelRuns = 20
 
 // limitChecks sets the number of rapid's checks for one test, unless the command line has changed it.

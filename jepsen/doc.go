@@ -19,13 +19,13 @@
 // The sharing workloads run programs on several mounts that use the same files: SQLite, Python's filelock, git, tail,
 // and small programs that lock, append or remove (workload/sharing.py). An S3 client deletes objects beside them
 // (workload/prune.go). Their histories include the faults, because what a program may see depends on them: only a mount
-// that has ended, or was silent for 30 s, may lose a lock or fail an operation (check/faults.go). `make jepsen-sharing`
-// runs them under faults, `make programs-sharing` without.
+// that has ended, or was silent for 30 s, may lose a lock or fail an operation (check/faults.go).
+// `make jepsen SUITE=sharing` runs them under faults, `make long SUITE=programs-sharing` without.
 //
-// The workload datasets has the file sizes of training data, 16 KiB to 4 MiB. `make jepsen-datasets` runs it under the
-// faults that matter to blocks and to pending uploads.
+// The workload datasets has the file sizes of training data, 16 KiB to 4 MiB. `make jepsen SUITE=datasets` runs it
+// under the faults that matter to blocks and to pending uploads.
 //
-// The workload copies has files that share spans. `make jepsen-copies` runs it while disks and nodes are lost.
+// The workload copies has files that share spans. `make jepsen SUITE=copies` runs it while disks and nodes are lost.
 //
 // Package bench measures speed with the same clusters.
 //

@@ -17,7 +17,7 @@ import (
 	"eggsfs/jepsen/cluster"
 )
 
-// tree copies some hundred real files into a mount. `make e2e` copies larger trees, which takes minutes.
+// tree copies some hundred real files into a mount. `make long SUITE=e2e` copies larger trees, which takes minutes.
 func tree(t *testing.T, mnt string) string {
 	t.Helper()
 	src := t.TempDir()

@@ -11,7 +11,7 @@ import (
 )
 
 // TestFullTrees is TestTreeSurvivesNodes with large trees. In the end everything is removed, and nothing may be left. It
-// takes minutes: `make e2e`.
+// takes minutes: `make long SUITE=e2e`.
 func TestFullTrees(t *testing.T) {
 	trees := map[string]string{"doc": "/usr/share/doc", "python3": "/usr/lib/python3"}
 	late := map[string]string{} // written while a node was dead

@@ -60,7 +60,7 @@ func nothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
 	sh(t, `cd %s; find . -type f -print0 | shuf -z | xargs -0 -r -P 16 -n 64 rm -f
 		rm -rf ./* ./.[!.]* 2>/dev/null; test -z "$(ls -A .)"`, mnt)
 	removed := time.Now()
-	deadline := time.Now().Add(7 * time.Minute) // `make e2e` leaves whole trees to collect
+	deadline := time.Now().Add(7 * time.Minute) // `make long SUITE=e2e` leaves whole trees to collect
 	for {
 		_, gcErr := c.Eggs(t.Context(), "gc") // fails while gossip has not announced the disks of a restarted node
 		var left []transientFile

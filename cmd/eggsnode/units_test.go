@@ -54,7 +54,7 @@ func loadUnits(t *testing.T, dir string) func(unit, property string) []string {
 	out, err := verify.Output()
 	complaint := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(dir) + `\S*:\d+: .*|^.*ordering cycle.*`).Find(log.Bytes())
 	if err != nil || complaint != nil {
-		t.Fatalf("systemd-analyze verify: %v (make needs installs it): %s", err, complaint)
+		t.Fatalf("systemd-analyze verify: %v (make test installs it): %s", err, complaint)
 	}
 	return func(unit, property string) (values []string) {
 		_, dump, _ := strings.Cut(string(out), "-> Unit "+unit+":")

@@ -17,8 +17,8 @@ const (
 	settleLimit  = time.Minute // to wait for that
 )
 
-// million does the measurements of `make bench-large`: the create and stat rates with a tenth of the files and with
-// all, each against a new cluster, and how much memory of the servers a file takes.
+// million does the measurements of `make bench SUITE=large`: the create and stat rates with a tenth of the files and
+// with all, each against a new cluster, and how much memory of the servers a file takes.
 func (e *env) million(ctx context.Context) {
 	files := pick(e, 1_000_000, 50_000)
 	if n, err := strconv.Atoi(os.Getenv("BENCH_FILES")); err == nil && n > 0 {

@@ -1,4 +1,5 @@
-// Command s3load measures a server that speaks S3, for `make bench-s3`. It prints results as `eggs bench -o json` does.
+// Command s3load measures a server that speaks S3, for `make bench SUITE=s3`. It prints results as `eggs bench -o json`
+// does.
 package main
 
 import (

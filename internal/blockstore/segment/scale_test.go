@@ -28,7 +28,7 @@ func (r *rig) heapWithoutPages() int64 {
 }
 
 // TestScale: many blocks take few files and no more memory than few, a start reads little of them, and their space
-// comes back. `make small-blocks` runs it with a million blocks of one page.
+// comes back. `make bench SUITE=small-blocks` runs it with a million blocks of one page.
 func TestScale(t *testing.T) {
 	n, err := strconv.Atoi(cmp.Or(os.Getenv("SEGMENT_BLOCKS"), "2000"))
 	require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 )
 
 // TestPatches: the guards of races.go and the planted bugs of internal/testing/mutants are patches of source lines.
-// Whoever changes such a line changes its patch, and runs `make guards`, or `make sim-mutants` and `make mutants`, to
+// Whoever changes such a line changes its patch, and runs `make guards`, or `make sim SUITE=mutants` and `make mutants`, to
 // see that a test still notices.
 func TestPatches(t *testing.T) {
 	for where, patches := range map[string][]patch.Patch{

@@ -4,9 +4,9 @@
 // package memcluster under the fake clock of testing/synctest. A seed chooses their operations and faults. A failure
 // prints the operations and the seed:
 //
-//	make sim-mounts RUNS=1000 SHARING_RUNS=200  # many seeds
-//	make sim-mounts SEED=7                      # one seed
-//	make sim-mounts-mutants                     # checks that the tests find the bugs of package mutants
+//	make sim SUITE=mounts RUNS=1000 SHARING_RUNS=200  # many seeds
+//	make sim SUITE=mounts SEED=7                      # one seed
+//	make sim SUITE=mounts-mutants                     # checks that the tests find the bugs of package mutants
 //
 // Goroutines run in any order, so a repeated run may take another course. Neither test covers mappings, attributes,
 // quotas, files larger than a page, or mounts of earlier releases.

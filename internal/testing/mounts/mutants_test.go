@@ -17,7 +17,7 @@ const maxRuns = 300 // for one planted bug
 // TestMutants runs seeds with one planted bug at a time, until a result differs from the model. It prints a table.
 func TestMutants(t *testing.T) {
 	if !mutants.Built {
-		t.Fatal("this build has no planted bugs; make sim-mounts-mutants makes one that has")
+		t.Fatal("this build has no planted bugs; make sim SUITE=mounts-mutants makes one that has")
 	}
 	fmt.Println("| planted | found by | after seeds |\n|---|---|---|")
 	for _, m := range mutants.Mounts {
@@ -40,7 +40,7 @@ func TestMutants(t *testing.T) {
 // TestMutantsOfSharing is TestMutants for concurrent calls. Each bug must be found by the property that it violates.
 func TestMutantsOfSharing(t *testing.T) {
 	if !mutants.Built {
-		t.Fatal("this build has no planted bugs; make sim-mounts-mutants makes one that has")
+		t.Fatal("this build has no planted bugs; make sim SUITE=mounts-mutants makes one that has")
 	}
 	fmt.Println("| planted | found by | after seeds |\n|---|---|---|")
 	for _, b := range mutants.Sharing {

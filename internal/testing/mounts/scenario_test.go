@@ -91,7 +91,7 @@ func TestSharing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for s := range seed.Runs(t, *sharingRuns) {
 				if history, err := runScenario(t, s, all[name]); err != nil {
-					t.Errorf("%s\n%v\nto repeat: make sim-mounts SEED=%d", history, err, s)
+					t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
 				}
 			}
 		})

@@ -45,7 +45,7 @@ func TestModel(t *testing.T) {
 	for s := range seed.Runs(t, *runs) {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			if history, err := run(t, s); err != nil {
-				t.Errorf("%s\n%v\nto repeat: make sim-mounts SEED=%d", history, err, s)
+				t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
 			}
 		})
 	}

@@ -1,8 +1,8 @@
 // Package mutants has known bugs of the product, as patches of its source. A test harness that finds nothing proves
 // something only if it finds these.
 //
-// `make mutants` has the fault harness look for the bugs of Harness in real processes. `make sim-mutants` has the
-// simulation look for those of Simulation, and `make sim-mounts-mutants` has the tests of several mounts look for
+// `make mutants` has the fault harness look for the bugs of Harness in real processes. `make sim SUITE=mutants` has the
+// simulation look for those of Simulation, and `make sim SUITE=mounts-mutants` has the tests of several mounts look for
 // those of Mounts and Sharing. All build the product with all patches, and switch on one at a time; see package patch.
 package mutants
 

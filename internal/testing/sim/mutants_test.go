@@ -23,7 +23,7 @@ var (
 // such bugs. It prints a table.
 func TestMutants(t *testing.T) {
 	if !mutants.Built {
-		t.Fatal("this build has no planted bugs; make sim-mutants makes one that has")
+		t.Fatal("this build has no planted bugs; make sim SUITE=mutants makes one that has")
 	}
 	fmt.Println("| planted | found by | after seeds | seconds |\n|---|---|---|---|")
 	only := regexp.MustCompile(*plantFlag)

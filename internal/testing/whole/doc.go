@@ -14,8 +14,8 @@
 // faults at the same times, and not the same run. A run that fails leaves its history, its schedule and the logs of
 // its nodes in run/whole/SEED. Most often the same seed fails again within a few tries:
 //
-//	make sim-whole RUNS=100              # another seed each time
-//	make sim-whole RUNS=20 SEED=7        # the same seed each time
+//	make sim SUITE=whole RUNS=100              # another seed each time
+//	make sim SUITE=whole RUNS=20 SEED=7        # the same seed each time
 //
 // # The model test of all features
 //
@@ -23,9 +23,9 @@
 // systems in memory, and compares the cluster with a model after each. A seed enables a random subset of the
 // operations. model_properties_test.go lists what is checked. A run that fails leaves its logs in run/model/SEED.
 //
-//	make sim-features RUNS=50 FROM=1000
-//	make sim-features SEED=7
-//	make sim-features RUNS=10 OPS=copy,rewrite,restore   # only these operations, and writes
+//	make sim SUITE=features RUNS=50 FROM=1000
+//	make sim SUITE=features SEED=7
+//	make sim SUITE=features RUNS=10 OPS=copy,rewrite,restore   # only these operations, and writes
 //
 // A feature joins with one file model_ops_NAME_test.go, which adds its operations and its own checks to features.
 //

@@ -18,7 +18,7 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
-// Environment variables of `make sim-features`.
+// Environment variables of `make sim SUITE=features`.
 const (
 	modelRunsEnv = "EGGS_MODEL_RUNS" // so many seeds
 	modelFromEnv = "EGGS_MODEL_FROM" // beginning with this one

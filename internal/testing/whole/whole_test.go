@@ -18,7 +18,7 @@ const (
 	outEnv  = "EGGS_WHOLE_OUT"
 )
 
-// Environment variables of `make sim-whole`.
+// Environment variables of `make sim SUITE=whole`.
 const (
 	runsEnv = "EGGS_WHOLE_RUNS"
 	onlyEnv = "EGGS_WHOLE_ONLY" // this seed, each time
