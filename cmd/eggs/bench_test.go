@@ -11,7 +11,7 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// runBench runs the verb as a user would and returns its results by action.
+// runBench runs the command as a user would and returns its results by action.
 func runBench(t *testing.T, args ...string) (map[string]benchResult, error) {
 	t.Helper()
 	cmd := newRoot()

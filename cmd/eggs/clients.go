@@ -56,7 +56,7 @@ If a node does not answer, it is named, the list may be incomplete, and the exit
 
 ` + exitCodes,
 		Example: `  eggs clients -o json | jq '.clients[] | select(.key_name == "ci")'`,
-		RunE: verb(func(ctx context.Context, c *client.Client, _ []string) error {
+		RunE: clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
 			all, unanswered, err := c.ConnectedClients(ctx)
 			if err != nil {
 				return err

@@ -160,13 +160,13 @@ func onlyContent(source string) bool {
 
 // sayHowToResume prints how to resume an interrupted copy. If there was no directory at to before, there is one now,
 // and the same command would copy into that.
-func (o *options) sayHowToResume(verb string, sources []string, to string, into bool) {
+func (o *options) sayHowToResume(command string, sources []string, to string, into bool) {
 	if into || len(sources) > 1 || onlyContent(sources[0]) {
 		o.say("the same command again copies what is missing")
 		return
 	}
-	o.say("what is missing is copied by: eggs %s -r %s %s", verb, shellWord(strings.TrimRight(sources[0], "/")+"/."),
-		shellWord(to))
+	o.say("what is missing is copied by: eggs %s -r %s %s", command,
+		shellWord(strings.TrimRight(sources[0], "/")+"/."), shellWord(to))
 }
 
 // shellWord quotes a word for a shell if it has to be.

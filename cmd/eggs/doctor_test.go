@@ -90,7 +90,7 @@ func TestDoctorConnection(t *testing.T) {
 			}
 		}
 	}
-	code, out := runVerb(t, []string{"doctor", "--json", "--cluster", closed, "--key-file", good})
+	code, out := runCommand(t, []string{"doctor", "--json", "--cluster", closed, "--key-file", good})
 	var found findings
 	if err := json.Unmarshal([]byte(out), &found); err != nil || code != exitFailure || len(found) < 2 {
 		t.Errorf("exit code %d, %v:\n%s", code, err, out)
@@ -211,7 +211,7 @@ func TestDoctorKnowsItsCluster(t *testing.T) {
 	info := "4 2 0:9 / /own rw - fuse.eggsfs " + w.Nodes[1].Addr + " rw\n" +
 		"5 2 0:9 / /other rw - fuse.eggsfs 203.0.113.9:3447 rw\n"
 	require.NoError(t, os.WriteFile(mountTable, []byte(info), 0o644))
-	_, out := runVerb(t, []string{"doctor", "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
+	_, out := runCommand(t, []string{"doctor", "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
 	if !strings.Contains(out, "/own does not work") || !strings.Contains(out, "/other is not checked") {
 		t.Errorf("doctor says\n%s", out)
 	}

@@ -46,8 +46,8 @@ func checkEscaped(t *testing.T, what, out string) {
 	}
 }
 
-// TestHostileNames: no verb passes the control characters of a name to a terminal, but data stays exact. @ stands for
-// the name.
+// TestHostileNames: no command passes the control characters of a name to a terminal, but data stays exact. @ stands
+// for the name.
 func TestHostileNames(t *testing.T) {
 	withCluster(t)
 	require.NoError(t, os.WriteFile(hostile, []byte(hostile), 0o600))
@@ -78,14 +78,15 @@ func TestHostileNames(t *testing.T) {
 			t.Errorf("eggs %s printed %q, want %q", line, got, want)
 		}
 	}
-	if _, out := runVerb(t, words("ls /")); out != hostile+"\n" {
+	if _, out := runCommand(t, words("ls /")); out != hostile+"\n" {
 		t.Errorf("eggs ls wrote %q to a file", out)
 	}
-	_, out := runVerb(t, words("explain -r /"))
+	_, out := runCommand(t, words("explain -r /"))
 	checkEscaped(t, "eggs explain -r to a file", out)
 }
 
-// TestOutputIsFiltered: text that a verb did not escape, such as a node's answer, has no effect on a terminal either.
+// TestOutputIsFiltered: text that a command did not escape, such as a node's answer, has no effect on a terminal
+// either.
 func TestOutputIsFiltered(t *testing.T) {
 	line := strings.ReplaceAll(hostile, "\n", "")
 	checkEscaped(t, "stdout", onPTY(t, func() { fmt.Fprint(stdout, line) }))

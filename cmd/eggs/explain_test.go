@@ -86,7 +86,7 @@ func TestExplainByID(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, c.Unlink(t.Context(), eggs.Root, "f", a.ID))
 	for id, want := range map[eggs.InodeID]int{a.ID: exitOK, a.ID + 1<<40: exitNotFound} {
-		code, out := runVerb(t, []string{"explain", id.String(), "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
+		code, out := runCommand(t, []string{"explain", id.String(), "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
 		if code != want || want == exitOK && !strings.Contains(out, "span at 0") {
 			t.Errorf("explain %s: exit code %d, want %d:\n%s", id, code, want, out)
 		}

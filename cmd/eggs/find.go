@@ -36,7 +36,7 @@ With -o json each line except the first and last is one object of the array.
   eggs find /tmp -type f -mmin +600 -print0 | xargs -0 eggs rm`,
 		DisableFlagParsing: true, // it would take -name for -n -a -m -e
 		RunE: func(cmd *cobra.Command, a []string) error {
-			cmd.InheritedFlags() // adds those of every verb
+			cmd.InheritedFlags() // adds those of every command
 			a, err := oneDash(cmd.Flags(), a)
 			if err == nil {
 				err = cmd.Flags().Parse(a)

@@ -75,7 +75,7 @@ func TestFind(t *testing.T) {
 			`of several -name one has to match`, exitUsage},
 	} {
 		args := append([]string{"--cluster", w.Nodes[0].Addr, "--key-file", key}, strings.Fields(x.line)...)
-		code, out := runVerb(t, append(args, "-print0"))
+		code, out := runCommand(t, append(args, "-print0"))
 		if strings.Contains(out, "eggs: ") || strings.HasSuffix(x.line, "-q") {
 			out = strings.ReplaceAll(out, "\n", "\x00")
 		}
@@ -85,12 +85,12 @@ func TestFind(t *testing.T) {
 			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%q\nwant\n%q", x.line, code, x.code, got, x.want)
 		}
 	}
-	_, out := runVerb(t, []string{"find", "/d/e", "--cluster", w.Nodes[0].Addr, "--key-file", key, "-o", "json"})
+	_, out := runCommand(t, []string{"find", "/d/e", "--cluster", w.Nodes[0].Addr, "--key-file", key, "-o", "json"})
 	var items []foundItem
 	if err := json.Unmarshal([]byte(out), &items); err != nil || len(items) != 3 || items[0].Path != "/d/e" {
 		t.Errorf("find -o json: %v, %v in\n%s", err, items, out)
 	}
-	if code, out := runVerb(t, []string{"find", "-help"}); code != exitOK || !strings.Contains(out, "--mtime") {
+	if code, out := runCommand(t, []string{"find", "-help"}); code != exitOK || !strings.Contains(out, "--mtime") {
 		t.Errorf("find -help: exit code %d\n%s", code, out)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestHelp keeps help the manual: every verb says in a line what it does, and
+// TestHelp keeps help the manual: every command says in a line what it does, and
 // those that can fail in more than one way say their exit codes.
 func TestHelp(t *testing.T) {
 	var walk func(c *cobra.Command)
@@ -27,7 +27,7 @@ func TestHelp(t *testing.T) {
 	root := newRoot()
 	walk(root)
 	if seen < 15 {
-		t.Fatalf("%d verbs only", seen)
+		t.Fatalf("%d commands only", seen)
 	}
 	if !strings.Contains(root.Long, "Exit codes") {
 		t.Error("eggs help does not list the exit codes")
@@ -42,7 +42,7 @@ func TestExitCodes(t *testing.T) {
 		want int
 	}{
 		{"a path that is not absolute is usage", func() error { _, err := cleanPath("x"); return err }(), exitUsage},
-		{"a verb's own code is kept", codeError{2}, 2},
+		{"a command's own code is kept", codeError{2}, 2},
 		{"no error is ok", nil, exitOK},
 	} {
 		if got := report(c.err); got != c.want {

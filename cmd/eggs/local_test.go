@@ -18,7 +18,8 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// copies are the verbs that make a file of this machine; of backup it is only the end, since a backup needs real nodes.
+// copies are the commands that make a file of this machine; of backup it is only the end, since a backup needs real
+// nodes.
 func copies(c *client.Client) map[string]func(ctx context.Context, to string) error {
 	return map[string]func(ctx context.Context, to string) error{
 		"get": func(_ context.Context, to string) error {
@@ -43,7 +44,7 @@ func copies(c *client.Client) map[string]func(ctx context.Context, to string) er
 func TestCopyIntoPipe(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	write(t, c, eggs.Root, "f", "text")
-	for verb, make := range copies(c) {
+	for command, make := range copies(c) {
 		pipe := filepath.Join(t.TempDir(), "pipe")
 		require.NoError(t, unix.Mkfifo(pipe, 0o600))
 		r, err := os.OpenFile(pipe, os.O_RDWR, 0) // so that nobody waits for the other end
@@ -51,11 +52,11 @@ func TestCopyIntoPipe(t *testing.T) {
 		defer r.Close()
 		require.NoError(t, make(t.Context(), pipe))
 		if st, err := os.Lstat(pipe); err != nil || st.Mode().Type() != fs.ModeNamedPipe {
-			t.Errorf("eggs %s made of a pipe %v, %v", verb, st.Mode(), err)
+			t.Errorf("eggs %s made of a pipe %v, %v", command, st.Mode(), err)
 			continue
 		}
 		if n, err := r.Read([]byte{3: 0}); n != 4 {
-			t.Errorf("eggs %s wrote nothing to the pipe: %v", verb, err)
+			t.Errorf("eggs %s wrote nothing to the pipe: %v", command, err)
 		}
 	}
 }
@@ -68,7 +69,7 @@ func TestCopyIsPrivate(t *testing.T) {
 	a, err := c.Walk(t.Context(), "/f")
 	require.NoError(t, err)
 	for _, x := range []struct {
-		verb       string
+		command    string
 		mode, want uint32
 	}{{"get", 0o600, 0o600}, {"get", 0o4750, 0o750}, {"backup", 0o644, 0o600}} {
 		_, err := c.SetAttr(t.Context(), a.ID, client.SetAttr{Mode: &x.mode})
@@ -77,17 +78,18 @@ func TestCopyIsPrivate(t *testing.T) {
 		file, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
 		require.NoError(t, os.WriteFile(file, nil, 0o644))
 		require.NoError(t, os.Symlink("file", link))
-		require.NoError(t, copies(c)[x.verb](t.Context(), link))
+		require.NoError(t, copies(c)[x.command](t.Context(), link))
 		if st, err := os.Lstat(file); err != nil || st.Mode() != fs.FileMode(x.want) || st.Size() == 0 {
-			t.Errorf("eggs %s of a file of mode %o made one of mode %v, %v", x.verb, x.mode, st.Mode(), err)
+			t.Errorf("eggs %s of a file of mode %o made one of mode %v, %v", x.command, x.mode, st.Mode(), err)
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
-			t.Errorf("eggs %s left %v, %v", x.verb, left, err)
+			t.Errorf("eggs %s left %v, %v", x.command, left, err)
 		}
 	}
 }
 
-// TestLocalHoles: a file with holes comes out with holes. Without them a sparse image of a terabyte would fill the disk.
+// TestLocalHoles: a file with holes comes out with holes. Without them a sparse image of a terabyte would fill the
+// disk.
 func TestLocalHoles(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
 	f, err := createLocal(name)

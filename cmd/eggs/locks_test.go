@@ -19,7 +19,7 @@ func TestLocksAndEvict(t *testing.T) {
 	c, key := w.ClientWith(client.Options{Lease: true}), keyFile(t, w)
 	run := func(want int, line string) string {
 		t.Helper()
-		code, out := runVerb(t, append(strings.Fields(line), "--cluster", w.Nodes[0].Addr, "--key-file", key))
+		code, out := runCommand(t, append(strings.Fields(line), "--cluster", w.Nodes[0].Addr, "--key-file", key))
 		if code != want {
 			t.Fatalf("eggs %s: exit code %d, want %d; it printed\n%s", line, code, want, out)
 		}

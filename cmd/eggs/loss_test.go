@@ -26,12 +26,12 @@ func TestRemoveNodeWithRetiredDisks(t *testing.T) {
 	}
 	m := &members{facts: facts, status: &client.ClusterStatus{Nodes: []*wire.NodeStatus{{Facts: facts}}}}
 	o := &options{quiet: true}
-	for verb, err := range map[string]error{
+	for command, err := range map[string]error{
 		"remove --lost": declareLost(t.Context(), o, c, m, node, &lossFlags{lost: true}),
 		"remove":        removeNode(t.Context(), o, c, m, node),
 	} {
 		if eggs.KindOf(err) != eggs.Conflict || !strings.Contains(err.Error(), "1 file (20 KiB) would be lost") {
-			t.Errorf("%s: %v; want a refusal that counts the file", verb, err)
+			t.Errorf("%s: %v; want a refusal that counts the file", command, err)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Command eggs is the command line of EggsFS, for users and operators. Each verb has its file here. Data goes to
+// Command eggs is the command line of EggsFS, for users and operators. Each command has its file here. Data goes to
 // standard output, messages to standard error.
 package main
 
@@ -34,7 +34,7 @@ timed out, 5 permission, 6 partly done.`
 // usageError is a mistake on the command line.
 type usageError struct{ error }
 
-// helpError is a usage error together with the command line that prints the help of its verb.
+// helpError is a usage error together with the command line that prints the help of its command.
 type helpError struct {
 	error
 	help string
@@ -43,7 +43,7 @@ type helpError struct {
 // partlyError holds the errors of some of many things. The others succeeded.
 type partlyError struct{ error }
 
-// codeError is an exit code of a verb's own. Everything about it is printed already.
+// codeError is an exit code of a command's own. Everything about it is printed already.
 type codeError struct{ code int }
 
 func (e codeError) Error() string { return "" }
@@ -127,7 +127,7 @@ cluster (status, gc, …). Paths are absolute within the file system.
 	}
 	root.AddGroup(groups...)
 	for id, cmds := range map[string][]*cobra.Command{
-		"files": fileVerbs(o), "monitor": monitorVerbs(o), "admin": adminVerbs(o), "tools": toolVerbs(o),
+		"files": fileCommands(o), "monitor": monitorCommands(o), "admin": adminCommands(o), "tools": toolCommands(o),
 	} {
 		for _, c := range cmds {
 			c.GroupID = id
@@ -139,8 +139,8 @@ cluster (status, gc, …). Paths are absolute within the file system.
 	return root
 }
 
-// usesSettings reports whether the settings file is read before a verb runs. A verb that parses its own flags reads it
-// afterwards, and the help must work with a broken file.
+// usesSettings reports whether the settings file is read before a command runs. A command that parses its own flags
+// reads it afterwards, and the help must work with a broken file.
 func usesSettings(cmd *cobra.Command) bool {
 	for cmd.Parent().HasParent() {
 		cmd = cmd.Parent()

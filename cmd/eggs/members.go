@@ -246,11 +246,11 @@ const (
 	maskRetired      = 4
 )
 
-// withMembers is withClient for a verb that needs the cluster's members.
+// withMembers is withClient for a command that needs the cluster's members.
 func withMembers(o *options, do func(context.Context, *client.Client, *members, []string) error) func(
 	*cobra.Command, []string,
 ) error {
-	return verb(func(ctx context.Context, c *client.Client, a []string) error {
+	return clientCommand(func(ctx context.Context, c *client.Client, a []string) error {
 		m, err := readMembers(ctx, c)
 		if err != nil {
 			return err

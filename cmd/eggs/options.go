@@ -17,7 +17,7 @@ import (
 	"eggsfs/internal/display"
 )
 
-// options are the flags of every verb.
+// options are the flags of every command.
 type options struct {
 	cluster string
 	keyFile string
@@ -63,8 +63,8 @@ func (o *options) json() bool { return o.output == "json" }
 // firstAnswer is how long a user waits in silence for the first answer. Tests raise it.
 var firstAnswer = 5 * time.Second
 
-// openFailFast is open for verbs that report on the cluster. It fails soon if nothing runs at the addresses, but waits
-// for nodes that are slow to answer.
+// openFailFast is open for commands that report on the cluster. It fails soon if nothing runs at the addresses, but
+// waits for nodes that are slow to answer.
 func (o *options) openFailFast(ctx context.Context) (*client.Client, error) {
 	first, cancel := context.WithTimeout(ctx, firstAnswer)
 	defer cancel()
@@ -95,16 +95,18 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 	return c, err
 }
 
-// verb is what a verb does with its arguments and a connection to the cluster.
-type verb func(ctx context.Context, c *client.Client, a []string) error
+// clientCommand is what a command does with its arguments and a connection to the cluster.
+type clientCommand func(ctx context.Context, c *client.Client, a []string) error
 
-// withClient is the RunE of a verb that works on a cluster: it connects, runs the verb and disconnects.
-func withClient(o *options, run verb) func(*cobra.Command, []string) error {
+// withClient is the RunE of a command that works on a cluster: it connects, runs the command and disconnects.
+func withClient(o *options, run clientCommand) func(*cobra.Command, []string) error {
 	return run.connectedBy(o.open)
 }
 
 // connectedBy is withClient that connects by open.
-func (run verb) connectedBy(open func(context.Context) (*client.Client, error)) func(*cobra.Command, []string) error {
+func (run clientCommand) connectedBy(
+	open func(context.Context) (*client.Client, error),
+) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, a []string) error {
 		c, err := open(cmd.Context())
 		if err != nil {

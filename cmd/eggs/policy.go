@@ -97,7 +97,7 @@ removes nothing.
 	return cmd
 }
 
-// withDir is withClient for a verb whose first argument is a directory.
+// withDir is withClient for a command whose first argument is a directory.
 func withDir(o *options, run func(ctx context.Context, c *client.Client, dir client.Attr, a []string) error) func(
 	*cobra.Command, []string,
 ) error {

@@ -56,7 +56,7 @@ func TestSettingsErrors(t *testing.T) {
 		"timeout: 30":                 `line 1: timeout: "30" is not a positive duration`,
 	} {
 		path := writeSettings(t, dir, text)
-		code, out := runVerb(t, []string{"ls", "--settings", path, "--key-file", os.DevNull})
+		code, out := runCommand(t, []string{"ls", "--settings", path, "--key-file", os.DevNull})
 		if code != exitUsage || !strings.Contains(out, path+": "+want) {
 			t.Errorf("%q: exit code %d, %q; want %q", text, code, out, want)
 		}
@@ -87,9 +87,9 @@ func TestSettingsPrecedence(t *testing.T) {
 	}
 }
 
-// TestSettingsReachVerbs: verbs use the file, also find, which parses its own flags. A file that is named must exist,
-// but the help does not need it.
-func TestSettingsReachVerbs(t *testing.T) {
+// TestSettingsReachCommands: commands use the file, also find, which parses its own flags. A file that is named must
+// exist, but the help does not need it.
+func TestSettingsReachCommands(t *testing.T) {
 	run := withCluster(t)
 	path := writeSettings(t, t.TempDir(),
 		"cluster: "+os.Getenv("EGGS_CLUSTER")+"\nkey-file: "+os.Getenv("EGGS_KEY_FILE"))

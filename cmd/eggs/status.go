@@ -30,7 +30,7 @@ degraded, below their policy, or that would not survive the loss of a node.
 
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
 Otherwise: ` + exitCodes,
-		RunE: verb(func(ctx context.Context, c *client.Client, _ []string) error {
+		RunE: clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
 			st, err := c.ClusterStatus(ctx)
 			if err != nil {
 				return err

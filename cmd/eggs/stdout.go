@@ -12,8 +12,8 @@ import (
 	"eggsfs/internal/display"
 )
 
-// output is standard output. On a terminal it escapes control characters. It remembers the first error, so that a verb
-// fails whose output was lost, such as on a full disk: a script would take it for an empty answer.
+// output is standard output. On a terminal it escapes control characters. It remembers the first error, so that a
+// command fails whose output was lost, such as on a full disk: a script would take it for an empty answer.
 type output struct{ err error }
 
 var stdout = &output{}

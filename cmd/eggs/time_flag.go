@@ -11,7 +11,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// timeHelp describes the time formats, in the help of each verb that takes one.
+// timeHelp describes the time formats, in the help of each command that takes one.
 const timeHelp = `TIME is written 2026-12-17T18:30:00Z, "2026-12-17 18:30", 18:30, or an age such as 90m or 3d.`
 
 // timeFlag is the flag --at: the time of a snapshot.

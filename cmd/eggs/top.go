@@ -35,7 +35,7 @@ With --mount it shows the FUSE operations of a mount that was started with --met
 				sample := func(ctx context.Context) (*mountSample, error) { return sampleMount(ctx, mount) }
 				return follow(cmd.Context(), o, every, sample, mountReportOf)
 			}
-			return verb(func(ctx context.Context, c *client.Client, _ []string) error {
+			return clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
 				return follow(ctx, o, every, c.ClusterStatus, topOf)
 			}).connectedBy(o.openFailFast)(cmd, a)
 		},

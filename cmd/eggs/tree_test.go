@@ -113,7 +113,7 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 	))
 	run := func(line string) (int, string) {
 		args := strings.Fields(strings.ReplaceAll(line, "LOCAL", dir))
-		code, out := runVerb(t, append(args, "--cluster", w.Nodes[0].Addr, "--key-file", key))
+		code, out := runCommand(t, append(args, "--cluster", w.Nodes[0].Addr, "--key-file", key))
 		return code, strings.ReplaceAll(out, dir, "LOCAL")
 	}
 	code, out := run("put -r LOCAL/src /")

@@ -45,7 +45,7 @@ func TestUnfinishedVersions(t *testing.T) {
 		{"cat /f /half /new", "wholehalfhalf", exitOK},
 	} {
 		args := append(strings.Fields(x.line), "--cluster", w.Nodes[0].Addr, "--key-file", key)
-		code, out := runVerb(t, args)
+		code, out := runCommand(t, args)
 		rest, found := out, true
 		if strings.HasSuffix(x.want, "\n") {
 			found = out == x.want

@@ -38,7 +38,7 @@ func execute(ctx context.Context, line []string) error {
 	cmd, err := root.ExecuteContextC(ctx)
 	switch {
 	case err != nil && !accepted && stdout.err == nil:
-		err = usageError{err} // cobra refused the line, as it does for an unknown verb
+		err = usageError{err} // cobra refused the line, as it does for an unknown command
 	case err == nil && refused != nil:
 		err = usageError{refused}
 	case err == nil:
@@ -50,7 +50,7 @@ func execute(ctx context.Context, line []string) error {
 	return err
 }
 
-// helpLine returns the command line that prints the help of a verb, such as "eggs help disk retire".
+// helpLine returns the command line that prints the help of a command, such as "eggs help disk retire".
 func helpLine(cmd *cobra.Command) string {
 	if cmd.Name() == "help" {
 		cmd = cmd.Root()
@@ -58,8 +58,8 @@ func helpLine(cmd *cobra.Command) string {
 	return "eggs help" + strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())
 }
 
-// checkHelp fails if the help is not what a command line asks for. -h asks for it only when the verb has no arguments
-// and none of its own flags: in "chown -h" it is meant as in the system's command.
+// checkHelp fails if the help is not what a command line asks for. -h asks for it only when the command has no
+// arguments and none of its own flags: in "chown -h" it is meant as in the system's command.
 func checkHelp(cmd *cobra.Command, line []string) error {
 	flags := cmd.Flags()
 	if !cmd.Runnable() && flags.NArg() > 0 {
@@ -74,7 +74,7 @@ func checkHelp(cmd *cobra.Command, line []string) error {
 	return fmt.Errorf("%s: -h is not supported with arguments or other flags; --help prints the help", cmd.Name())
 }
 
-// givenAlone reports whether a flag is given, without arguments or other flags of the verb.
+// givenAlone reports whether a flag is given, without arguments or other flags of the command.
 func givenAlone(cmd *cobra.Command, name string) bool {
 	alone := cmd.Flags().NArg() == 0
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { alone = alone && f.Changed == (f.Name == name) })
@@ -90,7 +90,7 @@ func addHumanFlag(cmd *cobra.Command, human *bool, usage string) {
 	cmd.Flags().Bool("help", false, "help for "+cmd.Name())
 }
 
-// checkHumanFlag asks for the help if -h is given alone, as it does for other verbs. JSON has exact sizes only.
+// checkHumanFlag asks for the help if -h is given alone, as it does for other commands. JSON has exact sizes only.
 func (o *options) checkHumanFlag(cmd *cobra.Command) error {
 	if givenAlone(cmd, humanFlag) {
 		return pflag.ErrHelp
@@ -101,7 +101,7 @@ func (o *options) checkHumanFlag(cmd *cobra.Command) error {
 	return nil
 }
 
-// checkTopic fails if the arguments of "eggs help" do not name a verb.
+// checkTopic fails if the arguments of "eggs help" do not name a command.
 func checkTopic(help *cobra.Command, words []string) error {
 	cmd, rest, err := help.Root().Find(words)
 	if err == nil && len(rest) > 0 && !cmd.Runnable() {
@@ -120,9 +120,9 @@ func refuseFlags(cmd *cobra.Command, when string, names ...string) error {
 	return nil
 }
 
-// targetFlag is a string that selects what a verb works on. It refuses "", which a script passes when its variable is
-// not set, and with which the verb would work on something else. It also refuses a second value, which would replace
-// the first.
+// targetFlag is a string that selects what a command works on. It refuses "", which a script passes when its variable
+// is not set, and with which the command would work on something else. It also refuses a second value, which would
+// replace the first.
 type targetFlag string
 
 func (f *targetFlag) Type() string   { return "string" }

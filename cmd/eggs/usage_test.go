@@ -23,7 +23,7 @@ func withCluster(t *testing.T) func(line string) (code int, out string) {
 	t.Setenv("EGGS_CLUSTER", w.Nodes[0].Addr)
 	t.Setenv("EGGS_KEY_FILE", keyFile(t, w))
 	t.Chdir(t.TempDir())
-	return func(line string) (int, string) { return runVerb(t, strings.Fields(line)) }
+	return func(line string) (int, string) { return runCommand(t, strings.Fields(line)) }
 }
 
 // TestUnsupportedIsRefused: a command line of which a part would have no effect fails, and names that part.
@@ -114,13 +114,13 @@ func TestHelpIsPrinted(t *testing.T) {
 		"-h", "help", "node", "node -h", "help node list", "du -h", "--cluster a du -h", "du -s / --help", "find -h",
 		"find / -help",
 	} {
-		if code, out := runVerb(t, strings.Fields(line)); code != exitOK || !strings.Contains(out, "Usage:") {
+		if code, out := runCommand(t, strings.Fields(line)); code != exitOK || !strings.Contains(out, "Usage:") {
 			t.Errorf("eggs %s: exit code %d; it printed %.200q", line, code, out)
 		}
 	}
 }
 
-// TestJSONOutput: with -o json a verb that reports something prints JSON, also when there is nothing to report.
+// TestJSONOutput: with -o json a command that reports something prints JSON, also when there is nothing to report.
 func TestJSONOutput(t *testing.T) {
 	run := withCluster(t)
 	for _, line := range []string{"version", "check", "migrate"} {

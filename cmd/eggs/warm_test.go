@@ -38,7 +38,7 @@ func TestWarm(t *testing.T) {
 		for _, p := range paths {
 			args = append(args, filepath.Join(dir, p))
 		}
-		got, out := runVerb(t, args)
+		got, out := runCommand(t, args)
 		if out = strings.ReplaceAll(out, dir, "DIR"); got != code || out != want {
 			t.Errorf("eggs warm %q: exit code %d, want %d; it printed\n%s\nwant\n%s", paths, got, code, out, want)
 		}

@@ -2,8 +2,8 @@ package main
 
 import "github.com/spf13/cobra"
 
-// toolVerbs are for development and diagnosis.
-func toolVerbs(o *options) []*cobra.Command {
+// toolCommands are for development and diagnosis.
+func toolCommands(o *options) []*cobra.Command {
 	return []*cobra.Command{
 		devCommand(o), doctorCommand(o), benchCommand(o), versionCommand(o),
 	}

@@ -2,8 +2,8 @@ package main
 
 import "github.com/spf13/cobra"
 
-// fileVerbs are those that use files.
-func fileVerbs(o *options) []*cobra.Command {
+// fileCommands are those that use files.
+func fileCommands(o *options) []*cobra.Command {
 	return []*cobra.Command{
 		lsCommand(o), duCommand(o), findCommand(o), statCommand(o), catCommand(o), mkdirCommand(o), putCommand(o),
 		getCommand(o), syncCommand(), warmCommand(o), cpCommand(o), mvCommand(o), rmCommand(o), lnCommand(o),

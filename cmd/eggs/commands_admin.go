@@ -2,8 +2,8 @@ package main
 
 import "github.com/spf13/cobra"
 
-// adminVerbs configure, check and repair the cluster.
-func adminVerbs(o *options) []*cobra.Command {
+// adminCommands configure, check and repair the cluster.
+func adminCommands(o *options) []*cobra.Command {
 	return []*cobra.Command{
 		nodeCommand(o), diskCommand(o), clusterCommand(o), policyCommand(o), gcCommand(o), checkCommand(o),
 		fsckCommand(o), scrubCommand(o), migrateCommand(o), rewriteCommand(o), backupCommand(o), restoreCommand(o),

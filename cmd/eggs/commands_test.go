@@ -11,16 +11,16 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// TestMain keeps a stall of the machine from failing a step of doctor, or adding a line to the output of a verb.
+// TestMain keeps a stall of the machine from failing a step of doctor, or adding a line to the output of a command.
 func TestMain(m *testing.M) {
 	stepTimeout, firstAnswer, progressEvery, recallWait = wait.Limit, wait.Limit, wait.Limit, wait.Limit
 	mountTable = os.DevNull // a probe would make the mounts of other tests busy when they are unmounted
 	m.Run()
 }
 
-// TestVerbs: what a script sees of the verbs for files, which are the output, the error and the exit code. LOCAL is a
-// file of this machine.
-func TestVerbs(t *testing.T) {
+// TestFileCommands: what a script sees of the commands for files, which are the output, the error and the exit code.
+// LOCAL is a file of this machine.
+func TestFileCommands(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	key, local := keyFile(t, w), filepath.Join(t.TempDir(), "LOCAL")
 	require.NoError(t, os.WriteFile(local, []byte("text\n"), 0o600))
@@ -78,15 +78,15 @@ func TestVerbs(t *testing.T) {
 				args[i] = local
 			}
 		}
-		code, out := runVerb(t, args)
+		code, out := runCommand(t, args)
 		if code != x.code || out != x.want && !(strings.HasPrefix(x.want, `"`) && strings.Contains(out, x.want)) {
 			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%s\nwant\n%s", x.line, code, x.code, out, x.want)
 		}
 	}
 }
 
-// runVerb runs a command line, and returns its exit code and all that it printed.
-func runVerb(t *testing.T, args []string) (code int, out string) {
+// runCommand runs a command line, and returns its exit code and all that it printed.
+func runCommand(t *testing.T, args []string) (code int, out string) {
 	out = captureOutput(t, func() { code = report(execute(t.Context(), args)) })
 	return code, out
 }
@@ -115,3 +115,6 @@ func keyFile(t *testing.T, w *memcluster.World) string {
 	require.NoError(t, os.WriteFile(path, w.Key.Text(), 0o600))
 	return path
 }
+
+// runVerb is the former name of runCommand, which rewrite_test.go still uses.
+var runVerb = runCommand
