@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/membership"
 	"eggsfs/wire"
 )
 
@@ -21,8 +22,8 @@ func clusterCommand(o *options) *cobra.Command {
 	}
 	get := &cobra.Command{
 		Use: "get", Short: "show the cluster settings", Args: args(cobra.NoArgs), Long: exitCodes,
-		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *members, _ []string) error {
-			return printCluster(o, m.facts)
+		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *membership.View, _ []string) error {
+			return printCluster(o, m.Facts)
 		}),
 	}
 	set := &cobra.Command{
@@ -35,12 +36,12 @@ func clusterCommand(o *options) *cobra.Command {
 
 ` + exitCodes,
 		Example: "  eggs cluster set replicas=5 retire-after=2h",
-		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
+		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
 			put, err := parseCluster(a)
 			if err != nil {
 				return err
 			}
-			if v := m.facts.Protocol; put.Rebalance != wire.PutCluster_UNSET && v < wire.LargeClusterVersion {
+			if v := m.Facts.Protocol; put.Rebalance != wire.PutCluster_UNSET && v < wire.LargeClusterVersion {
 				return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and rebalances disks "+
 					"from %d on: upgrade all nodes first", v, wire.LargeClusterVersion))
 			}

@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/membership"
 	"eggsfs/wire"
 )
 
@@ -44,19 +45,19 @@ type diskRow struct {
 	OldestCheck *float64 `json:"oldest_check_seconds,omitempty"` // absent if the disk does not scrub itself
 }
 
-func (m *members) diskRow(f *wire.DiskFact) diskRow {
+func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRow {
 	r := diskRow{
-		ID: eggs.DiskID(f.Id).String(), Node: eggs.NodeID(f.Node).String(), Class: display.Class(f.Class), State: "ok",
-		Why: f.Why, Host: m.host(f.Node),
+		ID: eggs.DiskID(f.Id).String(), Node: eggs.NodeID(f.Node).String(), Class: display.Class(f.Class),
+		State: m.DiskState(ctx, f), Why: f.Why, Host: m.Host(f.Node),
 	}
-	s := m.disks[f.Id]
+	s := m.ServedDisk(f.Id)
 	if s != nil {
 		r.Path, r.Capacity, r.Free, r.Blocks = s.Path, s.Capacity, s.Free, s.Blocks
 	}
 	if scrub := s.GetScrub(); scrub != nil {
 		r.OldestCheck = new(time.Duration(scrub.OldestNs).Truncate(time.Second).Seconds())
 	}
-	if b := m.failed[f.Id]; s == nil && b != nil && !f.Retired {
+	if b := m.FailedDisk(f.Id); s == nil && b != nil && !f.Retired {
 		r.Path, r.Why = b.Path, client.PlainCause(b.Error)
 	}
 	if s.GetReadOnly() != "" && !f.Retired {
@@ -65,32 +66,12 @@ func (m *members) diskRow(f *wire.DiskFact) diskRow {
 	since := int64(0)
 	switch {
 	case f.Retired:
-		r.State, since = "retired", f.RetiredAt
+		since = f.RetiredAt
 	case s == nil:
-		r.State, since = "not served", f.SilentSince
-	case f.Draining && s.Blocks == 0:
-		r.State = "drained"
-	case f.Draining:
-		r.State = "draining"
-	case s.ReadOnly != "":
-		r.State = "read-only"
-	case f.NoWrite:
-		r.State = "no-write"
+		since = f.SilentSince
 	}
 	if since != 0 {
 		r.Since = eggs.Time(since).Std().UTC().Format(time.RFC3339)
-	}
-	return r
-}
-
-// listedDisk is diskRow with the state "drained" for a read-only disk that can be retired.
-func listedDisk(ctx context.Context, c *client.Client, m *members, f *wire.DiskFact) diskRow {
-	const limit = 5 * time.Second // the check asks every shard, and the list is needed most while one is down
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	r := m.diskRow(f)
-	if r.State == "draining" && isUnneeded(ctx, c, m, eggs.DiskID(f.Id)) {
-		r.State = "drained"
 	}
 	return r
 }
@@ -114,14 +95,14 @@ func diskListCommand(o *options) *cobra.Command {
 served) and the blocks on it. --all includes retired disks.
 
 ` + exitCodes,
-		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, _ []string) error {
+		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, _ []string) error {
 			rows := []diskRow{}
-			for _, f := range m.facts.Disks {
+			for _, f := range m.Facts.Disks {
 				if all || !f.Retired {
-					rows = append(rows, listedDisk(ctx, c, m, f))
+					rows = append(rows, diskRowOf(ctx, m, f))
 				}
 			}
-			m.warnStale(o)
+			o.warnStale(m)
 			if o.json() {
 				return printJSON(rows)
 			}
@@ -140,10 +121,10 @@ served) and the blocks on it. --all includes retired disks.
 }
 
 // diskToChange returns the disk that a user names. It fails while nothing about disks can be changed.
-func (m *members) diskToChange(id string) (*wire.DiskFact, error) {
-	f, err := m.disk(id)
+func diskToChange(m *membership.View, id string) (*wire.DiskFact, error) {
+	f, err := m.FindDisk(id)
 	if err == nil {
-		err = m.checkCoordinator("eggs disk", id)
+		err = explainRefusal("eggs disk", id, m.CheckCoordinator())
 	}
 	return f, err
 }
@@ -157,24 +138,21 @@ then removes it permanently. A read-only or dead disk can't erase its blocks, so
 when no file needs them. Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 
 ` + exitCodes,
-		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
-			f, err := m.diskToChange(a[0])
+		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
+			f, err := diskToChange(m, a[0])
 			if err != nil {
 				return err
 			}
-			if err := putDisk(ctx, c, &wire.DiskFact{Id: f.Id, Draining: !undo}, maskDiskDraining); err != nil {
+			if err := m.DrainDisk(ctx, f, !undo); err != nil {
 				return err
 			}
+			id := eggs.DiskID(f.Id)
 			if undo || noWait {
-				o.sayDraining(ctx, c, "disk "+eggs.DiskID(f.Id).String(), !undo, eggs.DiskID(f.Id))
+				o.sayDraining(ctx, m, "disk "+id.String(), !undo, id)
 				return nil
 			}
-			return waitDrained(ctx, o, "disk "+eggs.DiskID(f.Id).String(), func() (drainLeft, error) {
-				m, err := readMembers(ctx, c)
-				if err != nil {
-					return drainLeft{n: 1, text: err.Error(), stuck: func() string { return "" }}, nil
-				}
-				return leftOnDisk(ctx, c, m, eggs.DiskID(f.Id))
+			return o.waitDrained(ctx, c, "disk "+id.String(), func(m *membership.View) (membership.Remainder, error) {
+				return m.DiskRemainder(ctx, id)
 			})
 		}),
 	}
@@ -190,12 +168,12 @@ func diskNoWriteCommand(o *options) *cobra.Command {
 		Long: `no-write stops placing new blocks on a disk. Its existing blocks remain readable. --undo reverts it.
 
 ` + exitCodes,
-		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
-			f, err := m.diskToChange(a[0])
+		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, a []string) error {
+			f, err := diskToChange(m, a[0])
 			if err != nil {
 				return err
 			}
-			if err := putDisk(ctx, c, &wire.DiskFact{Id: f.Id, NoWrite: !undo}, maskNoWrite); err != nil {
+			if err := m.SetNoWrite(ctx, f, !undo); err != nil {
 				return err
 			}
 			if undo {
@@ -221,29 +199,21 @@ undone: the disk's id is never reused, and a wiped disk gets a new one.
 ` + lossHelp + `
 
 ` + exitCodes,
-		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
-			f, err := m.diskToChange(a[0])
+		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, a []string) error {
+			f, err := diskToChange(m, a[0])
 			if err != nil {
 				return err
 			}
-			why := "asked for, empty"
+			id := eggs.DiskID(f.Id).String()
 			if loss.lost {
-				why = "asked for, declared lost"
-			}
-			switch id := eggs.DiskID(f.Id); {
-			case f.Retired:
-			case loss.lost:
-				err = loss.confirm(ctx, o, c, m, "eggs disk retire --lost", id.String(), []eggs.DiskID{id})
-			default:
-				err = emptyDisk(ctx, c, "eggs disk retire", f.Id)
+				err = explainRefusal("eggs disk retire --lost", id, m.RetireLostDisk(ctx, f, loss.options(o)))
+			} else {
+				err = explainRefusal("eggs disk retire", id, m.RetireDisk(ctx, f))
 			}
 			if err != nil {
 				return err
 			}
-			if err := putDisk(ctx, c, &wire.DiskFact{Id: f.Id, Retired: true, Why: why}, maskRetired); err != nil {
-				return err
-			}
-			o.say("disk %s is retired", eggs.DiskID(f.Id))
+			o.say("disk %s is retired", id)
 			return nil
 		}),
 	}

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/membership"
 	"eggsfs/wire"
 )
 
@@ -23,7 +24,7 @@ settings do not list it.
 
 ` + exitCodes,
 		Example: "  eggs disk add 10.0.0.2:3447 /mnt/d3",
-		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
+		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
 			req := &wire.AddDisk{Path: a[1], Class: classNamed(class)}
 			if req.Class == 0 && class != "" {
 				return usageError{fmt.Errorf("--class %s: must be hdd or flash", class)}
@@ -31,12 +32,12 @@ settings do not list it.
 			if !path.IsAbs(req.Path) {
 				return usageError{fmt.Errorf("%s: must be an absolute path on the node's machine", req.Path)}
 			}
-			node, err := m.node(a[0])
+			node, err := m.FindNode(a[0])
 			if err != nil {
 				return err
 			}
-			if err := m.checkCoordinator("eggs disk add", a[0]); err != nil {
-				return err
+			if err := m.CheckCoordinator(); err != nil {
+				return explainRefusal("eggs disk add", a[0], err)
 			}
 			return addDisk(ctx, o, c, node, req)
 		}),

@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/membership"
 	"eggsfs/wire"
 )
 
@@ -115,7 +116,7 @@ func checkVersions(st *client.ClusterStatus) (all findings) {
 	for _, n := range st.Nodes {
 		nodes[n.Version]++
 	}
-	protocol, next := protocolOf(st)
+	protocol, next := membership.Protocol(st)
 	if len(nodes) == 1 && next == 0 {
 		all.add(fine, "", "all nodes have the same version, and speak protocol %d", protocol)
 		return all

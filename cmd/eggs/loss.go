@@ -1,17 +1,12 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"strings"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"eggsfs/client"
-	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/repair"
-	"eggsfs/wire"
 )
 
 // lossFlags are the flags with which an operator declares a node or a disk lost.
@@ -39,95 +34,27 @@ type lossReport struct {
 	Degraded   repair.Tally `json:"degraded"`
 }
 
-// confirm prints what the loss of disks costs. Unless the operator accepts data loss, it fails if files depend on them.
-func (l *lossFlags) confirm(
-	ctx context.Context, o *options, c *client.Client, m *members, op, name string, disks []eggs.DiskID,
-) error {
-	const override = ", or give --accept-data-loss; nothing was changed"
-	cost, err := repair.OutageCost{}, error(plainError{"some groups have no majority", eggs.Unavailable})
-	if !m.status.NoMajority() {
-		cost, err = m.costOf(ctx, c, repair.Outage{Gone: disks})
-	}
-	switch {
-	case err != nil && l.accept:
-		o.say("can't tell which files would be lost: %v", err)
+// options returns the options of a change that first prints what the loss costs.
+func (l *lossFlags) options(o *options) membership.LossOptions {
+	return membership.LossOptions{AcceptDataLoss: l.accept, Review: func(loss membership.Loss) error {
+		if loss.Uncounted == nil {
+			return printLoss(o, loss.Cost)
+		}
+		if l.accept { // otherwise the refusal says it
+			o.say("can't tell which files would be lost: %v", loss.Uncounted)
+		}
 		return nil
-	case err != nil:
-		return fmt.Errorf("can't tell which files would be lost: %w; try again later%s", err, override)
-	}
-	if err := printLoss(o, cost); err != nil || l.accept {
-		return err
-	}
-	switch {
-	case cost.Lost.Files > 0:
-		return refuse(op, name, "%s would be lost%s: have a node serve the missing disks again%s",
-			filesText(cost.Lost), examplesText(cost.Examples), override)
-	case cost.Unreadable.Files > 0:
-		return refuse(op, name, "%s can't be rebuilt while other disks are down, and are lost if those are%s: bring "+
-			"them back first%s", filesText(cost.Unreadable), examplesText(cost.Examples), override)
-	}
-	return nil
+	}}
 }
 
 func printLoss(o *options, cost repair.OutageCost) error {
 	if o.json() {
 		return printJSON(lossReport{cost.Lost, cost.Unreadable, cost.Degraded})
 	}
-	o.say("would be lost: %s", filesText(cost.Lost))
+	o.say("would be lost: %s", membership.FilesText(cost.Lost))
 	if cost.Unreadable.Files > cost.Lost.Files {
-		o.say("would be lost, or unreadable while other disks are down: %s", filesText(cost.Unreadable))
+		o.say("would be lost, or unreadable while other disks are down: %s", membership.FilesText(cost.Unreadable))
 	}
-	o.say("would be degraded until repair is done: %s", filesText(cost.Degraded))
+	o.say("would be degraded until repair is done: %s", membership.FilesText(cost.Degraded))
 	return nil
-}
-
-// costOf returns what the outage of further disks adds to that of the disks that are missing now.
-func (m *members) costOf(ctx context.Context, c *client.Client, further repair.Outage) (repair.OutageCost, error) {
-	down, gone := client.MissingDisks(m.status)
-	return repair.CostOf(ctx, c, m.facts.GetProtocol(), repair.Outage{Down: down, Gone: gone}, further)
-}
-
-// retiredDisksOf lists the retired disks of a node that no node serves. The disks of a node that is down are retired
-// automatically, and can be read again when it starts.
-func (m *members) retiredDisksOf(node uint64) (all []eggs.DiskID) {
-	for _, d := range m.facts.Disks {
-		if d.Node == node && d.Retired && m.disks[d.Id] == nil {
-			all = append(all, eggs.DiskID(d.Id))
-		}
-	}
-	return all
-}
-
-// checkRetiredDisks fails if a node is down, is not declared lost, and files depend on its retired disks.
-func (m *members) checkRetiredDisks(ctx context.Context, c *client.Client, op string, f *wire.NodeFact) error {
-	disks := m.retiredDisksOf(f.Id)
-	if len(disks) == 0 || f.Lost || m.responding[f.Id] != nil {
-		return nil
-	}
-	cost, err := m.costOf(ctx, c, repair.Outage{Gone: disks})
-	if err != nil || cost.Lost.Files == 0 {
-		return err
-	}
-	return refuse(op, eggs.NodeID(f.Id).String(), "%s would be lost with its retired disks%s: start it, or say --lost "+
-		"if it is permanently lost", filesText(cost.Lost), examplesText(cost.Examples))
-}
-
-func filesText(t repair.Tally) string {
-	if t.Files == 1 {
-		return fmt.Sprintf("1 file (%s)", humanize.IBytes(t.Bytes))
-	}
-	return fmt.Sprintf("%d files (%s)", t.Files, humanize.IBytes(t.Bytes))
-}
-
-// examplesText names the first few of some files, as the end of a sentence.
-func examplesText(files []eggs.InodeID) string {
-	const shown = 3 // enough to recognize them in the output of 'eggs explain'
-	if len(files) == 0 {
-		return ""
-	}
-	var ids []string
-	for _, id := range files[:min(len(files), shown)] {
-		ids = append(ids, id.String())
-	}
-	return ", such as " + strings.Join(ids, ", ")
 }

@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
@@ -115,20 +116,8 @@ func statusJSON(st *client.ClusterStatus) statusReport {
 		r.Capacity += n.Capacity
 		r.Free += n.Free
 	}
-	r.Protocol, r.Next = protocolOf(st)
+	r.Protocol, r.Next = membership.Protocol(st)
 	return r
-}
-
-// protocolOf returns the cluster's version of the protocol by the newest facts, and how many members speak a newer one
-// already.
-func protocolOf(st *client.ClusterStatus) (version uint32, next int) {
-	newest := st.NewestFacts()
-	for _, n := range newest.Nodes {
-		if !n.Removed && !n.Lost && n.Protocol > newest.Protocol {
-			next++
-		}
-	}
-	return newest.Protocol, next
 }
 
 func statusNodes(st *client.ClusterStatus) []statusNode {
@@ -143,8 +132,8 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 	nodes, hosts := []statusNode{}, st.Hosts()
 	for _, rn := range st.Routes.GetNodes() {
 		n := statusNode{
-			ID: eggs.NodeID(rn.Id).String(), Address: rn.Address, State: stateOf(byID[rn.Id]), Leads: led[rn.Id],
-			Host: hosts[eggs.NodeID(rn.Id)],
+			ID: eggs.NodeID(rn.Id).String(), Address: rn.Address, State: membership.Liveness(byID[rn.Id]),
+			Leads: led[rn.Id], Host: hosts[eggs.NodeID(rn.Id)],
 		}
 		if s := byID[rn.Id]; s != nil {
 			n.Version, n.Memory = s.Version, s.Memory
@@ -220,18 +209,11 @@ func addLeavingDisks(ctx context.Context, c *client.Client, st *client.ClusterSt
 	if why, err := repair.NoPlace(ctx, c, all); err == nil && why != "" {
 		doing = why
 	}
-	m := &members{facts: st.NewestFacts(), disks: map[uint64]*wire.DiskStatus{}}
-	for _, n := range st.Nodes {
-		for _, d := range n.Disks {
-			if d.Error == "" {
-				m.disks[d.Id] = d
-			}
-		}
-	}
+	m := membership.FromStatus(c, st)
 	for _, d := range all {
 		switch n := left[d]; {
 		case n.Blocks == 0:
-		case isUnneeded(ctx, c, m, d):
+		case m.HasOnlyGarbage(ctx, d):
 			tell("run 'eggs disk retire "+d.String()+"'", "disk %s is drained, but %d blocks that no file needs "+
 				"can't be erased", d, n.Blocks)
 		default:

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/metrics"
 	"eggsfs/wire"
 )
@@ -59,7 +60,7 @@ func topOf(before, after *client.ClusterStatus) topReport {
 	r := topReport{Health: after.Health, Nodes: []topNode{}}
 	for _, at := range after.Routes.GetNodes() {
 		row := topNode{
-			ID: eggs.NodeID(at.Id).String(), Address: at.Address, State: stateOf(now[at.Id]),
+			ID: eggs.NodeID(at.Id).String(), Address: at.Address, State: membership.Liveness(now[at.Id]),
 			Slow: []topDisk{}, silent: true,
 		}
 		if n := now[at.Id]; n != nil {

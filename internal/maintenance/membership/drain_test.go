@@ -1,4 +1,4 @@
-package main
+package membership
 
 import (
 	"strings"
@@ -19,16 +19,16 @@ import (
 func TestDrainWaitsUntilRemovable(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c, node := w.Client(), &wire.NodeFact{Id: 1, Draining: true}
-	m := &members{
-		facts: &wire.Facts{}, status: &client.ClusterStatus{}, disks: map[uint64]*wire.DiskStatus{},
+	v := &View{
+		client: c, Facts: &wire.Facts{}, status: &client.ClusterStatus{}, served: map[uint64]*wire.DiskStatus{},
 		responding: map[uint64]*wire.NodeStatus{node.Id: {Ready: true}},
 	}
 	for _, d := range w.Disks() {
-		m.facts.Disks = append(m.facts.Disks, &wire.DiskFact{Id: uint64(d.ID), Node: node.Id})
-		m.disks[uint64(d.ID)] = &wire.DiskStatus{}
+		v.Facts.Disks = append(v.Facts.Disks, &wire.DiskFact{Id: uint64(d.ID), Node: node.Id})
+		v.served[uint64(d.ID)] = &wire.DiskStatus{}
 	}
-	if state := m.listedNode(t.Context(), c, node).State; state != "drained" {
-		t.Fatalf("an empty node is %s: %s", state, m.leftOnNode(t.Context(), c, node).text)
+	if state := v.NodeState(t.Context(), node); state != "drained" {
+		t.Fatalf("an empty node is %s: %s", state, v.NodeRemainder(t.Context(), node).Summary)
 	}
 	_, err := c.Shard(t.Context(), 7,
 		&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{Name: "unwritten"}}},
@@ -37,16 +37,16 @@ func TestDrainWaitsUntilRemovable(t *testing.T) {
 		}}})
 	require.NoError(t, err)
 	for _, retired := range []bool{false, true} {
-		for _, d := range m.facts.Disks {
+		for _, d := range v.Facts.Disks {
 			d.Retired = retired
 		}
-		if err := removeNode(t.Context(), &options{}, c, m, node); eggs.KindOf(err) != eggs.Conflict {
+		if err := v.RemoveNode(t.Context(), node); eggs.KindOf(err) != eggs.Conflict {
 			t.Fatalf("retired %t: node remove: %v, want a refusal", retired, err)
 		}
-		if l := m.leftOnNode(t.Context(), c, node); l.n != 1 {
-			t.Errorf("retired %t: node drain waits for %d files (%s), want 1", retired, l.n, l.text)
+		if l := v.NodeRemainder(t.Context(), node); l.Count != 1 {
+			t.Errorf("retired %t: node drain waits for %d files (%s), want 1", retired, l.Count, l.Summary)
 		}
-		if state := m.listedNode(t.Context(), c, node).State; state != "draining" {
+		if state := v.NodeState(t.Context(), node); state != "draining" {
 			t.Errorf("retired %t: node list says %s, want draining", retired, state)
 		}
 	}
@@ -57,8 +57,9 @@ func TestDrainNamesRestoreHold(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	for ends, held := range map[time.Duration]bool{time.Hour: true, -time.Hour: false} {
 		facts := &wire.Facts{RetireAfterNs: -time.Now().Add(ends).UnixNano()}
-		if why := drainWaitsFor(t.Context(), c, &members{facts: facts}, nil); strings.Contains(why, "retire-after") != held {
-			t.Errorf("the hold ends in %v, and the drain says: %s", ends, why)
+		d, err := (&View{client: c, Facts: facts}).DrainDelay(t.Context(), nil)
+		if err != nil || strings.Contains(d.Hold, "retire-after") != held {
+			t.Errorf("the hold ends in %v, and the drain waits for %+v, %v", ends, d, err)
 		}
 	}
 }
@@ -71,21 +72,21 @@ func TestDrainOfReadOnlyDisk(t *testing.T) {
 	spans, _, err := c.BlockSpans(ctx, memcluster.Put(t, c, eggs.Root, "f", 20_000), 0)
 	require.NoError(t, err)
 	failed, sound := eggs.DiskID(spans[0].Blocks[0].Disk), eggs.DiskID(spans[0].Blocks[1].Disk)
-	m := &members{
-		facts: &wire.Facts{Nodes: []*wire.NodeFact{node}, Disks: []*wire.DiskFact{
+	v := &View{
+		client: c, Facts: &wire.Facts{Nodes: []*wire.NodeFact{node}, Disks: []*wire.DiskFact{
 			{Id: uint64(failed), Node: node.Id, Draining: true}, {Id: uint64(sound), Node: node.Id, Draining: true},
 		}},
-		disks: map[uint64]*wire.DiskStatus{
+		served: map[uint64]*wire.DiskStatus{
 			uint64(failed): {Blocks: 1, ReadOnly: "input/output error"}, uint64(sound): {Blocks: 1},
 		},
 		status: &client.ClusterStatus{}, responding: map[uint64]*wire.NodeStatus{node.Id: {Ready: true}},
 	}
-	want := func(disk int, left uint64, state string) drainLeft {
+	want := func(disk int, left uint64, state string) Remainder {
 		t.Helper()
-		f := m.facts.Disks[disk]
-		l, err := leftOnDisk(ctx, c, m, eggs.DiskID(f.Id))
-		if got := listedDisk(ctx, c, m, f).State; err != nil || l.n != left || got != state {
-			t.Errorf("disk %d is %s with %d left (%v), want %s with %d", disk, got, l.n, err, state, left)
+		f := v.Facts.Disks[disk]
+		l, err := v.DiskRemainder(ctx, eggs.DiskID(f.Id))
+		if got := v.DiskState(ctx, f); err != nil || l.Count != left || got != state {
+			t.Errorf("disk %d is %s with %d left (%v), want %s with %d", disk, got, l.Count, err, state, left)
 		}
 		return l
 	}
@@ -96,11 +97,11 @@ func TestDrainOfReadOnlyDisk(t *testing.T) {
 	err = repair.NewScheduler(c, repair.AllShards{}, worker, repair.SchedulerConfig{}).Once(ctx, nil)
 	require.NoError(t, err)
 	want(0, 0, "drained")
-	if why := want(1, 1, "draining").slow(); !strings.Contains(why, "which disk "+failed.String()+" can't do") {
-		t.Errorf("the drain of the other disk says: %s", why)
+	if d, err := v.DrainDelay(ctx, want(1, 1, "draining").Disks); err != nil || d.NonErasing != failed {
+		t.Errorf("the drain of the other disk waits for %+v, %v", d, err)
 	}
 	node.Draining = true
-	if l := m.leftOnNode(ctx, c, node); l.n != 0 {
-		t.Errorf("the drain of the node waits: %s", l.text)
+	if l := v.NodeRemainder(ctx, node); l.Count != 0 {
+		t.Errorf("the drain of the node waits: %s", l.Summary)
 	}
 }

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/membership"
+)
+
+// TestRefusalMessages: a refusal names the command and its subject, gives advice, and keeps the exit code of its cause.
+func TestRefusalMessages(t *testing.T) {
+	for _, x := range []struct {
+		refusal membership.Refusal
+		want    string
+		code    int
+	}{
+		{
+			membership.Refusal{Reason: membership.HoldsBlocks, Subject: "d1", Detail: "why", Cause: eggs.Conflict},
+			`node remove: "d1": state conflict: why: drain first, or say --lost if it is permanently lost`, exitFailure,
+		},
+		{
+			membership.Refusal{Reason: membership.NoCoordinator, Detail: "why", Cause: eggs.Unavailable},
+			`node remove: "n1": unavailable: why`, exitUnreachable,
+		},
+		{
+			membership.Refusal{Reason: membership.FilesNotCounted, Detail: "why", Cause: eggs.Timeout},
+			"why: " + eggs.Timeout.String() + "; try again later, or give --accept-data-loss; nothing was changed",
+			exitUnreachable,
+		},
+	} {
+		err := explainRefusal("eggs node remove", "n1", &x.refusal)
+		if got := userMessage(err); got != x.want || exitCode(err) != x.code {
+			t.Errorf("%s (exit code %d), want %s (%d)", got, exitCode(err), x.want, x.code)
+		}
+	}
+}
+
+// TestDelayText: a drain that waits for the operator says so.
+func TestDelayText(t *testing.T) {
+	for want, d := range map[string]membership.Delay{
+		"no file has blocks there": {},
+		"retire-after":             {Hold: "set retire-after"},
+		"takes a minute or two":    {Erasing: true},
+
+		"which disk " + eggs.DiskID(7).String() + " can't do": {Erasing: true, NonErasing: 7},
+	} {
+		if got := delayText(d); !strings.Contains(got, want) {
+			t.Errorf("%+v: %s, want %s", d, got, want)
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/repair"
+	"eggsfs/wire"
+)
+
+// Verdict says whether nodes can be stopped.
+type Verdict string
+
+// The verdicts of CheckStop and of each of its checks, from best to worst.
+const (
+	OK      Verdict = "ok"
+	Unknown Verdict = "unknown"
+	Refused Verdict = "not ok"
+)
+
+// StopReport is the result of CheckStop. Its JSON is the output of 'eggs node ok-to-stop'.
+type StopReport struct {
+	OK         bool          `json:"ok"`
+	Verdict    Verdict       `json:"verdict"` // the worst of the checks
+	Checks     []StopCheck   `json:"checks"`
+	Warnings   []string      `json:"warnings,omitempty"`
+	Unreadable *repair.Tally `json:"unreadable,omitempty"` // absent if the files were not counted
+	Degraded   *repair.Tally `json:"degraded,omitempty"`
+}
+
+// StopCheck is the result of one check.
+type StopCheck struct {
+	Name    string  `json:"name"` // metadata, files or writes
+	Verdict Verdict `json:"verdict"`
+	Detail  string  `json:"detail"`
+}
+
+func (r *StopReport) add(name string, verdict Verdict, detail string) {
+	r.Checks = append(r.Checks, StopCheck{name, verdict, detail})
+	order := []Verdict{OK, Unknown, Refused}
+	if slices.Index(order, verdict) > slices.Index(order, r.Verdict) {
+		r.Verdict = verdict
+	}
+	r.OK = r.Verdict == OK
+}
+
+// CheckStop checks whether the cluster stays available if nodes are stopped together, given the nodes, disks and blocks
+// that are missing already. It returns an error only if permission is denied or ctx ends.
+func (v *View) CheckStop(ctx context.Context, nodes []uint64) (*StopReport, error) {
+	r := &StopReport{}
+	verdict, detail := v.majoritiesWithout(nodes)
+	r.add("metadata", verdict, detail)
+	majority := verdict != Refused
+	if v.status.NoMajority() { // the shards would be waited for
+		r.add("files", Unknown, "not counted, because some groups have no majority")
+		return r, nil
+	}
+	cost, err := v.costOf(ctx, repair.Outage{Down: v.disksServedBy(nodes)})
+	switch {
+	case ctx.Err() != nil || eggs.KindOf(err) == eggs.Permission:
+		return nil, err
+	case err != nil:
+		r.add("files", Unknown, "not counted: "+err.Error())
+	default:
+		r.Unreadable, r.Degraded = &cost.Unreadable, &cost.Degraded
+		verdict, detail = judgeFiles(cost)
+		r.add("files", verdict, detail)
+	}
+	if !majority {
+		r.add("writes", Refused, "would fail without a majority")
+		return r, nil
+	}
+	policy, err := v.client.Policies(ctx, eggs.Root)
+	if err != nil {
+		r.add("writes", Unknown, "the root's policy could not be read: "+err.Error())
+		return r, nil
+	}
+	verdict, detail = v.writesWithout(nodes, policy.Span)
+	r.add("writes", verdict, detail)
+	r.Warnings = v.classWarnings(nodes)
+	return r, nil
+}
+
+// majoritiesWithout checks that each group keeps a majority. While the voters of a group change, both the recorded ones
+// and those that its leader has must keep one.
+func (v *View) majoritiesWithout(nodes []uint64) (verdict Verdict, detail string) {
+	type replica struct {
+		node  uint64
+		group uint32
+	}
+	voting := make(map[replica]bool) // of the nodes that stay
+	leaders := make(map[uint32]*wire.GroupStatus)
+	for _, n := range v.status.Nodes {
+		for _, g := range n.Groups {
+			leads := g.State == "leader"
+			if leads && g.Term >= leaders[g.Group].GetTerm() {
+				leaders[g.Group] = g
+			}
+			voting[replica{n.Id, g.Group}] = n.Ready && !slices.Contains(nodes, n.Id) &&
+				(leads || g.State == "follower" && g.Leader != 0)
+		}
+	}
+	recorded := make(map[uint32][]uint64)
+	for _, g := range v.Facts.Groups {
+		recorded[g.Group] = g.Voters
+	}
+	failing, leaderless, example := 0, 0, ""
+	for group := range uint32(eggs.Groups) {
+		if leaders[group] == nil {
+			leaderless++
+		}
+		for _, voters := range [][]uint64{leaders[group].GetVoters(), recorded[group]} {
+			left := 0
+			for _, voter := range voters {
+				if voting[replica{voter, group}] {
+					left++
+				}
+			}
+			if len(voters) > 0 && left <= len(voters)/2 {
+				failing++
+				example = fmt.Sprintf("group %s would have %d of %d voters", eggs.GroupID(group), left, len(voters))
+				break
+			}
+		}
+	}
+	switch {
+	case failing > 0:
+		return Refused, fmt.Sprintf("%d of %d groups would have no majority; %s", failing, eggs.Groups, example)
+	case leaderless > 0:
+		return Unknown, "no leader answers for " + display.Count(leaderless, "group")
+	}
+	return OK, "every group keeps a majority"
+}
+
+// judgeFiles checks that no file becomes unreadable.
+func judgeFiles(cost repair.OutageCost) (verdict Verdict, detail string) {
+	switch {
+	case cost.Unreadable.Files > 0:
+		return Refused, FilesText(cost.Unreadable) + " would be unreadable" + examplesText(cost.Examples)
+	case cost.Unverified > 0:
+		return Unknown, display.Count(cost.Unverified, "block") + " reported as bad, and not verified yet"
+	}
+	return OK, "none becomes unreadable; " + FilesText(cost.Degraded) + " would be degraded"
+}
+
+// writesWithout checks that the other nodes' disks can take the spans of a policy that can be written now.
+func (v *View) writesWithout(nodes []uint64, policy eggs.SpanPolicy) (verdict Verdict, detail string) {
+	detail = "continue at full width"
+	for _, k := range policy {
+		now, left := v.writableDisks(nodes, k.Class, uint64(k.MaxSize)/uint64(max(k.Parity.D, 1)))
+		_, possible := k.Parity.Fit(now)
+		switch fitted, ok := k.Parity.Fit(left); {
+		case !possible:
+			detail = fmt.Sprintf("fail already: %s can take blocks of %s", display.Count(now, "disk"), k.Parity)
+		case !ok:
+			return Refused, fmt.Sprintf("would fail: %s would be left for blocks of %s",
+				display.Count(left, "disk"), k.Parity)
+		case fitted != k.Parity:
+			detail = fmt.Sprintf("continue as %s instead of %s, and are widened later", fitted, k.Parity)
+		}
+	}
+	return OK, detail
+}
+
+// classWarnings names each storage class of which the nodes take so many disks that writes would fail. Any directory
+// may have a policy for such a class, and finding out would take a walk of the whole tree.
+func (v *View) classWarnings(nodes []uint64) (warnings []string) {
+	const least = 2 // disks for a span with parity; see eggs.Parity.Fit
+	for _, class := range []uint8{eggs.ClassHDD, eggs.ClassFlash} {
+		if now, left := v.writableDisks(nodes, class, 1); left < min(now, least) {
+			warnings = append(warnings, fmt.Sprintf("%d of %s would be left: writes fail in directories whose span "+
+				"policy needs that class", left, display.Count(now, "writable "+display.Class(uint32(class))+" disk")))
+		}
+	}
+	return warnings
+}
+
+// writableDisks counts the disks of a class that can take a block of size bytes, now and without the nodes.
+func (v *View) writableDisks(nodes []uint64, class uint8, size uint64) (now, left int) {
+	for _, d := range v.status.Routes.GetDisks() {
+		if v.served[d.Id] == nil || !d.Writable || d.Free < size || class != eggs.ClassAny && uint8(d.Class) != class {
+			continue
+		}
+		if now++; !slices.Contains(nodes, d.Node) {
+			left++
+		}
+	}
+	return now, left
+}
+
+// disksServedBy lists the disks that the nodes serve. Retired ones are included, since they may hold the only copy of
+// a block.
+func (v *View) disksServedBy(nodes []uint64) (all []eggs.DiskID) {
+	for _, id := range nodes {
+		all = append(all, v.DisksOf(id)...)
+		for _, d := range v.responding[id].GetDisks() {
+			if d.Id != 0 && d.Error == "" {
+				all = append(all, eggs.DiskID(d.Id))
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,0 +1,127 @@
+package membership
+
+import (
+	"strings"
+	"testing"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/repair"
+	"eggsfs/wire"
+)
+
+// threeNodes returns a healthy cluster of nodes 1 to 3 with two disks each. Node 1 leads all groups.
+func threeNodes() *View {
+	v := &View{
+		Facts: &wire.Facts{}, status: &client.ClusterStatus{Routes: &wire.Routes{}},
+		served: map[uint64]*wire.DiskStatus{},
+	}
+	voters := []uint64{1, 2, 3}
+	for g := range uint32(eggs.Groups) {
+		v.Facts.Groups = append(v.Facts.Groups, &wire.PutReplicas{Group: g, Voters: voters})
+	}
+	for _, id := range voters {
+		n, state := &wire.NodeStatus{Id: id, Ready: true}, "follower"
+		if id == 1 {
+			state = "leader"
+		}
+		for g := range uint32(eggs.Groups) {
+			n.Groups = append(n.Groups, &wire.GroupStatus{Group: g, State: state, Leader: 1, Voters: voters})
+		}
+		for _, d := range []uint64{10 * id, 10*id + 1} {
+			v.served[d] = &wire.DiskStatus{Id: d}
+			v.status.Routes.Disks = append(v.status.Routes.Disks,
+				&wire.RouteDisk{Id: d, Node: id, Writable: true, Free: 1 << 30})
+		}
+		v.status.Nodes = append(v.status.Nodes, n)
+	}
+	return v
+}
+
+// TestMajoritiesWithout: only a voter that could acknowledge a write now counts towards a majority.
+func TestMajoritiesWithout(t *testing.T) {
+	for _, x := range []struct {
+		name   string
+		change func(*View)
+		stop   []uint64
+		want   Verdict
+	}{
+		{"one of three", func(*View) {}, []uint64{1}, OK},
+		{"two of three", func(*View) {}, []uint64{2, 3}, Refused},
+		{"another is down", func(v *View) { v.status.Nodes = v.status.Nodes[:2] }, []uint64{2}, Refused},
+		{"it is the one that is down", func(v *View) { v.status.Nodes = v.status.Nodes[:2] }, []uint64{3}, OK},
+		{"another is starting", func(v *View) { v.status.Nodes[2].Ready = false }, []uint64{2}, Refused},
+		{"another lacks a replica", func(v *View) {
+			v.status.Nodes[2].Groups = v.status.Nodes[2].Groups[1:]
+		}, []uint64{2}, Refused},
+		{"a leader has a fourth voter that is down", func(v *View) {
+			v.status.Nodes[0].Groups[7].Voters = []uint64{1, 2, 3, 4}
+		}, []uint64{2}, Refused},
+		{"no leader answers", func(v *View) { v.status.Nodes = v.status.Nodes[1:] }, []uint64{1}, Unknown},
+	} {
+		v := threeNodes()
+		x.change(v)
+		if got, detail := v.majoritiesWithout(x.stop); got != x.want {
+			t.Errorf("%s: %s (%s), want %s", x.name, got, detail, x.want)
+		}
+	}
+}
+
+// TestWritesWithout: narrower spans are acceptable, and failing writes are not.
+func TestWritesWithout(t *testing.T) {
+	for _, x := range []struct {
+		class  eggs.SpanClass
+		want   Verdict
+		detail string
+	}{
+		{eggs.SpanClass{Parity: eggs.Parity{D: 2, P: 1}}, OK, "full width"},
+		{eggs.SpanClass{Parity: eggs.Parity{D: 4, P: 2}}, OK, "as 2+2 instead of 4+2"},
+		{eggs.SpanClass{Parity: eggs.Parity{D: 1, P: 1}, Class: eggs.ClassFlash}, Refused, "0 disks"},
+	} {
+		v := threeNodes()
+		for _, d := range v.status.Routes.Disks[:2] {
+			d.Class = uint32(eggs.ClassFlash)
+		}
+		got, detail := v.writesWithout([]uint64{1}, eggs.SpanPolicy{x.class})
+		if got != x.want || !strings.Contains(detail, x.detail) {
+			t.Errorf("%+v: %s (%s), want %s (%s)", x.class, got, detail, x.want, x.detail)
+		}
+	}
+}
+
+// TestJudgeFiles: counts that may be too low never allow a stop.
+func TestJudgeFiles(t *testing.T) {
+	one := repair.Tally{Files: 1}
+	for _, x := range []struct {
+		cost repair.OutageCost
+		want Verdict
+	}{
+		{repair.OutageCost{Degraded: one}, OK},
+		{repair.OutageCost{Unverified: 1}, Unknown},
+		{repair.OutageCost{Unreadable: one, Unverified: 1}, Refused},
+	} {
+		r := &StopReport{}
+		got, detail := judgeFiles(x.cost)
+		r.add("files", got, detail)
+		r.add("writes", OK, "")
+		if r.Verdict != x.want || r.OK != (x.want == OK) {
+			t.Errorf("%+v: %+v, want %s", x.cost, r, x.want)
+		}
+	}
+}
+
+// TestClassWarnings: ok-to-stop read only the root's policy, and had no objection to stopping the only node with flash.
+func TestClassWarnings(t *testing.T) {
+	v := threeNodes()
+	for i, d := range v.status.Routes.Disks {
+		if d.Class = uint32(eggs.ClassHDD); i < 2 {
+			d.Class = uint32(eggs.ClassFlash)
+		}
+	}
+	if got := v.classWarnings([]uint64{1}); len(got) != 1 || !strings.HasPrefix(got[0], "0 of 2 writable flash disks") {
+		t.Errorf("without the only node with flash: %q", got)
+	}
+	if got := v.classWarnings([]uint64{2}); got != nil {
+		t.Errorf("without one of two nodes with hard disks: %q", got)
+	}
+}
