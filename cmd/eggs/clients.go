@@ -88,11 +88,7 @@ func clientsReportOf(all []client.ConnectedClient, unanswered map[eggs.NodeID]er
 		r.Clients = append(r.Clients, row)
 	}
 	for _, id := range slices.Sorted(maps.Keys(unanswered)) {
-		why := userMessage(unanswered[id])
-		if errors.Is(unanswered[id], eggs.Unsupported) {
-			why = "it is older than protocol 7"
-		}
-		r.Unanswered = append(r.Unanswered, unansweredNode{id.String(), h[id], why})
+		r.Unanswered = append(r.Unanswered, unansweredNode{id.String(), h[id], whyNoClients(unanswered[id])})
 	}
 	return r
 }

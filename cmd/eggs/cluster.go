@@ -41,9 +41,8 @@ func clusterCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if v := m.Facts.Protocol; put.Rebalance != wire.PutCluster_UNSET && v < wire.LargeClusterVersion {
-				return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and rebalances disks "+
-					"from %d on: upgrade all nodes first", v, wire.LargeClusterVersion))
+			if err := checkRebalanceSetting(m.Facts, put); err != nil {
+				return err
 			}
 			_, err = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: put}})
 			return err
@@ -62,7 +61,7 @@ func printCluster(o *options, f *wire.Facts) error {
 		after = display.Duration(time.Duration(f.RetireAfterNs))
 	}
 	rebalance := "on"
-	if f.NoRebalance || f.Protocol < wire.LargeClusterVersion {
+	if f.NoRebalance || !rebalances(f) {
 		rebalance = "off"
 	}
 	if o.json() {

@@ -47,11 +47,10 @@ settings do not list it.
 }
 
 func addDisk(ctx context.Context, o *options, c *client.Client, node *wire.NodeFact, req *wire.AddDisk) error {
-	id := eggs.NodeID(node.Id)
-	if node.Protocol < wire.AddDiskVersion {
-		return plainError{fmt.Sprintf("node %s is too old to add a disk while it runs: upgrade it, or restart it "+
-			"with the disk in its settings", id), eggs.Unsupported}
+	if err := checkAddsDisks(node); err != nil {
+		return err
 	}
+	id := eggs.NodeID(node.Id)
 	msg, err := c.CallNode(ctx, id, wire.MethodAddDisk, req, func() wire.Message { return &wire.AddDiskReply{} })
 	if err != nil {
 		return err

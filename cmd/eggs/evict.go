@@ -37,7 +37,7 @@ The client stays connected and may lock again: to shut it out, revoke its key.
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, words []string) error {
 			all, err := c.Registrations(ctx, 0, 0)
 			if err != nil {
-				return explainUnsupported(err)
+				return explainLocalLocks(err)
 			}
 			id, err := registeredClient(all, words[0])
 			if err != nil {

@@ -74,7 +74,7 @@ Locks that are local to a mount are not listed.
 			}
 			r, err := locksReportOf(ctx, c, below)
 			if err != nil {
-				return explainUnsupported(err)
+				return explainLocalLocks(err)
 			}
 			if o.json() {
 				return printJSON(r)
@@ -82,13 +82,6 @@ Locks that are local to a mount are not listed.
 			return r.printTable(stdout)
 		}),
 	}
-}
-
-func explainUnsupported(err error) error {
-	if errors.Is(err, eggs.Unsupported) {
-		return fmt.Errorf("locks are local to each mount until all nodes speak protocol 8: %w", err)
-	}
-	return err
 }
 
 // realPath resolves the symlinks to directories in a path. That of the root is "". The last name need not exist.

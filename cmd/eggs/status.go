@@ -66,10 +66,10 @@ type statusReport struct {
 	Next     int             `json:"nodes_of_next_protocol"`
 	Problems []statusProblem `json:"problems"`
 	Nodes    []statusNode    `json:"nodes"`
-	Safety   *safetyReport   `json:"safety"` // null below protocol 7
+	Safety   *safetyReport   `json:"safety"` // null if the files are not counted
 	Notes    []string        `json:"notes"`
 	Backups  []statusBackup  `json:"backups"`
-	Scrub    *statusScrub    `json:"scrub"` // null below protocol 10
+	Scrub    *statusScrub    `json:"scrub"` // null if no disk scrubs itself
 	Groups   int             `json:"groups"`
 	Led      int             `json:"groups_with_leader"`
 	Capacity uint64          `json:"capacity_bytes"`

@@ -24,7 +24,7 @@ type safetyReport struct {
 	Complete    bool         `json:"complete"` // all shards are counted
 }
 
-// safetyOf returns nil below protocol 7.
+// safetyOf returns nil if the cluster does not count unsafe files.
 func safetyOf(st *client.ClusterStatus) *safetyReport {
 	s := st.Safety
 	if s == nil {
@@ -44,9 +44,8 @@ func safetyOf(st *client.ClusterStatus) *safetyReport {
 // printSafety prints one line with the counts of all classes, and the notes.
 func printSafety(out io.Writer, st *client.ClusterStatus) {
 	switch r := safetyOf(st); {
-	case r == nil && st.NewestFacts().Protocol == 0: // no node has the facts: a problem says why
 	case r == nil:
-		fmt.Fprintf(out, "files: not counted until all nodes are upgraded to protocol %d\n", wire.SafetyVersion)
+		printUncountedFiles(out, st)
 	case r.Complete:
 		fmt.Fprintf(out, "files: %s\n", classCounts(st.Safety))
 	default:

@@ -36,7 +36,7 @@ type Result struct {
 	State      string          // Healthy, Degraded or Unavailable
 	Problems   []*wire.Problem // those that make data unavailable come first
 	Routes     *wire.Routes    // Input.Map with the leaders that the nodes report
-	Safety     *wire.Safety    // counts of unsafe files; nil below protocol 7
+	Safety     *wire.Safety    // counts of unsafe files; nil if the cluster does not count them
 	Notes      []string        // failures that the cluster is too small for, uneven fill, a restore; no part of State
 	NoMajority int             // number of groups without a majority of their replicas
 }

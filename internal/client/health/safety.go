@@ -13,7 +13,7 @@ import (
 // fileSafety sums the nodes' counts of unsafe files, and reports them.
 func (e *diagnosis) fileSafety() {
 	e.Notes = e.layoutNotes()
-	if e.facts.Protocol < wire.SafetyVersion {
+	if !countsUnsafeFiles(e.facts) {
 		return
 	}
 	s := &wire.Safety{}
