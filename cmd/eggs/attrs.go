@@ -9,6 +9,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treewalk"
 )
@@ -22,7 +23,7 @@ func changeAll(o *options, cmd *cobra.Command, paths []string, recursive bool, f
 		fsys := eggsfs.New(c).WithContext(ctx)
 		var failed []error
 		for _, p := range paths {
-			a, err := attrOf(fsys, p)
+			a, err := fspath.Attr(fsys, p)
 			if err == nil {
 				_, err = c.SetAttr(ctx, a.ID, f(a))
 			}
@@ -47,7 +48,7 @@ func changeBelow(ctx context.Context, c *client.Client, dir eggs.InodeID, f chan
 		if e.Attr != nil && e.ID.Kind() != eggs.KindSymlink {
 			g.Go(func() error {
 				_, err := c.SetAttr(ctx, e.ID, f(*e.Attr))
-				return unlessGone(err)
+				return fspath.UnlessGone(err)
 			})
 		}
 		return ctx.Err()

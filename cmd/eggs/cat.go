@@ -9,6 +9,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -37,7 +38,7 @@ const copyBuffer = 4 << 20 // bytes
 
 // readTo copies a file's content to w. Before that it calls started, if given, which returns another writer to copy to.
 func readTo(fsys *eggsfs.FS, p string, w io.Writer, started func(fs.FileInfo) io.Writer) error {
-	name, err := nameOf(fsys, p)
+	name, err := fspath.Name(fsys, p)
 	if err != nil {
 		return err
 	}
@@ -56,5 +57,5 @@ func readTo(fsys *eggsfs.FS, p string, w io.Writer, started func(fs.FileInfo) io
 		w = io.MultiWriter(w, started(info))
 	}
 	_, err = io.CopyBuffer(struct{ io.Writer }{w}, f, make([]byte, copyBuffer)) // w may have its own, smaller buffer
-	return pathError(err)
+	return fspath.ErrorFromFS(err)
 }

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -69,7 +70,7 @@ type cloneTree struct {
 // source begins the copy of one source. A symlink that is named is followed, one that is found is copied.
 func (t *cloneTree) source(ctx context.Context, from, to string, several bool) error {
 	fsys := eggsfs.New(t.c).WithContext(ctx)
-	a, err := attrOf(fsys, from)
+	a, err := fspath.Attr(fsys, from)
 	switch {
 	case err != nil:
 		return err
@@ -78,7 +79,7 @@ func (t *cloneTree) source(ctx context.Context, from, to string, several bool) e
 	case a.ID.IsDir() && strings.Trim(to, "/") != "":
 		to = strings.TrimRight(to, "/") // the slash asks for a directory
 	}
-	there, err := attrOf(fsys, to)
+	there, err := fspath.Attr(fsys, to)
 	into := err == nil && there.ID.IsDir()
 	switch {
 	case several && !into:
@@ -92,11 +93,11 @@ func (t *cloneTree) source(ctx context.Context, from, to string, several bool) e
 		})
 		return nil
 	}
-	at, err := destination(fsys, to, path.Base(from))
+	at, err := fspath.Destination(fsys, to, path.Base(from))
 	if err != nil {
 		return err
 	}
-	parent, err := attrOf(fsys, path.Dir("/"+at))
+	parent, err := fspath.Attr(fsys, path.Dir("/"+at))
 	if err == nil {
 		err = t.checkOutside(ctx, from, a.ID, parent.ID)
 	}
@@ -131,7 +132,7 @@ func (t *cloneTree) entry(ctx context.Context, from string, a *client.Attr, name
 		Mode: a.Mode &^ modeSetID(a), UID: uint32(os.Getuid()), GID: uint32(os.Getgid()), Mtime: a.Mtime,
 		Special: a.Special, IfAbsent: t.noReplace, Unregistered: true,
 	}
-	at := pathIn(to.path, name)
+	at := fspath.Join(to.path, name)
 	switch a.ID.Kind() {
 	case eggs.KindDirectory:
 		t.folder(ctx, to.d, func(d *copiedDir) (func() error, error) {
@@ -186,12 +187,12 @@ func (t *cloneTree) mkdir(
 func (t *cloneTree) entries(ctx context.Context, from string, id eggs.InodeID, to target) error {
 	for all, err := range client.EntryPages(ctx, t.c, id, findPage, true) {
 		if err != nil {
-			return errorAt(from, unlessGone(err))
+			return errorAt(from, fspath.UnlessGone(err))
 		}
 		for _, folders := range []bool{false, true} { // start the files before descending
 			for _, e := range all {
 				if e.Attr != nil && e.Target.IsDir() == folders { // else it was removed meanwhile
-					t.entry(ctx, pathIn(from, e.Name), e.Attr, e.Name, to)
+					t.entry(ctx, fspath.Join(from, e.Name), e.Attr, e.Name, to)
 				}
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 )
 
 // usageLine is how much is in a directory and below it.
@@ -98,7 +99,7 @@ func du(ctx context.Context, c *client.Client, p string, a *client.Attr, depth i
 		}
 		sort.Slice(below, func(i, j int) bool { return below[i].Name < below[j].Name })
 		for _, e := range below {
-			if lines, err = du(ctx, c, pathIn(p, e.Name), e.Attr, depth-1, lines); err != nil {
+			if lines, err = du(ctx, c, fspath.Join(p, e.Name), e.Attr, depth-1, lines); err != nil {
 				return nil, err
 			}
 		}

@@ -3,11 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path"
 	"strings"
 
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -20,49 +18,17 @@ var pathKinds = map[eggs.Kind]bool{
 	eggs.Conflict: true, eggs.Quota: true, eggs.Permission: true, eggs.NoSpace: true,
 }
 
-// errorAt adds the path of the command line that an error is about.
+// isUsage reports whether an error is a mistake on the command line.
+func isUsage(err error) bool {
+	return errors.As(err, new(usageError)) || errors.As(err, new(fspath.SyntaxError))
+}
+
+// errorAt adds the path of the command line that an error is about. A usage error stays as it is.
 func errorAt(p string, err error) error {
-	if _, usage := errors.AsType[usageError](err); err == nil || usage {
+	if isUsage(err) {
 		return err
 	}
-	if _, cause := splitPathError(err); cause != nil {
-		if e, ok := cause.(*eggs.Error); ok && strings.HasPrefix(e.Name, "/") {
-			return e // it is about another path, such as a directory on the way
-		}
-		err = cause
-	}
-	return &eggs.Error{Op: "eggs", Name: p, Err: err}
-}
-
-// pathError is errorAt with the path that an error of package eggsfs names. It returns other errors as they are.
-func pathError(err error) error {
-	if name, cause := splitPathError(err); cause != nil {
-		return errorAt(path.Join("/", name), err)
-	}
-	return err
-}
-
-// splitPathError returns the name and the cause of an error of package eggsfs. The cause is nil for other errors, such
-// as those of local files.
-func splitPathError(err error) (name string, cause error) {
-	switch e := err.(type) {
-	case *fs.PathError:
-		name, cause = e.Path, e.Err
-	case *os.LinkError:
-		name, cause = e.New, e.Err
-	}
-	if eggs.KindOf(cause) == eggs.Other {
-		return "", nil
-	}
-	return name, cause
-}
-
-// unlessGone returns nil for the error of a file or directory that was removed during a walk.
-func unlessGone(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return fspath.ErrorAt(p, err)
 }
 
 // allOf joins the errors of n things. It returns a partlyError if some of them succeeded.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
@@ -77,7 +78,7 @@ With -r it prints one line per file below PATH, and counts the files in the same
 verify each block first. With --exit-code: 0 full redundancy, 1 reduced, 2 not readable.
 Otherwise: ` + exitCodes,
 		RunE: func(cmd *cobra.Command, a []string) error {
-			p, err := cleanPath(a[0])
+			p, err := fspath.Clean(a[0])
 			if _, isID := parseFileID(a[0]); isID {
 				p = a[0]
 			} else if err != nil {

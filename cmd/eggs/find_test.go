@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -104,8 +105,8 @@ func TestFindWide(t *testing.T) {
 		for i := range 5 {
 			name := fmt.Sprint(i)
 			sub := memcluster.Mkdir(t, c, dir, name)
-			if want = append(want, pathIn(at, name)); depth > 1 {
-				fill(sub, pathIn(at, name), depth-1)
+			if want = append(want, fspath.Join(at, name)); depth > 1 {
+				fill(sub, fspath.Join(at, name), depth-1)
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -43,7 +44,7 @@ type place struct {
 
 func (f *finder) find(ctx context.Context, paths []string) error {
 	for _, p := range paths { // reject a bad path before printing anything
-		if _, err := cleanPath(p); err != nil {
+		if _, err := fspath.Clean(p); err != nil {
 			return err
 		}
 	}
@@ -116,7 +117,7 @@ func (f *finder) walk(ctx context.Context, dir place) {
 		for _, e := range entries {
 			if e.Attr != nil || !attrs { // otherwise it was removed meanwhile
 				a := cmp.Or(e.Attr, &client.Attr{ID: e.Target})
-				all = append(all, place{pathIn(dir.path, e.Name), e.Name, a, dir.depth + 1})
+				all = append(all, place{fspath.Join(dir.path, e.Name), e.Name, a, dir.depth + 1})
 			}
 		}
 		f.visit(ctx, all)

@@ -16,6 +16,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/gc"
@@ -93,7 +94,7 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 		}
 		return g.CollectTransient(ctx, eggs.InodeID(n))
 	case len(a) == 1:
-		dir, err := attrOf(eggsfs.New(c).WithContext(ctx), a[0])
+		dir, err := fspath.Attr(eggsfs.New(c).WithContext(ctx), a[0])
 		if errors.Is(err, eggs.NotExist) {
 			return gc.Report{}, withAdvice(errorAt(a[0], err), "if it was removed, 'eggs gc --now' frees its space")
 		}
@@ -150,7 +151,7 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 
 // purgeTargetOf finds a name that exists or existed.
 func purgeTargetOf(ctx context.Context, c *client.Client, p string) (purgeTarget, error) {
-	at, err := cleanPath(p)
+	at, err := fspath.Clean(p)
 	if err != nil || at == "/" {
 		return purgeTarget{path: "/"}, err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -61,7 +62,7 @@ func (o *options) getAll(
 
 // source begins the copy of one source.
 func (t *getTree) source(ctx context.Context, fsys *eggsfs.FS, p, local string, into bool) error {
-	a, err := attrOf(fsys, p) // a symlink that is named is followed, one that is found is copied
+	a, err := fspath.Attr(fsys, p) // a symlink that is named is followed, one that is found is copied
 	if err != nil {
 		return err
 	}
@@ -141,12 +142,12 @@ func (t *getTree) dir(ctx context.Context, p string, a client.Attr, local string
 func (t *getTree) entries(ctx context.Context, p string, id eggs.InodeID, local string, d *copiedDir) error {
 	for all, err := range client.EntryPages(ctx, t.tree, id, findPage, true) {
 		if err != nil {
-			return errorAt(p, unlessGone(err))
+			return errorAt(p, fspath.UnlessGone(err))
 		}
 		for _, folders := range []bool{false, true} { // start the files before descending
 			for _, e := range all {
 				if e.Attr != nil && e.Target.IsDir() == folders { // else it was removed meanwhile
-					t.entry(ctx, pathIn(p, e.Name), *e.Attr, filepath.Join(local, e.Name), d)
+					t.entry(ctx, fspath.Join(p, e.Name), *e.Attr, filepath.Join(local, e.Name), d)
 				}
 			}
 		}
@@ -173,7 +174,7 @@ func (t *getTree) get(ctx context.Context, p string, a client.Attr, local string
 	}
 	r, err := t.tree.Open(ctx, a.ID)
 	if err != nil {
-		return errorAt(p, unlessGone(err))
+		return errorAt(p, fspath.UnlessGone(err))
 	}
 	defer r.Close()
 	defer context.AfterFunc(ctx, func() { r.Close() })() // which cancels pending reads

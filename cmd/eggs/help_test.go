@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"eggsfs/cmd/eggs/internal/fspath"
 )
 
 // TestHelp keeps help the manual: every command says in a line what it does, and
@@ -41,7 +43,7 @@ func TestExitCodes(t *testing.T) {
 		err  error
 		want int
 	}{
-		{"a path that is not absolute is usage", func() error { _, err := cleanPath("x"); return err }(), exitUsage},
+		{"a path that is not absolute is usage", func() error { _, err := fspath.Clean("x"); return err }(), exitUsage},
 		{"a command's own code is kept", codeError{2}, 2},
 		{"no error is ok", nil, exitOK},
 	} {

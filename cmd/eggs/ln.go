@@ -9,6 +9,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 )
 
 func lnCommand(o *options) *cobra.Command {
@@ -21,7 +22,7 @@ func lnCommand(o *options) *cobra.Command {
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				fsys := eggsfs.New(c).WithContext(ctx)
-				name, err := destination(fsys, a[1], path.Base(a[0]))
+				name, err := fspath.Destination(fsys, a[1], path.Base(a[0]))
 				if err != nil {
 					return err
 				}

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
@@ -86,16 +87,16 @@ Locks that are local to a mount are not listed.
 
 // realPath resolves the symlinks to directories in a path. That of the root is "". The last name need not exist.
 func realPath(ctx context.Context, c *client.Client, p string) (string, error) {
-	p, err := cleanPath(p)
+	p, err := fspath.Clean(p)
 	if err != nil {
 		return "", err
 	}
 	fsys, name := eggsfs.New(c).WithContext(ctx), ""
-	a, err := attrOf(fsys, p)
+	a, err := fspath.Attr(fsys, p)
 	if errors.Is(err, eggs.NotExist) || err == nil && !a.ID.IsDir() {
 		i := strings.LastIndex(p, "/")
 		name = p[i:]
-		a, err = attrOf(fsys, p[:i+1])
+		a, err = fspath.Attr(fsys, p[:i+1])
 	}
 	if err != nil {
 		return "", err
@@ -172,11 +173,11 @@ func rowsOf(x *wire.Registration, dir string) (rows []heldRow) {
 		return rows
 	}
 	for _, name := range x.Reserved {
-		add(pathIn(dir, name), "name")
+		add(fspath.Join(dir, name), "name")
 	}
 	for _, l := range x.Locks {
 		for _, r := range l.Ranges {
-			row := add(pathIn(dir, l.Name), "flock")
+			row := add(fspath.Join(dir, l.Name), "flock")
 			if row.Mode, row.LockerPID = "read", r.Pid; r.Write {
 				row.Mode = "write"
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -105,7 +106,7 @@ func (l *lister) list(ctx context.Context, given string) error {
 		all := []item{}
 		err := l.walk(ctx, p, a.ID, func(dir string, items []item) error {
 			for _, i := range items {
-				i.Name = pathIn(dir, i.Name)
+				i.Name = fspath.Join(dir, i.Name)
 				i.Bytes = unlessUTF8(i.Name)
 				all = append(all, i)
 			}
@@ -132,7 +133,7 @@ func (l *lister) walk(ctx context.Context, p string, dir eggs.InodeID, visit fun
 	}
 	for _, i := range items {
 		if l.recursive && i.inode.IsDir() {
-			if err := unlessGone(l.walk(ctx, pathIn(p, i.Name), i.inode, visit)); err != nil {
+			if err := fspath.UnlessGone(l.walk(ctx, fspath.Join(p, i.Name), i.inode, visit)); err != nil {
 				return err
 			}
 		}

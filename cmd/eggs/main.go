@@ -75,10 +75,9 @@ func report(err error) int {
 }
 
 func exitCode(err error) int {
-	var usage usageError
 	var partly partlyError
 	switch {
-	case errors.As(err, &usage):
+	case isUsage(err):
 		return exitUsage
 	case errors.As(err, &partly):
 		return exitPartly

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 )
 
 func mkdirCommand(o *options) *cobra.Command {
@@ -32,13 +33,13 @@ func mkdirCommand(o *options) *cobra.Command {
 func makeDir(fsys *eggsfs.FS, p string, parents bool) error {
 	const mode = 0o755
 	if !parents {
-		name, err := entryOf(fsys, p)
+		name, err := fspath.EntryName(fsys, p)
 		if err != nil {
 			return err
 		}
 		return errorAt(p, fsys.Mkdir(name, mode))
 	}
-	p, err := cleanPath(p)
+	p, err := fspath.Clean(p)
 	if err != nil {
 		return err
 	}
@@ -46,12 +47,12 @@ func makeDir(fsys *eggsfs.FS, p string, parents bool) error {
 		if i < len(p) && !strings.HasPrefix(p[i:]+"/", "/../") { // what ".." follows has to exist first
 			continue
 		}
-		name, err := nameOf(fsys, p[:i]+"/")
+		name, err := fspath.Name(fsys, p[:i]+"/")
 		if err != nil {
 			return err
 		}
 		if err := fsys.MkdirAll(name, mode); err != nil {
-			return pathError(err)
+			return fspath.ErrorFromFS(err)
 		}
 	}
 	return nil

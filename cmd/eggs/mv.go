@@ -9,6 +9,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -31,11 +32,11 @@ A directory moves in one step, regardless of its size.
 }
 
 func move(fsys *eggsfs.FS, from, to string, noReplace bool) error {
-	old, err := entryOf(fsys, from)
+	old, err := fspath.EntryName(fsys, from)
 	if err != nil {
 		return err
 	}
-	name, err := destination(fsys, to, path.Base(old))
+	name, err := fspath.Destination(fsys, to, path.Base(old))
 	if err != nil {
 		return err
 	}

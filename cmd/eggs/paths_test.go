@@ -6,6 +6,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -38,7 +39,7 @@ func TestRemoveThroughSymlink(t *testing.T) {
 func TestSendToSymlinkedDirectory(t *testing.T) {
 	c := releases(t)
 	for _, to := range []string{"/current", "/current/"} {
-		if name, err := destination(eggsfs.New(c), to, "f"); err != nil || name != "current/f" {
+		if name, err := fspath.Destination(eggsfs.New(c), to, "f"); err != nil || name != "current/f" {
 			t.Errorf("eggs mv /f %s makes %q, %v", to, name, err)
 		}
 	}
@@ -61,7 +62,7 @@ func TestMoveThroughSymlink(t *testing.T) {
 		}
 	}
 	for to, want := range map[string]string{"/current/../new": "releases/new", "/": "f", "/current/..": "releases/f"} {
-		if name, err := destination(eggsfs.New(c), to, "f"); err != nil || name != want {
+		if name, err := fspath.Destination(eggsfs.New(c), to, "f"); err != nil || name != want {
 			t.Errorf("eggs put f %s makes %q, %v; want %s", to, name, err, want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
@@ -102,11 +103,11 @@ func withDir(o *options, run func(ctx context.Context, c *client.Client, dir cli
 	*cobra.Command, []string,
 ) error {
 	return func(cmd *cobra.Command, a []string) error {
-		if _, err := cleanPath(a[0]); err != nil {
+		if _, err := fspath.Clean(a[0]); err != nil {
 			return err
 		}
 		return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			dir, err := attrOf(eggsfs.New(c).WithContext(ctx), a[0])
+			dir, err := fspath.Attr(eggsfs.New(c).WithContext(ctx), a[0])
 			if err == nil && !dir.ID.IsDir() {
 				err = &eggs.Error{Op: "eggs.policy", Name: a[0], Kind: eggs.NotDir}
 			}

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -51,14 +52,14 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 			defer in.Close()
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				fsys := eggsfs.New(c).WithContext(ctx)
-				name, err := destination(fsys, a[1], filepath.Base(a[0]))
+				name, err := fspath.Destination(fsys, a[1], filepath.Base(a[0]))
 				if err != nil {
 					return err
 				}
 				if a[0] == "-" && path.Base(name) != path.Base(a[1]) {
 					return withAdvice(errorAt(a[1], eggs.IsDir), "standard input needs the name of a file")
 				}
-				dir, err := attrOf(fsys, path.Dir("/"+name))
+				dir, err := fspath.Attr(fsys, path.Dir("/"+name))
 				if err != nil {
 					return err
 				}

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -37,14 +38,14 @@ type target struct {
 // putAll copies sources to p: into it if it is a directory, else as it.
 func (o *options) putAll(ctx context.Context, c *client.Client, sources []string, p string, exclusive bool) error {
 	fsys := eggsfs.New(c).WithContext(ctx)
-	at, err := nameOf(fsys, p)
+	at, err := fspath.Name(fsys, p)
 	if err != nil {
 		return err
 	}
 	info, err := fsys.Stat(at)
 	into := err == nil && info.IsDir()
 	if err != nil && len(sources) > 1 {
-		return pathError(err)
+		return fspath.ErrorFromFS(err)
 	}
 	if !into && len(sources) > 1 {
 		return &eggs.Error{Op: "eggs put", Name: p, Kind: eggs.NotDir}
@@ -77,7 +78,7 @@ func (t *putTree) source(ctx context.Context, fsys *eggsfs.FS, from, p string, i
 		p = parent // the slash asks for a directory
 	}
 	if into && onlyContent(from) {
-		a, err := attrOf(fsys, p)
+		a, err := fspath.Attr(fsys, p)
 		if err != nil {
 			return err
 		}
@@ -87,11 +88,11 @@ func (t *putTree) source(ctx context.Context, fsys *eggsfs.FS, from, p string, i
 		})
 		return nil
 	}
-	at, err := destination(fsys, p, filepath.Base(from))
+	at, err := fspath.Destination(fsys, p, filepath.Base(from))
 	if err != nil {
 		return err
 	}
-	parent, err := attrOf(fsys, path.Dir("/"+at))
+	parent, err := fspath.Attr(fsys, path.Dir("/"+at))
 	if err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ func (t *putTree) source(ctx context.Context, fsys *eggsfs.FS, from, p string, i
 
 // entry copies one thing, whatever it is, to a name in a directory.
 func (t *putTree) entry(ctx context.Context, from, name string, e fs.DirEntry, to target) {
-	at := pathIn(to.path, name)
+	at := fspath.Join(to.path, name)
 	switch e.Type() {
 	case 0:
 		t.file(ctx, to.d, func() error { return t.put(ctx, from, name, to) })
@@ -122,7 +123,7 @@ func (t *putTree) entry(ctx context.Context, from, name string, e fs.DirEntry, t
 func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copiedDir) (func() error, error) {
 	st, err := os.Stat(from)
 	if err != nil {
-		return nil, unlessGone(err)
+		return nil, fspath.UnlessGone(err)
 	}
 	if sys, ok := st.Sys().(*syscall.Stat_t); ok {
 		if _, itself := t.into.Load(sys.Ino); itself {
@@ -131,10 +132,10 @@ func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copi
 	}
 	f, err := os.Open(from) // before it is made there, so that what can't be read leaves nothing
 	if err != nil {
-		return nil, unlessGone(err)
+		return nil, fspath.UnlessGone(err)
 	}
 	f.Close()
-	at, mode := pathIn(to.path, name), uint32(st.Mode().Perm())
+	at, mode := fspath.Join(to.path, name), uint32(st.Mode().Perm())
 	if st.Mode()&fs.ModeSticky != 0 {
 		mode |= modeSticky
 	}
@@ -164,7 +165,7 @@ func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copi
 func (t *putTree) entries(ctx context.Context, from string, to target) error {
 	f, err := os.Open(from)
 	if err != nil {
-		return unlessGone(err)
+		return fspath.UnlessGone(err)
 	}
 	defer f.Close()
 	var folders []fs.DirEntry // later, so that a deep tree has few open files
@@ -193,14 +194,14 @@ func (t *putTree) entries(ctx context.Context, from string, to target) error {
 func (t *putTree) put(ctx context.Context, from, name string, to target) error {
 	f, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may have become a pipe
 	if err != nil {
-		return unlessGone(err)
+		return fspath.UnlessGone(err)
 	}
 	defer f.Close()
 	st, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	at, o := pathIn(to.path, name), t.owned(uint32(st.Mode().Perm()), st)
+	at, o := fspath.Join(to.path, name), t.owned(uint32(st.Mode().Perm()), st)
 	if o.Exclusive = t.exclusive; !to.fresh && !t.exclusive {
 		same, err := t.same(ctx, to.id, name, st, o)
 		if err != nil {
@@ -253,7 +254,7 @@ func (t *putTree) same(ctx context.Context, dir eggs.InodeID, name string, st fs
 func (t *putTree) symlink(ctx context.Context, from, name string, to target) error {
 	link, err := os.Readlink(from)
 	if err != nil {
-		return unlessGone(err)
+		return fspath.UnlessGone(err)
 	}
 	defer t.shown.add(1, 0)
 	o := client.CreateOptions{UID: uint32(os.Getuid()), GID: uint32(os.Getgid())}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -40,7 +41,7 @@ policy expires it; the nodes then free the blocks. 'eggs gc --now' frees them im
 }
 
 func remove(fsys *eggsfs.FS, p string, recursive bool) error {
-	name, err := entryOf(fsys, p)
+	name, err := fspath.EntryName(fsys, p)
 	if err != nil {
 		return err
 	}

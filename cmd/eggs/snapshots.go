@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -70,7 +71,7 @@ To read a snapshot: 'eggs cat --at TIME PATH', 'eggs ls --at TIME DIR'.
 
 // versionsAt lists the versions of a file, or the old versions of what is or was in a directory.
 func versionsAt(ctx context.Context, c *client.Client, p string) ([]versionItem, error) {
-	p, err := cleanPath(p)
+	p, err := fspath.Clean(p)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +125,7 @@ func snapshotsOfDir(ctx context.Context, c *client.Client, dir eggs.InodeID, p s
 func snapshotsIn(ctx context.Context, c *client.Client, dir eggs.InodeID, p string) ([]versionItem, error) {
 	var items []versionItem
 	err := c.Past(ctx, dir, func(versions []client.Version) error {
-		items = append(items, versionItems(versions, pathIn(p, versions[0].Name), false)...)
+		items = append(items, versionItems(versions, fspath.Join(p, versions[0].Name), false)...)
 		return nil
 	})
 	slices.SortStableFunc(items, func(a, b versionItem) int { return cmp.Compare(a.Path, b.Path) })

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -95,7 +96,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		}
 	}
 	for _, p := range paths {
-		p, err := cleanPath(p)
+		p, err := fspath.Clean(p)
 		if err != nil {
 			return err
 		}

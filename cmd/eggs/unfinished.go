@@ -12,6 +12,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 )
 
@@ -58,7 +59,7 @@ func (o *options) withUnfinished(cmd *cobra.Command) *cobra.Command {
 }
 
 func (o *options) undeleteUnfinished(cmd *cobra.Command, at string, all bool) error {
-	at, err := cleanPath(at)
+	at, err := fspath.Clean(at)
 	if err != nil {
 		return err
 	}
@@ -73,18 +74,18 @@ func (o *options) undeleteUnfinished(cmd *cobra.Command, at string, all bool) er
 			return list(0)
 		}
 		fsys := eggsfs.New(c).WithContext(ctx)
-		a, err := attrOf(fsys, at)
+		a, err := fspath.Attr(fsys, at)
 		switch {
 		case err == nil && a.ID.IsDir():
 			return list(a.ID)
 		case err != nil && !errors.Is(err, eggs.NotExist):
 			return err
 		}
-		name, err := entryOf(fsys, at)
+		name, err := fspath.EntryName(fsys, at)
 		if err != nil {
 			return err
 		}
-		dir, err := attrOf(fsys, path.Dir("/"+name))
+		dir, err := fspath.Attr(fsys, path.Dir("/"+name))
 		if err != nil {
 			return err
 		}

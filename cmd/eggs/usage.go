@@ -44,7 +44,7 @@ func execute(ctx context.Context, line []string) error {
 	case err == nil:
 		err = stdout.err
 	}
-	if _, ok := errors.AsType[usageError](err); ok {
+	if isUsage(err) {
 		return helpError{err, helpLine(cmd)}
 	}
 	return err
