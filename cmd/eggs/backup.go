@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/backup"
 )
@@ -135,21 +136,18 @@ func writeBackup(ctx context.Context, c *client.Client, name string, show func(f
 	if err := backup.CheckReplace(name, cluster); err != nil {
 		return backup.Totals{}, err
 	}
-	f, err := createLocal(name)
+	f, err := transfer.CreateLocal(name)
 	if err != nil {
 		return backup.Totals{}, err
 	}
-	defer f.drop()
-	source := backup.Online{Client: c, Clock: time.Now}
-	if f.name != "" { // not a device or a pipe
-		source.Temp = filepath.Dir(f.name)
-	}
+	defer f.Drop()
+	source := backup.Online{Client: c, Clock: time.Now, Temp: f.Dir()}
 	t, err := source.Copy(ctx, f, show)
 	if err == nil {
 		err = backup.CheckReplace(name, cluster) // the file may have appeared meanwhile
 	}
 	if err == nil {
-		err = f.finish(backupMode, true)
+		err = f.Finish(backupMode, true)
 	}
 	return t, err
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/display"
 )
 
 const (
@@ -155,7 +157,7 @@ func checkMounts(table string, own clusterAddresses) findings {
 // checkMount calls statfs on a mount. A child process makes the call, because a process that is blocked on a hung mount
 // can't be killed.
 func checkMount(point string) (all findings) {
-	unmount := fmt.Sprintf("fusermount3 -uz %s, then mount it again; the daemon's log says more", shellWord(point))
+	unmount := fmt.Sprintf("fusermount3 -uz %s, then mount it again; the daemon's log says more", display.ShellWord(point))
 	ask := exec.Command("stat", "-f", "--", point)
 	if err := ask.Start(); err != nil {
 		return nil // without that program nothing can be said

@@ -38,8 +38,8 @@ func failuresIn(ctx context.Context) (context.Context, *failures) {
 	return work, &failures{user: ctx, stop: stop}
 }
 
-// add prints an error, unless the work has ended and the error is a consequence of that.
-func (f *failures) add(ctx context.Context, err error) {
+// Add prints an error, unless the work has ended and the error is a consequence of that.
+func (f *failures) Add(ctx context.Context, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err == nil {
@@ -74,8 +74,8 @@ func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS)
 }
 
-// ended reports whether no more work should be started.
-func (f *failures) ended(ctx context.Context) bool {
+// Ended reports whether no more work should be started.
+func (f *failures) Ended(ctx context.Context) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return ctx.Err() != nil || f.full != nil

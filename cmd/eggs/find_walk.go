@@ -110,7 +110,7 @@ func (f *finder) walk(ctx context.Context, dir place) {
 		if eggs.KindOf(err) == eggs.NotExist {
 			return // it was removed meanwhile
 		}
-		if f.failed.add(ctx, errorAt(dir.path, err)); err != nil {
+		if f.failed.Add(ctx, errorAt(dir.path, err)); err != nil {
 			return
 		}
 		all := make([]place, 0, len(entries))
@@ -122,7 +122,7 @@ func (f *finder) walk(ctx context.Context, dir place) {
 		}
 		f.visit(ctx, all)
 	}
-	f.failed.add(ctx, nil) // an empty directory is a success, too
+	f.failed.Add(ctx, nil) // an empty directory is a success, too
 }
 
 func (f *finder) isEmpty(ctx context.Context, dir place) bool {

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
 )
 
@@ -61,11 +62,11 @@ To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOC
 
 // get copies a file to a local one.
 func (o *options) get(fsys *eggsfs.FS, p, local string) error {
-	f, err := createLocal(local)
+	f, err := transfer.CreateLocal(local)
 	if err != nil {
 		return err
 	}
-	defer f.drop()
+	defer f.Drop()
 	var bar *progress
 	var mode fs.FileMode
 	err = readTo(fsys, p, f, func(info fs.FileInfo) io.Writer {
@@ -79,5 +80,5 @@ func (o *options) get(fsys *eggsfs.FS, p, local string) error {
 	if err != nil {
 		return err
 	}
-	return f.finish(mode, false)
+	return f.Finish(mode, false)
 }

@@ -1,18 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -26,15 +25,15 @@ func copies(c *client.Client) map[string]func(ctx context.Context, to string) er
 			return (&options{quiet: true}).get(eggsfs.New(c), "/f", to)
 		},
 		"backup": func(_ context.Context, to string) error {
-			f, err := createLocal(to)
+			f, err := transfer.CreateLocal(to)
 			if err != nil {
 				return err
 			}
-			defer f.drop()
+			defer f.Drop()
 			if _, err := f.WriteString("text"); err != nil {
 				return err
 			}
-			return f.finish(backupMode, true)
+			return f.Finish(backupMode, true)
 		},
 	}
 }
@@ -85,56 +84,5 @@ func TestCopyIsPrivate(t *testing.T) {
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
 			t.Errorf("eggs %s left %v, %v", x.command, left, err)
 		}
-	}
-}
-
-// TestLocalHoles: a file with holes comes out with holes. Without them a sparse image of a terabyte would fill the
-// disk.
-func TestLocalHoles(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "f")
-	f, err := createLocal(name)
-	require.NoError(t, err)
-	defer f.drop()
-	want := append(make([]byte, 8<<20), "text"...)
-	for _, part := range [][]byte{want, make([]byte, 8<<20), {1}, make([]byte, 8<<20)} {
-		for piece := range slices.Chunk(part, 1<<20) {
-			_, err := f.Write(piece)
-			require.NoError(t, err)
-		}
-	}
-	require.NoError(t, f.finish(0o600, false))
-	want = append(append(append(want, make([]byte, 8<<20)...), 1), make([]byte, 8<<20)...)
-	got, err := os.ReadFile(name)
-	if err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%v: %d bytes, want %d, or others", err, len(got), len(want))
-	}
-	var st unix.Stat_t
-	if err := unix.Stat(name, &st); err != nil || st.Blocks*512 > 1<<20 {
-		t.Errorf("%v: it takes %d bytes", err, st.Blocks*512)
-	}
-}
-
-// TestLocalErrors: an error names the file that the user has asked for, not the hidden one that it is until it is
-// complete.
-func TestLocalErrors(t *testing.T) {
-	dir := t.TempDir()
-	name := filepath.Join(dir, "no", "f")
-	if _, err := createLocal(name); err == nil || err.Error() != "open "+name+": no such file or directory" {
-		t.Errorf("without a folder: %v", err)
-	}
-	name = filepath.Join(dir, "f")
-	f, err := createLocal(name)
-	require.NoError(t, err)
-	defer f.drop()
-	f.Close()
-	if _, err := f.Write([]byte("x")); err == nil || err.Error() != "write "+name+": file already closed" {
-		t.Errorf("a write that fails: %v", err)
-	}
-	f, err = createLocal(name)
-	require.NoError(t, err)
-	defer f.drop()
-	require.NoError(t, os.Mkdir(name, 0o755))
-	if err := f.finish(0o600, false); err == nil || err.Error() != "rename "+name+": file exists" {
-		t.Errorf("a directory came to have the name: %v", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
 )
 
@@ -66,7 +67,7 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 				// Package eggsfs would follow a symlink that has the name, and keep the permissions of a file.
 				w, err := c.Create(ctx, dir.ID, path.Base(name), client.CreateOptions{
 					Mode: mode, UID: uint32(os.Getuid()), GID: uint32(os.Getgid()), Exclusive: exclusive,
-					Unregistered: isSmall(size),
+					Unregistered: transfer.IsSmall(size),
 				})
 				if err == nil {
 					err = o.put(ctx, w, in, path.Base(name), size)
@@ -80,13 +81,6 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 	return cmd
 }
 
-// smallFile is the size in bytes up to which a file is uploaded without a registration in its directory. That would
-// cost as much as the upload, which is too brief to need the protection.
-const smallFile = 1 << 20
-
-// isSmall reports whether a file of that size needs no registration. A negative size is unknown.
-func isSmall(size int64) bool { return size >= 0 && size <= smallFile }
-
 // checkSources fails for what can't be one of several local sources.
 func checkSources(sources []string, recursive bool) error {
 	for _, from := range sources {
@@ -94,14 +88,10 @@ func checkSources(sources []string, recursive bool) error {
 			return usageError{errors.New("put: standard input can only be copied alone, without -r")}
 		}
 		if st, err := os.Stat(from); err == nil && st.IsDir() && !recursive {
-			return needsRecursive(from)
+			return transfer.NeedsRecursive(from)
 		}
 	}
 	return nil
-}
-
-func needsRecursive(from string) error {
-	return fmt.Errorf("%s: is a directory: give -r to copy it", quoted(from))
 }
 
 // openLocal opens a local file, or standard input for "-". The size is -1 if it is unknown.
@@ -121,7 +111,7 @@ func openLocal(ctx context.Context, name string) (f *os.File, size int64, mode u
 	case st.Mode()&fs.ModeNamedPipe != 0:
 		return f, -1, 0o644, nil
 	case st.IsDir():
-		err = needsRecursive(name)
+		err = transfer.NeedsRecursive(name)
 	default:
 		err = fmt.Errorf("%s: not a regular file", quoted(name))
 	}

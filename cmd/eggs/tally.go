@@ -44,14 +44,17 @@ func newTally(o *options) *tally {
 	return t
 }
 
-// want adds to what is to be copied.
-func (t *tally) want(files, bytes int64) {
+// Want adds to what is to be copied.
+func (t *tally) Want(files, bytes int64) {
 	t.wantedFiles.Add(files)
 	t.wantedBytes.Add(bytes)
 }
 
-// add counts what is copied.
-func (t *tally) add(files, bytes int64) {
+// Counted notes that nothing more will be found.
+func (t *tally) Counted() { t.counted.Store(true) }
+
+// Add counts what is copied.
+func (t *tally) Add(files, bytes int64) {
 	t.files.Add(files)
 	t.bytes.Add(bytes)
 	if t.bar != nil {
@@ -59,11 +62,11 @@ func (t *tally) add(files, bytes int64) {
 	}
 }
 
-// skip counts a file that is there already.
-func (t *tally) skip(bytes int64) {
+// Skip counts a file that is there already.
+func (t *tally) Skip(bytes int64) {
 	t.same.Add(1)
 	t.sameBytes.Add(bytes)
-	t.add(1, 0)
+	t.Add(1, 0)
 }
 
 // done is the part that is copied of what was not there already.

@@ -1,4 +1,4 @@
-package main
+package transfer
 
 import (
 	"context"
@@ -17,11 +17,18 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
-// putTree copies local files and directories into the file system.
-type putTree struct {
-	*treeCopy
+// Put copies local files and directories into the file system.
+type Put struct {
+	treeCopy
+	IntoDir bool // the destination is an existing directory
+	Count   bool // set before Run: also walk the sources, to tell Progress the total
+
+	fsys      *eggsfs.FS
+	sources   []string
+	to        string
 	c         *client.Client
 	exclusive bool
 	into      sync.Map // the inode numbers of the directories that are copied to
@@ -35,41 +42,37 @@ type target struct {
 	d     *copiedDir
 }
 
-// putAll copies sources to p: into it if it is a directory, else as it.
-func (o *options) putAll(ctx context.Context, c *client.Client, sources []string, p string, exclusive bool) error {
+// NewPut prepares a copy of sources to p: into it if it is a directory, else as it. With exclusive, a file that exists
+// is an error.
+func NewPut(ctx context.Context, c *client.Client, sources []string, p string, exclusive bool) (*Put, error) {
 	fsys := eggsfs.New(c).WithContext(ctx)
 	at, err := fspath.Name(fsys, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	info, err := fsys.Stat(at)
 	into := err == nil && info.IsDir()
 	if err != nil && len(sources) > 1 {
-		return fspath.ErrorFromFS(err)
+		return nil, fspath.ErrorFromFS(err)
 	}
 	if !into && len(sources) > 1 {
-		return &eggs.Error{Op: "eggs put", Name: p, Kind: eggs.NotDir}
+		return nil, &eggs.Error{Op: "eggs put", Name: p, Kind: eggs.NotDir}
 	}
-	ctx, work := newTreeCopy(ctx, o)
-	t := &putTree{treeCopy: work, c: c, exclusive: exclusive}
-	if t.shown.bars != nil {
-		go t.count(ctx, sources)
+	return &Put{IntoDir: into, fsys: fsys, sources: sources, to: p, c: c, exclusive: exclusive}, nil
+}
+
+// Run copies, and returns the errors of the sources that could not be started.
+func (t *Put) Run(ctx context.Context, r Reporter) (missing []error) {
+	defer t.wait()
+	if t.Count {
+		go countLocal(ctx, t.sources, r.Progress)
 	}
-	var missing []error
-	for _, from := range sources {
-		if err := t.source(ctx, fsys, from, p, into); err != nil {
-			missing = append(missing, err)
-		}
-	}
-	err = t.wait(ctx, len(sources), missing)
-	if t.broken {
-		o.sayHowToResume("put", sources, p, into)
-	}
-	return err
+	return t.start(r, copyFiles, t.sources, func(from string) error { return t.source(ctx, from) })
 }
 
 // source begins the copy of one source.
-func (t *putTree) source(ctx context.Context, fsys *eggsfs.FS, from, p string, into bool) error {
+func (t *Put) source(ctx context.Context, from string) error {
+	fsys, p := t.fsys, t.to
 	st, err := os.Stat(from) // a symlink that is named is followed, one that is found is copied
 	if err != nil {
 		return err
@@ -77,7 +80,7 @@ func (t *putTree) source(ctx context.Context, fsys *eggsfs.FS, from, p string, i
 	if parent := strings.TrimRight(p, "/"); st.IsDir() && parent != "" {
 		p = parent // the slash asks for a directory
 	}
-	if into && onlyContent(from) {
+	if t.IntoDir && OnlyContent(from) {
 		a, err := fspath.Attr(fsys, p)
 		if err != nil {
 			return err
@@ -101,33 +104,33 @@ func (t *putTree) source(ctx context.Context, fsys *eggsfs.FS, from, p string, i
 }
 
 // entry copies one thing, whatever it is, to a name in a directory.
-func (t *putTree) entry(ctx context.Context, from, name string, e fs.DirEntry, to target) {
+func (t *Put) entry(ctx context.Context, from, name string, e fs.DirEntry, to target) {
 	at := fspath.Join(to.path, name)
 	switch e.Type() {
 	case 0:
 		t.file(ctx, to.d, func() error { return t.put(ctx, from, name, to) })
 	case fs.ModeSymlink:
-		t.file(ctx, to.d, func() error { return errorAt(at, t.symlink(ctx, from, name, to)) })
+		t.file(ctx, to.d, func() error { return fspath.ErrorAt(at, t.symlink(ctx, from, name, to)) })
 	case fs.ModeDir:
 		t.folder(ctx, to.d, func(d *copiedDir) (func() error, error) { return t.dir(ctx, from, name, to, d) })
 	default:
 		t.file(ctx, to.d, func() error {
-			t.shown.add(1, 0)
-			t.note("%s: left out, since it is a socket, pipe or device", quoted(from))
+			t.Progress.Add(1, 0)
+			t.LeftOut(from)
 			return nil
 		})
 	}
 }
 
 // dir makes a directory and copies what is in it.
-func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copiedDir) (func() error, error) {
+func (t *Put) dir(ctx context.Context, from, name string, to target, d *copiedDir) (func() error, error) {
 	st, err := os.Stat(from)
 	if err != nil {
 		return nil, fspath.UnlessGone(err)
 	}
 	if sys, ok := st.Sys().(*syscall.Stat_t); ok {
 		if _, itself := t.into.Load(sys.Ino); itself {
-			return nil, fmt.Errorf("%s: left out, since the copy goes there", quoted(from))
+			return nil, fmt.Errorf("%s: left out, since the copy goes there", display.Quote(from))
 		}
 	}
 	f, err := os.Open(from) // before it is made there, so that what can't be read leaves nothing
@@ -137,7 +140,7 @@ func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copi
 	f.Close()
 	at, mode := fspath.Join(to.path, name), uint32(st.Mode().Perm())
 	if st.Mode()&fs.ModeSticky != 0 {
-		mode |= modeSticky
+		mode |= syscall.S_ISVTX
 	}
 	a, err := t.c.Mkdir(ctx, to.id, name, t.owned(mode, st))
 	fresh := err == nil
@@ -149,7 +152,7 @@ func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copi
 		a.ID = e.Target
 	}
 	if err != nil {
-		return nil, errorAt(at, err)
+		return nil, fspath.ErrorAt(at, err)
 	}
 	if to.d == nil {
 		t.into.Store(uint64(a.ID), true)
@@ -157,21 +160,21 @@ func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copi
 	err = t.entries(ctx, from, target{id: a.ID, path: at, fresh: fresh, d: d})
 	return func() error {
 		_, err := t.c.SetAttr(ctx, a.ID, client.SetAttr{Mode: &mode, Mtime: new(eggs.TimeOf(st.ModTime()))})
-		return errorAt(at, err)
+		return fspath.ErrorAt(at, err)
 	}, err
 }
 
 // entries copies what is in a directory.
-func (t *putTree) entries(ctx context.Context, from string, to target) error {
+func (t *Put) entries(ctx context.Context, from string, to target) error {
 	f, err := os.Open(from)
 	if err != nil {
 		return fspath.UnlessGone(err)
 	}
 	defer f.Close()
 	var folders []fs.DirEntry // later, so that a deep tree has few open files
-	for err == nil && !t.failed.ended(ctx) {
+	for err == nil && !t.Failures.Ended(ctx) {
 		var all []fs.DirEntry
-		all, err = f.ReadDir(findPage)
+		all, err = f.ReadDir(pageSize)
 		for _, e := range all {
 			if e.IsDir() {
 				folders = append(folders, e)
@@ -191,7 +194,7 @@ func (t *putTree) entries(ctx context.Context, from string, to target) error {
 }
 
 // put copies one file, unless it is there already.
-func (t *putTree) put(ctx context.Context, from, name string, to target) error {
+func (t *Put) put(ctx context.Context, from, name string, to target) error {
 	f, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may have become a pipe
 	if err != nil {
 		return fspath.UnlessGone(err)
@@ -205,34 +208,34 @@ func (t *putTree) put(ctx context.Context, from, name string, to target) error {
 	if o.Exclusive = t.exclusive; !to.fresh && !t.exclusive {
 		same, err := t.same(ctx, to.id, name, st, o)
 		if err != nil {
-			return errorAt(at, err)
+			return fspath.ErrorAt(at, err)
 		}
 		if same {
-			t.shown.skip(st.Size())
+			t.Progress.Skip(st.Size())
 			return nil
 		}
 	}
-	o.Unregistered = isSmall(st.Size())
+	o.Unregistered = IsSmall(st.Size())
 	w, err := t.c.Create(ctx, to.id, name, o)
 	if err != nil {
-		return errorAt(at, err)
+		return fspath.ErrorAt(at, err)
 	}
 	defer w.Abort()
 	if err := t.move(ctx, w, f, st.Size(), at); err != nil {
 		return err
 	}
 	if _, err := w.Close(ctx); err != nil {
-		return errorAt(at, err)
+		return fspath.ErrorAt(at, err)
 	}
-	t.shown.add(1, 0)
+	t.Progress.Add(1, 0)
 	if now, err := f.Stat(); err == nil && (now.Size() != st.Size() || !now.ModTime().Equal(st.ModTime())) {
-		return fmt.Errorf("%s: it changed while it was copied: copy it again", quoted(from))
+		return fmt.Errorf("%s: it changed while it was copied: copy it again", display.Quote(from))
 	}
 	return nil
 }
 
 // same reports whether a file is there already, by its size and time. If only its permissions differ, it gets those.
-func (t *putTree) same(ctx context.Context, dir eggs.InodeID, name string, st fs.FileInfo, o client.CreateOptions) (
+func (t *Put) same(ctx context.Context, dir eggs.InodeID, name string, st fs.FileInfo, o client.CreateOptions) (
 	bool, error,
 ) {
 	e, err := t.c.Lookup(ctx, dir, name)
@@ -251,12 +254,12 @@ func (t *putTree) same(ctx context.Context, dir eggs.InodeID, name string, st fs
 	return true, err
 }
 
-func (t *putTree) symlink(ctx context.Context, from, name string, to target) error {
+func (t *Put) symlink(ctx context.Context, from, name string, to target) error {
 	link, err := os.Readlink(from)
 	if err != nil {
 		return fspath.UnlessGone(err)
 	}
-	defer t.shown.add(1, 0)
+	defer t.Progress.Add(1, 0)
 	o := client.CreateOptions{UID: uint32(os.Getuid()), GID: uint32(os.Getgid())}
 	if st, err := os.Lstat(from); err == nil {
 		o.Mtime = eggs.TimeOf(st.ModTime())
@@ -265,14 +268,14 @@ func (t *putTree) symlink(ctx context.Context, from, name string, to target) err
 }
 
 // owned are the attributes of a copy: it belongs to the current user.
-func (t *putTree) owned(mode uint32, st fs.FileInfo) client.CreateOptions {
+func (t *Put) owned(mode uint32, st fs.FileInfo) client.CreateOptions {
 	return client.CreateOptions{
 		Mode: mode, UID: uint32(os.Getuid()), GID: uint32(os.Getgid()), Mtime: eggs.TimeOf(st.ModTime()),
 	}
 }
 
-// count finds out how much there is to copy, for the progress.
-func (t *putTree) count(ctx context.Context, sources []string) {
+// countLocal finds out how much there is to copy, for the progress.
+func countLocal(ctx context.Context, sources []string, progress Progress) {
 	for _, from := range sources {
 		if real, err := filepath.EvalSymlinks(from); err == nil {
 			from = real
@@ -288,9 +291,16 @@ func (t *putTree) count(ctx context.Context, sources []string) {
 			if st, err := e.Info(); err == nil && e.Type().IsRegular() {
 				size = st.Size()
 			}
-			t.shown.want(1, size)
+			progress.Want(1, size)
 			return nil
 		})
 	}
-	t.shown.counted.Store(true)
+	progress.Counted()
 }
+
+// smallFile is the size in bytes up to which a file is uploaded without a registration in its directory. That would
+// cost as much as the upload, which is too brief to need the protection.
+const smallFile = 1 << 20
+
+// IsSmall reports whether a file of that size needs no registration. A negative size is unknown.
+func IsSmall(size int64) bool { return size >= 0 && size <= smallFile }

@@ -1,4 +1,4 @@
-package main
+package transfer
 
 import (
 	"context"
@@ -21,67 +21,63 @@ import (
 	"eggsfs/eggs"
 )
 
-// getTree copies files and directories out of the file system.
-type getTree struct {
-	*treeCopy
+// Get copies files and directories out of the file system.
+type Get struct {
+	treeCopy
+	IntoDir bool // the destination is an existing directory
+
+	fsys      *eggsfs.FS
 	tree      client.API
+	sources   []string
+	local     string
 	recursive bool
 	into      sync.Map // the inode numbers of the directories that are copied to
 }
 
-// getAll copies sources to local: into it if it is a directory, else as it. The source tree is that of fsys.
-func (o *options) getAll(
-	ctx context.Context, fsys *eggsfs.FS, tree client.API, sources []string, local string, recursive bool,
-) error {
-	if local == "-" {
-		return usageError{errors.New("get: only one file can go to standard output: 'eggs cat' takes several")}
-	}
+// NewGet prepares a copy of sources to local: into it if it is a directory, else as it. tree is that of fsys.
+func NewGet(fsys *eggsfs.FS, tree client.API, sources []string, local string, recursive bool) (*Get, error) {
 	st, err := os.Stat(local)
 	into := err == nil && st.IsDir()
 	if err != nil && len(sources) > 1 {
-		return err
+		return nil, err
 	}
 	if !into && len(sources) > 1 {
-		return &fs.PathError{Op: "get", Path: local, Err: syscall.ENOTDIR}
+		return nil, &fs.PathError{Op: "get", Path: local, Err: syscall.ENOTDIR}
 	}
-	ctx, work := newTreeCopy(ctx, o)
-	t := &getTree{treeCopy: work, tree: tree, recursive: recursive}
-	var missing []error
-	for _, p := range sources {
-		if err := t.source(ctx, fsys, p, local, into); err != nil {
-			missing = append(missing, errorAt(p, err))
-		}
-	}
-	t.shown.counted.Store(true)
-	err = t.wait(ctx, len(sources), missing)
-	if t.broken {
-		o.sayHowToResume("get", sources, local, into)
-	}
-	return err
+	return &Get{IntoDir: into, fsys: fsys, tree: tree, sources: sources, local: local, recursive: recursive}, nil
+}
+
+// Run copies, and returns the errors of the sources that could not be started.
+func (t *Get) Run(ctx context.Context, r Reporter) (missing []error) {
+	defer t.wait()
+	missing = t.start(r, copyFiles, t.sources, func(p string) error { return fspath.ErrorAt(p, t.source(ctx, p)) })
+	t.Progress.Counted()
+	return missing
 }
 
 // source begins the copy of one source.
-func (t *getTree) source(ctx context.Context, fsys *eggsfs.FS, p, local string, into bool) error {
-	a, err := fspath.Attr(fsys, p) // a symlink that is named is followed, one that is found is copied
+func (t *Get) source(ctx context.Context, p string) error {
+	local := t.local
+	a, err := fspath.Attr(t.fsys, p) // a symlink that is named is followed, one that is found is copied
 	if err != nil {
 		return err
 	}
 	switch {
 	case !a.ID.IsDir():
-		t.shown.want(1, a.Size)
+		t.Progress.Want(1, a.Size)
 	case !t.recursive:
 		return eggs.E("eggs get", eggs.IsDir, "give -r to copy it")
 	default:
-		t.shown.want(a.Usage.Files, a.Usage.Bytes)
+		t.Progress.Want(a.Usage.Files, a.Usage.Bytes)
 	}
 	switch {
-	case into && a.ID.IsDir() && onlyContent(p):
+	case t.IntoDir && a.ID.IsDir() && OnlyContent(p):
 		if st, err := os.Stat(local); err == nil {
 			t.into.Store(st.Sys().(*syscall.Stat_t).Ino, true)
 		}
 		t.folder(ctx, nil, func(d *copiedDir) (func() error, error) { return nil, t.entries(ctx, p, a.ID, local, d) })
 		return nil
-	case into:
+	case t.IntoDir:
 		local = filepath.Join(local, path.Base(p))
 	case a.ID.IsDir():
 		local = filepath.Clean(local)
@@ -91,7 +87,7 @@ func (t *getTree) source(ctx context.Context, fsys *eggsfs.FS, p, local string, 
 }
 
 // entry copies one thing, whatever it is, to a local name.
-func (t *getTree) entry(ctx context.Context, p string, a client.Attr, local string, in *copiedDir) {
+func (t *Get) entry(ctx context.Context, p string, a client.Attr, local string, in *copiedDir) {
 	switch a.ID.Kind() {
 	case eggs.KindDirectory:
 		t.folder(ctx, in, func(d *copiedDir) (func() error, error) { return t.dir(ctx, p, a, local, d) })
@@ -102,20 +98,20 @@ func (t *getTree) entry(ctx context.Context, p string, a client.Attr, local stri
 			if !a.Special.Valid() {
 				return t.get(ctx, p, a, local)
 			}
-			t.shown.add(1, 0)
-			t.note("%s: left out, since it is a socket, pipe or device", quoted(p))
+			t.Progress.Add(1, 0)
+			t.LeftOut(p)
 			return nil
 		})
 	}
 }
 
 // dir makes a directory and copies what is in it.
-func (t *getTree) dir(ctx context.Context, p string, a client.Attr, local string, d *copiedDir) (func() error, error) {
+func (t *Get) dir(ctx context.Context, p string, a client.Attr, local string, d *copiedDir) (func() error, error) {
 	if _, itself := t.into.Load(uint64(a.ID)); itself {
-		return nil, errorAt(p, eggs.E("", eggs.Loop, "left out, since the copy goes there"))
+		return nil, fspath.ErrorAt(p, eggs.E("", eggs.Loop, "left out, since the copy goes there"))
 	}
 	mode := fs.FileMode(a.Mode).Perm()
-	if a.Mode&modeSticky != 0 {
+	if a.Mode&syscall.S_ISVTX != 0 {
 		mode |= fs.ModeSticky
 	}
 	err := os.Mkdir(local, mode|0o700) // until all is in it
@@ -139,10 +135,10 @@ func (t *getTree) dir(ctx context.Context, p string, a client.Attr, local string
 }
 
 // entries copies what is in a directory.
-func (t *getTree) entries(ctx context.Context, p string, id eggs.InodeID, local string, d *copiedDir) error {
-	for all, err := range client.EntryPages(ctx, t.tree, id, findPage, true) {
+func (t *Get) entries(ctx context.Context, p string, id eggs.InodeID, local string, d *copiedDir) error {
+	for all, err := range client.EntryPages(ctx, t.tree, id, pageSize, true) {
 		if err != nil {
-			return errorAt(p, fspath.UnlessGone(err))
+			return fspath.ErrorAt(p, fspath.UnlessGone(err))
 		}
 		for _, folders := range []bool{false, true} { // start the files before descending
 			for _, e := range all {
@@ -151,7 +147,7 @@ func (t *getTree) entries(ctx context.Context, p string, id eggs.InodeID, local 
 				}
 			}
 		}
-		if t.failed.ended(ctx) {
+		if t.Failures.Ended(ctx) {
 			break
 		}
 	}
@@ -159,14 +155,14 @@ func (t *getTree) entries(ctx context.Context, p string, id eggs.InodeID, local 
 }
 
 // get copies one file, unless it is there already.
-func (t *getTree) get(ctx context.Context, p string, a client.Attr, local string) error {
+func (t *Get) get(ctx context.Context, p string, a client.Attr, local string) error {
 	mode, mtime := fs.FileMode(a.Mode).Perm(), a.Mtime.Std()
 	switch st, err := os.Lstat(local); {
 	case err != nil: // usually it does not exist; any other error recurs below
 	case st.IsDir():
 		return &fs.PathError{Op: "get", Path: local, Err: syscall.EISDIR}
 	case st.Mode().IsRegular() && st.Size() == a.Size && sameTime(st.ModTime(), mtime):
-		t.shown.skip(a.Size)
+		t.Progress.Skip(a.Size)
 		if st.Mode().Perm() != mode {
 			return os.Chmod(local, mode)
 		}
@@ -174,7 +170,7 @@ func (t *getTree) get(ctx context.Context, p string, a client.Attr, local string
 	}
 	r, err := t.tree.Open(ctx, a.ID)
 	if err != nil {
-		return errorAt(p, fspath.UnlessGone(err))
+		return fspath.ErrorAt(p, fspath.UnlessGone(err))
 	}
 	defer r.Close()
 	defer context.AfterFunc(ctx, func() { r.Close() })() // which cancels pending reads
@@ -182,15 +178,15 @@ func (t *getTree) get(ctx context.Context, p string, a client.Attr, local string
 	if err != nil {
 		return err
 	}
-	defer f.drop()
+	defer f.Drop()
 	if err := t.move(ctx, f, io.NewSectionReader(r, 0, r.Size()), 0, p); err != nil {
 		return err
 	}
 	f.mtime = mtime
-	if err := f.finish(mode, false); err != nil {
+	if err := f.Finish(mode, false); err != nil {
 		return err
 	}
-	t.shown.add(1, 0)
+	t.Progress.Add(1, 0)
 	return nil
 }
 
@@ -200,8 +196,8 @@ func sameTime(local, t time.Time) bool {
 	return slices.ContainsFunc(steps, func(step time.Duration) bool { return local.Equal(t.Truncate(step)) })
 }
 
-func (t *getTree) symlink(a client.Attr, local string) error {
-	defer t.shown.add(1, 0)
+func (t *Get) symlink(a client.Attr, local string) error {
+	defer t.Progress.Add(1, 0)
 	if link, err := os.Readlink(local); err == nil && link == a.Symlink {
 		return nil
 	}

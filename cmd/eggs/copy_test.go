@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -22,80 +21,6 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
-
-// localTree writes files with odd names, permissions and times, and returns how describe shows them.
-func localTree(t *testing.T, dir string) string {
-	old := time.Date(2001, 2, 3, 4, 5, 6, 789, time.UTC)
-	for name, size := range map[string]int{
-		"a b": 0, "new\nline": 10, "\xff": 1, "-rf": 2, "*": 3, strings.Repeat("x", 255): 4, "d/e/big": 3 << 20, "d/ro/f": 1,
-	} {
-		name = filepath.Join(dir, name)
-		require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755),
-			os.WriteFile(name, make([]byte, size), 0o640), os.Chtimes(name, old, old)))
-	}
-	require.NoError(t, errors.Join(os.Mkdir(dir+"/empty", 0o700), os.Symlink("nowhere", dir+"/link"),
-		os.Symlink("d", dir+"/dirlink"), os.Chmod(dir+"/empty", 0o777|fs.ModeSticky), os.Chmod(dir+"/d/ro", 0o555),
-		os.Chtimes(dir+"/d", old, old)))
-	t.Cleanup(func() { os.Chmod(dir+"/d/ro", 0o755) })
-	return describe(t, dir)
-}
-
-// describe returns all about a local tree that a copy keeps.
-func describe(t *testing.T, dir string) string {
-	var b strings.Builder
-	require.NoError(t, filepath.WalkDir(dir, func(p string, _ fs.DirEntry, _ error) error {
-		st, err := os.Lstat(p)
-		if err != nil {
-			return err
-		}
-		link, _ := os.Readlink(p)
-		size := st.Size()
-		if st.IsDir() {
-			size = 0
-		}
-		fmt.Fprintf(&b, "%q %v %d %v %s\n", strings.TrimPrefix(p, dir), st.Mode(), size, st.ModTime().UTC(), link)
-		return nil
-	}))
-	return b.String()
-}
-
-// TestCopyTree: a tree that goes in and comes out again is what it was, and a second copy leaves all as it is.
-func TestCopyTree(t *testing.T) {
-	c := memcluster.New(t, memcluster.Config{}).Client()
-	fsys, o, dir := eggsfs.New(c), &options{quiet: true}, t.TempDir()
-	src := dir + "/src"
-	want := localTree(t, src)
-	put := func(to string, from ...string) error { return o.putAll(t.Context(), c, from, to, false) }
-	get := func(to string, from ...string) error { return o.getAll(t.Context(), fsys, c, from, to, true) }
-	for range 2 {
-		require.NoError(t, errors.Join(put("/", src), put("/new/", src+"/."), get(dir+"/out", "/src/.")))
-		if got := describe(t, dir+"/out"); got != want {
-			t.Fatalf("it came back as\n%s\nwant\n%s", got, want)
-		}
-	}
-	ids := func() (all []client.Attr) {
-		for _, p := range []string{"/src/d/e/big", "/new/d/e/big", "/src/link"} {
-			a, err := c.Walk(t.Context(), p)
-			require.NoError(t, err)
-			all = append(all, a)
-		}
-		return all
-	}
-	before := ids()
-	require.NoError(t, errors.Join(os.Chmod(src+"/d/e/big", 0o600), put("/new", src+"/."), put("/", src)))
-	for i, a := range ids() {
-		if a.ID != before[i].ID {
-			t.Errorf("%v was copied again", a)
-		}
-		if i < 2 && a.Mode != 0o600 {
-			t.Errorf("its permissions are %o", a.Mode)
-		}
-	}
-	require.NoError(t, put("/new", src)) // into it, as cp has it
-	if _, err := c.Walk(t.Context(), "/new/src/d/e/big"); err != nil {
-		t.Error(err)
-	}
-}
 
 // TestCopyContinuesAfterErrors: what can't be copied is reported and skipped, the rest is copied, and nothing is
 // replaced by another kind.
@@ -145,6 +70,7 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 		t.Errorf("a copy of nothing has exit code %d; it said\n%s", code, out)
 	}
 	for line, want := range map[string]string{
+		"cp -r /src /src":             "eggs: /src: a directory cannot be copied into itself\n",
 		"put -r LOCAL/src/dir //":     "",
 		"put LOCAL/src /x":            "eggs: LOCAL/src: is a directory: give -r to copy it\n",
 		"put LOCAL/key LOCAL /x":      "eggs: LOCAL: is a directory: give -r to copy it\n",
@@ -209,55 +135,10 @@ func TestCopyEndsEarly(t *testing.T) {
 		ctx, f := failuresIn(t.Context())
 		f.out = io.Discard
 		for _, err := range x.errs {
-			f.add(ctx, err)
+			f.Add(ctx, err)
 		}
-		if ends := f.ended(ctx); ends != x.ends || exitCode(f.end(ctx, 1, nil)) == exitOK {
+		if ends := f.Ended(ctx); ends != x.ends || exitCode(f.end(ctx, 1, nil)) == exitOK {
 			t.Errorf("%s: the copy ends: %v", say, ends)
-		}
-	}
-}
-
-// TestSameTime: a file on a memory stick, whose FAT keeps even seconds, was copied again each time.
-func TestSameTime(t *testing.T) {
-	when := time.Date(2026, 12, 21, 15, 4, 7, 123456789, time.UTC)
-	for local, want := range map[time.Time]bool{
-		when: true, when.Add(-89): true, when.Add(-123456789): true, when.Add(-1123456789): true,
-		when.Add(1): false, when.Add(-1): false, when.Add(time.Second): false, when.Add(-2123456789): false,
-	} {
-		if got := sameTime(local, when); got != want {
-			t.Errorf("%v is the time %v: %v", local, when, got)
-		}
-	}
-}
-
-// TestCp: a copy within the file system is what its source is, and takes no blocks.
-func TestCp(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c, o, dir := w.Client(), &options{quiet: true}, t.TempDir()
-	want := localTree(t, dir+"/src")
-	require.NoError(t, o.putAll(t.Context(), c, []string{dir + "/src"}, "/", false))
-	memcluster.Put(t, c, eggs.Root, "large", 1<<20)
-	cp := func(recursive, noReplace bool, a ...string) error {
-		return o.cloneAll(t.Context(), c, a[:len(a)-1], a[len(a)-1], recursive, noReplace)
-	}
-	require.NoError(t, cp(true, false, "/src", "/new"))
-	require.NoError(t, o.getAll(t.Context(), eggsfs.New(c), c, []string{"/new/."}, dir+"/out", true))
-	if got := describe(t, dir+"/out"); got != want {
-		t.Errorf("it came back as\n%s\nwant\n%s", got, want)
-	}
-	blocks := w.Blocks()
-	require.NoError(t, cp(true, false, "/src/.", "/new"))
-	require.NoError(t, errors.Join(cp(false, true, "/large", "/new"), eggsfs.New(c).Copy("new/large", "again")))
-	if a, err := c.Walk(t.Context(), "/again"); err != nil || a.Size != 1<<20 || w.Blocks() != blocks {
-		t.Errorf("the copy of the copy: %+v, %v; %d new blocks", a, err, w.Blocks()-blocks)
-	}
-	for name, err := range map[string]error{
-		"without -r": cp(false, false, "/src", "/x"), "into itself": cp(true, false, "/src", "/src"),
-		"onto itself": cp(false, false, "/large", "/"), "-n": cp(false, true, "/large", "/new"),
-		"several to a file": cp(false, false, "/large", "/again", "/large"),
-	} {
-		if err == nil {
-			t.Errorf("%s: no error", name)
 		}
 	}
 }

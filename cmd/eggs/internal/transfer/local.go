@@ -1,4 +1,4 @@
-package main
+package transfer
 
 import (
 	"bytes"
@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// localFile is a local file that gets its name when it is complete. If the name is that of a device or a pipe, it is
+// LocalFile is a local file that gets its name when it is complete. If the name is that of a device or a pipe, it is
 // written to directly.
-type localFile struct {
+type LocalFile struct {
 	*os.File
 	name  string    // that it will get; "" if it is written to directly
 	mtime time.Time // that it will have, unless it is zero
@@ -25,27 +25,36 @@ const minHole = 64 << 10 // bytes: shorter holes save little, and cut the file i
 // longestPart is how much of a name is in that of its unfinished file, which may have 255 bytes, too.
 const longestPart = 200 // bytes
 
-func createLocal(name string) (*localFile, error) {
+// CreateLocal begins a local file. A symlink at name is followed.
+func CreateLocal(name string) (*LocalFile, error) {
 	if real, err := filepath.EvalSymlinks(name); err == nil {
 		name = real
 	}
 	if st, err := os.Stat(name); err == nil && !st.Mode().IsRegular() {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
-		return &localFile{File: f}, err
+		return &LocalFile{File: f}, err
 	}
 	return replaceLocal(name)
 }
 
-// replaceLocal is createLocal for a name that is replaced, whatever has it, also if that is a symlink.
-func replaceLocal(name string) (*localFile, error) {
+// replaceLocal is CreateLocal for a name that is replaced, whatever has it, also if that is a symlink.
+func replaceLocal(name string) (*LocalFile, error) {
 	base := filepath.Base(name)
 	temp, err := os.CreateTemp(filepath.Dir(name), "."+base[:min(len(base), longestPart)]+".*")
-	f := &localFile{File: temp, name: name}
+	f := &LocalFile{File: temp, name: name}
 	return f, f.named(err)
 }
 
+// Dir returns the directory in which the file is being created, or "" for a device or a pipe.
+func (f *LocalFile) Dir() string {
+	if f.name == "" {
+		return ""
+	}
+	return filepath.Dir(f.name)
+}
+
 // named replaces the temporary name in an error by the final one.
-func (f *localFile) named(err error) error {
+func (f *LocalFile) named(err error) error {
 	var at *fs.PathError
 	var link *os.LinkError
 	switch {
@@ -59,7 +68,7 @@ func (f *localFile) named(err error) error {
 }
 
 // Write leaves a hole for many zeros, as the file system does.
-func (f *localFile) Write(b []byte) (int, error) {
+func (f *LocalFile) Write(b []byte) (int, error) {
 	if n := len(b); f.name != "" && n >= minHole && b[0] == 0 && bytes.Equal(b[1:], b[:n-1]) {
 		f.hole = true
 		_, err := f.Seek(int64(n), io.SeekCurrent)
@@ -70,9 +79,9 @@ func (f *localFile) Write(b []byte) (int, error) {
 	return n, f.named(err)
 }
 
-// finish gives the file its mode and its name. With durable it returns when both the content and the name are on the
+// Finish gives the file its mode and its name. With durable it returns when both the content and the name are on the
 // disk.
-func (f *localFile) finish(mode fs.FileMode, durable bool) error {
+func (f *LocalFile) Finish(mode fs.FileMode, durable bool) error {
 	if f.name == "" {
 		return f.Close()
 	}
@@ -104,7 +113,7 @@ func (f *localFile) finish(mode fs.FileMode, durable bool) error {
 }
 
 // endHole makes the file as long as what was written to it.
-func (f *localFile) endHole() error {
+func (f *LocalFile) endHole() error {
 	size, err := f.Seek(0, io.SeekCurrent)
 	if err != nil {
 		return err
@@ -112,8 +121,8 @@ func (f *localFile) endHole() error {
 	return f.Truncate(size)
 }
 
-// drop removes an unfinished file. After finish it does nothing.
-func (f *localFile) drop() {
+// Drop removes an unfinished file. After Finish it does nothing.
+func (f *LocalFile) Drop() {
 	f.Close()
 	if f.name != "" {
 		os.Remove(f.Name())

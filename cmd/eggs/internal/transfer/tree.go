@@ -1,4 +1,4 @@
-package main
+package transfer
 
 import (
 	"context"
@@ -7,14 +7,15 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // Bounds of a copy of many files. Each costs a round trip or two, and a large one keeps some disks busy.
@@ -22,46 +23,62 @@ const (
 	copyFiles   = 32      // files copied concurrently
 	copyFolders = 16      // directories being read at a time
 	copyPart    = 1 << 20 // bytes that a file is moved by
+	pageSize    = 1000    // entries that are read from a directory at a time
 )
 
-// treeCopy copies many files and directories at a time, in or out. It reports what can't be copied, and continues.
+// Reporter receives what happens during a copy. It is called concurrently.
+type Reporter struct {
+	Failures Failures
+	Progress Progress
+	LeftOut  func(path string) // gets the sockets, pipes and devices that are not copied
+}
+
+// Failures collects the results of the files and directories of a copy, and decides when to give up.
+type Failures interface {
+	// Add records a result, which is nil for a success.
+	Add(ctx context.Context, err error)
+	// Ended reports whether no more work should be started.
+	Ended(ctx context.Context) bool
+}
+
+// Progress counts a copy.
+type Progress interface {
+	// Want adds to what is to be copied.
+	Want(files, bytes int64)
+	// Counted says that Want has been told everything.
+	Counted()
+	// Add counts what is copied.
+	Add(files, bytes int64)
+	// Skip counts a file that is there already.
+	Skip(bytes int64)
+}
+
+// treeCopy copies many files and directories at a time. It reports what can't be copied, and continues.
 type treeCopy struct {
-	o       *options
-	failed  *failures
-	shown   *tally
+	Reporter
 	files   errgroup.Group
 	folders errgroup.Group
 	buffers sync.Pool
-	broken  bool // the copy ended early
 }
 
-// newTreeCopy also returns a context for the work, which is canceled when the remaining work would fail too.
-func newTreeCopy(ctx context.Context, o *options) (context.Context, *treeCopy) {
-	t := &treeCopy{o: o, shown: newTally(o)}
-	ctx, t.failed = failuresIn(ctx)
-	if t.shown.bars != nil {
-		t.failed.out = t.shown.bars
-	}
-	t.files.SetLimit(copyFiles)
+// start calls begin for each source, and returns its errors. Up to files files are copied concurrently.
+func (t *treeCopy) start(r Reporter, files int, sources []string, begin func(source string) error) (missing []error) {
+	t.Reporter = r
+	t.files.SetLimit(files)
 	t.folders.SetLimit(copyFolders)
 	t.buffers.New = func() any { return new([copyPart]byte) }
-	return ctx, t
-}
-
-// note prints a message for people.
-func (t *treeCopy) note(format string, a ...any) {
-	if !t.o.quiet && !t.o.json() {
-		t.failed.print(fmt.Sprintf(format, a...))
+	for _, source := range sources {
+		if err := begin(source); err != nil {
+			missing = append(missing, err)
+		}
 	}
+	return missing
 }
 
-// wait returns when all is copied that can be. missing has the errors of the sources that were not found.
-func (t *treeCopy) wait(ctx context.Context, sources int, missing []error) error {
-	_ = t.folders.Wait() // the errors are in failed
+// wait returns when all is copied that can be.
+func (t *treeCopy) wait() {
+	_ = t.folders.Wait() // the errors went to Failures
 	_ = t.files.Wait()
-	t.shown.stop()
-	t.broken = t.failed.ended(ctx)
-	return t.failed.end(ctx, sources, missing)
 }
 
 // copiedDir is a directory that is being copied. It gets its permissions and times when all that is in it is there.
@@ -85,13 +102,13 @@ func (d *copiedDir) done() {
 
 // file runs work for an entry of a directory that is not one itself. It blocks while too many are in progress.
 func (t *treeCopy) file(ctx context.Context, in *copiedDir, work func() error) {
-	if t.failed.ended(ctx) {
+	if t.Failures.Ended(ctx) {
 		return
 	}
 	in.begin()
 	t.files.Go(func() error {
-		if !t.failed.ended(ctx) { // it may have ended while this waited
-			t.failed.add(ctx, work())
+		if !t.Failures.Ended(ctx) { // it may have ended while this waited
+			t.Failures.Add(ctx, work())
 		}
 		in.done()
 		return nil
@@ -110,14 +127,14 @@ func (t *treeCopy) folder(
 		finish, err := work(d)
 		d.finish = func() {
 			if finish != nil && ctx.Err() == nil {
-				t.failed.add(ctx, finish())
+				t.Failures.Add(ctx, finish())
 			}
 		}
-		t.failed.add(ctx, err)
+		t.Failures.Add(ctx, err)
 		d.done()
 		return nil
 	}
-	if !t.failed.ended(ctx) && !t.folders.TryGo(run) {
+	if !t.Failures.Ended(ctx) && !t.folders.TryGo(run) {
 		_ = run() // all others are busy
 	}
 }
@@ -129,18 +146,18 @@ func (t *treeCopy) move(ctx context.Context, to io.Writer, from io.Reader, size 
 	if size > 0 {
 		from = io.LimitReader(from, size)
 	}
-	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{counted{ctx, from, t.shown}}, buf[:])
+	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{counted{ctx, from, t.Progress}}, buf[:])
 	if local := (*fs.PathError)(nil); errors.As(err, &local) {
 		return err
 	}
-	return errorAt(at, err)
+	return fspath.ErrorAt(at, err)
 }
 
 // counted counts what is read, and stops when its context ends.
 type counted struct {
 	ctx context.Context
 	io.Reader
-	shown *tally
+	progress Progress
 }
 
 func (r counted) Read(p []byte) (int, error) {
@@ -148,34 +165,14 @@ func (r counted) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	n, err := r.Reader.Read(p)
-	r.shown.add(0, int64(n))
+	r.progress.Add(0, int64(n))
 	return n, err
 }
 
-// onlyContent reports whether a source is given as DIR/. or the like, which means what is in it, and not itself.
-func onlyContent(source string) bool {
+// OnlyContent reports whether a source is given as DIR/. or the like, which means what is in it, and not itself.
+func OnlyContent(source string) bool {
 	base := filepath.Base(source)
 	return base == "." || base == ".." || base == "/"
-}
-
-// sayHowToResume prints how to resume an interrupted copy. If there was no directory at to before, there is one now,
-// and the same command would copy into that.
-func (o *options) sayHowToResume(command string, sources []string, to string, into bool) {
-	if into || len(sources) > 1 || onlyContent(sources[0]) {
-		o.say("the same command again copies what is missing")
-		return
-	}
-	o.say("what is missing is copied by: eggs %s -r %s %s", command,
-		shellWord(strings.TrimRight(sources[0], "/")+"/."), shellWord(to))
-}
-
-// shellWord quotes a word for a shell if it has to be.
-func shellWord(s string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%="
-	if q := quoted(s); q != s || s != "" && strings.Trim(s, plain) == "" {
-		return q
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // replaceSymlink creates a symlink. Unless exclusive, it replaces a file or another symlink.
@@ -200,4 +197,9 @@ func replaceSymlink(
 	}
 	_, err = c.Symlink(ctx, dir, name, link, o)
 	return err
+}
+
+// NeedsRecursive is the error for a directory that is the source of a copy that is not recursive.
+func NeedsRecursive(from string) error {
+	return fmt.Errorf("%s: is a directory: give -r to copy it", display.Quote(from))
 }

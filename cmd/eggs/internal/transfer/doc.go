@@ -1,0 +1,7 @@
+// Package transfer copies trees of files in parallel, as cp(1) does: Put copies into the file system, Get out of it,
+// and Clone within it. Each file appears atomically, and a copy continues after an error. Put and Get skip the files
+// that are there already, so they can be resumed.
+//
+// A copy runs once. Its Run returns the errors of the sources that could not be started, and tells a Reporter
+// everything else. The package prints nothing and knows no exit codes.
+package transfer
