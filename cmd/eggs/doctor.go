@@ -4,40 +4,23 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/doctor"
 	"eggsfs/internal/display"
 )
 
 // doctorTime bounds the checks of the cluster. Each check has a shorter time of its own.
 const doctorTime = 10 * time.Second
 
-// The states of a finding.
-const (
-	fine  = "ok"
-	warns = "warn" // it works, but something may go wrong
-	fails = "fail" // something does not work
-)
+// stepTimeout limits each step of connecting to a node. A healthy node takes milliseconds. Tests raise it.
+var stepTimeout = 3 * time.Second
 
-// finding is what a check of doctor found.
-type finding struct {
-	State string `json:"state"`
-	What  string `json:"what"`
-	Do    string `json:"do,omitempty"`
-}
-
-// findings are those of one check.
-type findings []finding
-
-func (f *findings) add(state, do, what string, a ...any) {
-	*f = append(*f, finding{state, fmt.Sprintf(what, a...), do})
-}
+// mountTable lists the mounts that doctor checks. Tests replace it.
+var mountTable = "/proc/self/mountinfo"
 
 func doctorCommand(o *options) *cobra.Command {
 	var asJSON bool
@@ -61,7 +44,10 @@ Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), doctorTime)
 			defer cancel()
-			all := o.examine(ctx)
+			all := doctor.Examine(ctx, doctor.Config{
+				Addrs: strings.Split(o.cluster, ","), KeyFile: o.keyFile, MountTable: mountTable,
+				StepTimeout: stepTimeout, ErrorText: userMessage,
+			})
 			if cmd.Context().Err() != nil {
 				return cmd.Context().Err()
 			}
@@ -72,52 +58,15 @@ Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
 	return cmd
 }
 
-// examine runs all checks. Those of this machine need to know the cluster's addresses first.
-func (o *options) examine(ctx context.Context) findings {
-	var cluster findings
-	addrs := strings.Split(o.cluster, ",")
-	connections, clients := make([]findings, len(addrs)), make([]*client.Client, len(addrs))
-	key, usable := o.checkKey()
-	var wg sync.WaitGroup
-	for i, addr := range addrs {
-		wg.Go(func() { connections[i], clients[i] = o.checkConnection(ctx, addr, usable) })
-	}
-	wg.Wait()
-	var own clusterAddresses
-	for _, c := range clients {
-		if c == nil {
-			continue
-		}
-		defer c.Close()
-		if own == nil {
-			wg.Go(func() { cluster = checkCluster(ctx, c) })
-			own = addressesOf(c.Routes(), addrs)
-		}
-	}
-	machine := slices.Concat(checkLimits("/proc", own), checkFuse("/dev/fuse", "/etc/fuse.conf"),
-		checkMounts(mountTable, own))
-	wg.Wait()
-	all := key
-	for _, w := range connections {
-		for _, f := range w {
-			if f.State == fails && cluster != nil {
-				f.State = warns // another address answers, which is enough
-			}
-			all = append(all, f)
-		}
-	}
-	return slices.Concat(all, cluster, machine)
-}
-
 // printFindings prints what was found. It returns the exit code 1 if something fails.
-func (o *options) printFindings(all findings) error {
-	labels := map[string]string{fine: "ok  ", warns: "WARN", fails: "FAIL"}
+func (o *options) printFindings(all []doctor.Finding) error {
+	labels := map[doctor.State]string{doctor.OK: "ok  ", doctor.Warn: "WARN", doctor.Fail: "FAIL"}
 	var err error
 	for _, f := range all {
-		if f.State == fails {
+		if f.State == doctor.Fail {
 			err = codeError{exitFailure}
 		}
-		if o.json() || o.quiet && f.State == fine {
+		if o.json() || o.quiet && f.State == doctor.OK {
 			continue
 		}
 		fmt.Fprintf(stdout, "%s  %s\n", labels[f.State], display.Line(f.What))

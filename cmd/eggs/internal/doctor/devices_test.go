@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"strings"
@@ -16,7 +16,7 @@ func TestSharedDevices(t *testing.T) {
 		}},
 		{Id: 2, Disks: []*wire.DiskStatus{{Path: "/a", Device: "sdb"}, {Path: "/blocks/00"}, {Path: "/blocks/01"}}},
 	})
-	if len(found) != 1 || found[0].State != warns || !strings.Contains(found[0].What, "disks /a, /c of node") {
+	if len(found) != 1 || found[0].State != Warn || !strings.Contains(found[0].What, "disks /a, /c of node") {
 		t.Errorf("findings: %+v", found)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"bytes"
@@ -39,7 +39,7 @@ func checkLimits(proc string, own clusterAddresses) (all findings) {
 		}
 		node := "eggsnode (process " + filepath.Base(dir) + ")"
 		if addrs := addressFlags(dir); own.excludes(addrs) {
-			all.add(fine, "", "%s is not checked: %s is not an address of this cluster", node, addrs[0])
+			all.add(OK, "", "%s is not checked: %s is not an address of this cluster", node, addrs[0])
 			continue
 		}
 		limit, open := openFilesLimit(limits), openFiles(dir)
@@ -47,11 +47,11 @@ func checkLimits(proc string, own clusterAddresses) (all findings) {
 		switch {
 		case limit == 0:
 		case open > limit*3/4:
-			all.add(fails, do, "%s has %d open files of the %d that it may have", node, open, limit)
+			all.add(Fail, do, "%s has %d open files of the %d that it may have", node, open, limit)
 		case limit < minOpenFiles:
-			all.add(warns, do, "%s may have %d open files only", node, limit)
+			all.add(Warn, do, "%s may have %d open files only", node, limit)
 		default:
-			all.add(fine, "", "%s may have %d open files", node, limit)
+			all.add(OK, "", "%s may have %d open files", node, limit)
 		}
 	}
 	return all
@@ -100,18 +100,18 @@ func checkFuse(device, conf string) (all findings) {
 	_, missing := exec.LookPath("fusermount3")
 	switch err := unix.Access(device, unix.R_OK|unix.W_OK); {
 	case errors.Is(err, unix.ENOENT):
-		all.add(warns, "modprobe fuse; a container needs --device /dev/fuse --cap-add SYS_ADMIN",
+		all.add(Warn, "modprobe fuse; a container needs --device /dev/fuse --cap-add SYS_ADMIN",
 			"nothing can be mounted here: there is no %s", device)
 	case err != nil:
-		all.add(warns, "chmod 666 "+device+", as distributions have it", "this user can't mount: %s: %v", device, err)
+		all.add(Warn, "chmod 666 "+device+", as distributions have it", "this user can't mount: %s: %v", device, err)
 	case missing != nil:
-		all.add(warns, "install fuse3: apt install fuse3, or dnf install fuse3",
+		all.add(Warn, "install fuse3: apt install fuse3, or dnf install fuse3",
 			"users can't mount or unmount: there is no fusermount3")
 	case os.Getuid() != 0 && !allowsOther(conf):
-		all.add(fine, "for eggsfuse --allow-other, add the line user_allow_other to "+conf,
+		all.add(OK, "for eggsfuse --allow-other, add the line user_allow_other to "+conf,
 			"this user can mount, but without --allow-other")
 	default:
-		all.add(fine, "", "this user can mount")
+		all.add(OK, "", "this user can mount")
 	}
 	return all
 }
@@ -125,9 +125,6 @@ func allowsOther(conf string) bool {
 	}
 	return false
 }
-
-// mountTable lists the mounts that doctor checks. Tests replace it.
-var mountTable = "/proc/self/mountinfo"
 
 // checkMounts finds the cluster's mounts on this machine that don't answer.
 func checkMounts(table string, own clusterAddresses) findings {
@@ -143,8 +140,8 @@ func checkMounts(table string, own clusterAddresses) findings {
 		wg.Go(func() {
 			// The source is ADDR[,ADDR…][/SUBDIR], unless the option fsname has replaced it.
 			if addrs, _, _ := strings.Cut(m.Source, "/"); own.excludes(strings.Split(addrs, ",")) {
-				each[i].add(fine, "", "the mount at %s is not checked: %s is not an address of this cluster",
-					quoted(m.Mountpoint), addrs)
+				each[i].add(OK, "", "the mount at %s is not checked: %s is not an address of this cluster",
+					display.Quote(m.Mountpoint), addrs)
 			} else {
 				each[i] = checkMount(m.Mountpoint)
 			}
@@ -157,7 +154,8 @@ func checkMounts(table string, own clusterAddresses) findings {
 // checkMount calls statfs on a mount. A child process makes the call, because a process that is blocked on a hung mount
 // can't be killed.
 func checkMount(point string) (all findings) {
-	unmount := fmt.Sprintf("fusermount3 -uz %s, then mount it again; the daemon's log says more", display.ShellWord(point))
+	unmount := fmt.Sprintf("fusermount3 -uz %s, then mount it again; the daemon's log says more",
+		display.ShellWord(point))
 	ask := exec.Command("stat", "-f", "--", point)
 	if err := ask.Start(); err != nil {
 		return nil // without that program nothing can be said
@@ -172,20 +170,20 @@ func checkMount(point string) (all findings) {
 		}
 		switch {
 		case errors.Is(err, syscall.ENOTCONN) || errors.Is(err, syscall.ECONNABORTED):
-			all.add(fails, unmount, "the mount at %s is dead: its eggsfuse has ended", quoted(point))
+			all.add(Fail, unmount, "the mount at %s is dead: its eggsfuse has ended", display.Quote(point))
 		case errors.Is(err, syscall.EACCES):
-			all.add(fine, "", "the mount at %s is another user's", quoted(point))
+			all.add(OK, "", "the mount at %s is another user's", display.Quote(point))
 		case err != nil:
-			all.add(fails, unmount, "the mount at %s does not work: %v", quoted(point), err)
+			all.add(Fail, unmount, "the mount at %s does not work: %v", display.Quote(point), err)
 		default:
-			all.add(fine, "", "the mount at %s answers", quoted(point))
+			all.add(OK, "", "the mount at %s answers", display.Quote(point))
 		}
 	case <-time.After(mountTime):
 	}
 	if len(all) == 0 {
 		_ = ask.Process.Kill() // it ends when the mount does
-		all.add(fails, "look for its eggsfuse: if it was stopped (state T in ps), kill -CONT it; else "+unmount,
-			"the mount at %s hangs", quoted(point))
+		all.add(Fail, "look for its eggsfuse: if it was stopped (state T in ps), kill -CONT it; else "+unmount,
+			"the mount at %s hangs", display.Quote(point))
 	}
 	return all
 }

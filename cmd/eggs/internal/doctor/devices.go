@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"maps"
@@ -19,7 +19,7 @@ func checkDevices(nodes []*wire.NodeStatus) (all findings) {
 		}
 		for _, device := range slices.Sorted(maps.Keys(paths)) {
 			if len(paths[device]) > 1 {
-				all.add(warns, "they fail together, but count as separate disks; if a volume is not mounted, add it "+
+				all.add(Warn, "they fail together, but count as separate disks; if a volume is not mounted, add it "+
 					"at another path ('eggs disk add'), then drain and retire the surplus disks",
 					"disks %s of %s share device %s", strings.Join(paths[device], ", "), nodeName(n), device)
 			}

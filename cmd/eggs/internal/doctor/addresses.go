@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/wire"
 )
 
@@ -50,11 +51,11 @@ func (own clusterAddresses) excludes(addrs []string) bool {
 // resolveAddress returns what HOST[:PORT] stands for, or nothing if that is unknown. All IP addresses of this machine
 // become one, since a node may listen on all of them.
 func resolveAddress(addr string) (all []netip.AddrPort) {
-	var withPort addressesFlag
-	if withPort.Set(addr) != nil {
+	parsed := nodeaddr.Parse(addr)
+	if len(parsed) != 1 {
 		return nil
 	}
-	host, portText, _ := net.SplitHostPort(string(withPort))
+	host, portText, _ := net.SplitHostPort(parsed[0])
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil || port == 0 {
 		return nil

@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"cmp"
@@ -25,26 +25,26 @@ const (
 )
 
 // checkCluster checks the nodes' status reports.
-func checkCluster(ctx context.Context, c *client.Client) (all findings) {
+func (cfg Config) checkCluster(ctx context.Context, c *client.Client) (all findings) {
 	st, err := c.ClusterStatus(ctx)
 	if err != nil {
-		all.add(fails, "the log of the node that answers says what it waits for",
-			"the cluster does not report its status: %s", userMessage(err))
+		all.add(Fail, "the log of the node that answers says what it waits for",
+			"the cluster does not report its status: %s", cfg.ErrorText(err))
 		return all
 	}
 	for _, p := range st.Problems {
-		state := warns
+		state := Warn
 		if p.Unavailable {
-			state = fails
+			state = Fail
 		}
 		all.add(state, p.Doing, "%s", p.What)
 	}
 	if len(all) == 0 {
-		all.add(fine, "", "cluster %s is %s, and its %s answer from here", st.Cluster, st.Health,
+		all.add(OK, "", "cluster %s is %s, and its %s answer from here", st.Cluster, st.Health,
 			display.Count(len(st.Nodes), "node"))
 	}
 	return slices.Concat(all, checkAddresses(st.Nodes), checkGossip(st.Nodes, time.Now()), checkVersions(st),
-		checkSpace(st.Nodes), checkDevices(st.Nodes), checkClock(nodeClocks(ctx, c, st.Nodes)))
+		checkSpace(st.Nodes), checkDevices(st.Nodes), checkClock(cfg.nodeClocks(ctx, c, st.Nodes)))
 }
 
 func nodeName(n *wire.NodeStatus) string {
@@ -71,10 +71,10 @@ func checkAddresses(nodes []*wire.NodeStatus) (all findings) {
 		switch {
 		case !onlyHere(n):
 		case len(nodes) == 1:
-			all.add(fine, "before others join, start it with --listen or --advertise and an address that they reach",
+			all.add(OK, "before others join, start it with --listen or --advertise and an address that they reach",
 				"%s can only be reached from its own machine", nodeName(n))
 		default:
-			all.add(fails, "start it with --advertise HOST:PORT, an address that the others reach",
+			all.add(Fail, "start it with --advertise HOST:PORT, an address that the others reach",
 				"%s advertises a wildcard or loopback address, which other nodes cannot use", nodeName(n))
 		}
 	}
@@ -96,16 +96,16 @@ func checkGossip(nodes []*wire.NodeStatus, now time.Time) (all findings) {
 				continue
 			}
 			if pairs++; pairs <= 5 {
-				all.add(fails, "allow TCP and UDP between the two, in both directions",
+				all.add(Fail, "allow TCP and UDP between the two, in both directions",
 					"%s gets no gossip from %s, which is reachable from here", nodeName(n), nodeName(m))
 			}
 		}
 	}
 	if pairs > 5 {
-		all.add(fails, "", "the same applies to %s more", display.Count(pairs-5, "pair"))
+		all.add(Fail, "", "the same applies to %s more", display.Count(pairs-5, "pair"))
 	}
 	if pairs == 0 && !noUDP && len(nodes) > 1 {
-		all.add(fine, "", "all nodes can reach each other")
+		all.add(OK, "", "all nodes can reach each other")
 	}
 	return all
 }
@@ -118,14 +118,14 @@ func checkVersions(st *client.ClusterStatus) (all findings) {
 	}
 	protocol, next := membership.Protocol(st)
 	if len(nodes) == 1 && next == 0 {
-		all.add(fine, "", "all nodes have the same version, and speak protocol %d", protocol)
+		all.add(OK, "", "all nodes have the same version, and speak protocol %d", protocol)
 		return all
 	}
 	var each []string
 	for _, v := range slices.Sorted(maps.Keys(nodes)) {
 		each = append(each, fmt.Sprintf("%s on %s", v, display.Count(nodes[v], "node")))
 	}
-	all.add(warns, "upgrade the others, one after the other: 'eggs node list' shows which",
+	all.add(Warn, "upgrade the others, one after the other: 'eggs node list' shows which",
 		"the nodes have different versions: %s; the cluster speaks protocol %d", strings.Join(each, ", "), protocol)
 	return all
 }
@@ -142,13 +142,13 @@ func checkSpace(nodes []*wire.NodeStatus) (all findings) {
 			}
 		}
 		if full > 0 {
-			all.add(warns, "remove files and free their space with 'eggs gc --now', or add disks or nodes; "+
+			all.add(Warn, "remove files and free their space with 'eggs gc --now', or add disks or nodes; "+
 				"'eggs disk list' shows each", "%d of %s of %s are more than %.0f %% full", full,
 				display.Count(len(n.Disks), "disk"), nodeName(n), 100*nearFull)
 		}
 	}
 	if len(all) == 0 && disks > 0 {
-		all.add(fine, "", "no disk is more than %.0f %% full", 100*nearFull)
+		all.add(OK, "", "no disk is more than %.0f %% full", 100*nearFull)
 	}
 	return all
 }
@@ -160,8 +160,8 @@ type clockAnswer struct {
 }
 
 // nodeClocks asks the nodes for their clocks. The time of a group is no reference: it stays ahead after a clock was.
-func nodeClocks(ctx context.Context, c *client.Client, nodes []*wire.NodeStatus) (all []clockAnswer) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+func (cfg Config) nodeClocks(ctx context.Context, c *client.Client, nodes []*wire.NodeStatus) (all []clockAnswer) {
+	ctx, cancel := context.WithTimeout(ctx, cfg.StepTimeout)
 	defer cancel()
 	for _, n := range nodes {
 		m, err := c.CallNode(ctx, eggs.NodeID(n.Id), wire.MethodPing, &wire.Ping{},
@@ -190,11 +190,11 @@ func checkClock(nodes []clockAnswer) (all findings) {
 		if off < 0 {
 			side = "behind"
 		}
-		all.add(warns, "compare 'date' here and on the nodes, and set the clock that is wrong: chronyc makestep, or "+
+		all.add(Warn, "compare 'date' here and on the nodes, and set the clock that is wrong: chronyc makestep, or "+
 			"systemctl restart systemd-timesyncd", "the clock of this machine is %s %s the cluster's",
 			display.Duration(off.Abs()), side)
 		return all
 	}
-	all.add(fine, "", "the clock of this machine agrees with the cluster's")
+	all.add(OK, "", "the clock of this machine agrees with the cluster's")
 	return all
 }
