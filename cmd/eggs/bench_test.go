@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cmd/eggs/internal/load"
 	"eggsfs/internal/testing/require"
 )
 
 // runBench runs the command as a user would and returns its results by action.
-func runBench(t *testing.T, args ...string) (map[string]benchResult, error) {
+func runBench(t *testing.T, args ...string) (map[string]load.Result, error) {
 	t.Helper()
 	cmd := newRoot()
 	cmd.SetArgs(append([]string{"bench", "-o", "json"}, args...))
@@ -21,11 +22,11 @@ func runBench(t *testing.T, args ...string) (map[string]benchResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []benchResult
+	var all []load.Result
 	if err := json.Unmarshal([]byte(text), &all); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}
-	got := map[string]benchResult{}
+	got := map[string]load.Result{}
 	for _, b := range all {
 		got[b.Action] = b
 	}
