@@ -21,7 +21,7 @@ const backupStopTime = 2 * time.Second
 func (n *Node) openBackups() error {
 	if s := n.dir.Identity().Backup; s != nil {
 		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock.Now().Std() }, Temp: s.Dir}
-		n.backups = backup.NewScheduler(*s, source, n.dir.Identity().ClusterID(), n.id, n.events.add)
+		n.tasks.backups = backup.NewScheduler(*s, source, n.dir.Identity().ClusterID(), n.id, n.events.add)
 		remember := func(mountPoint string) error {
 			var stopped error
 			err := n.dir.Update(func(id *datadir.Identity) bool {
@@ -33,7 +33,7 @@ func (n *Node) openBackups() error {
 			})
 			return cmp.Or(stopped, err)
 		}
-		n.backups.CheckFolder = (&backupVolume{
+		n.tasks.backups.CheckFolder = (&backupVolume{
 			dir: s.Dir, data: n.cfg.Data, mountPoint: s.MountPoint, remember: remember, event: n.events.add,
 		}).check
 	}
@@ -43,7 +43,7 @@ func (n *Node) openBackups() error {
 // runBackups makes automatic backups from when the node is ready. It returns after ctx has ended even if the scheduler
 // hangs in a system call.
 func (n *Node) runBackups(ctx context.Context) {
-	if n.backups == nil {
+	if n.tasks.backups == nil {
 		return
 	}
 	select {
@@ -54,7 +54,7 @@ func (n *Node) runBackups(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		n.backups.Run(ctx)
+		n.tasks.backups.Run(ctx)
 	}()
 	<-ctx.Done()
 	select {
@@ -66,10 +66,10 @@ func (n *Node) runBackups(ctx context.Context) {
 
 // backupStatus returns nil if the node makes no automatic backups.
 func (n *Node) backupStatus() *wire.BackupStatus {
-	if n.backups == nil {
+	if n.tasks.backups == nil {
 		return nil
 	}
-	return n.backups.Status()
+	return n.tasks.backups.Status()
 }
 
 func (n *Node) measureBackups(to metrics.Sink) {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"eggsfs/internal/node/authz"
@@ -23,11 +22,8 @@ func (n *Node) listClients(context.Context, *wire.ListClients) (wire.Message, er
 func connectionOf(p wire.Peer) *wire.ClientConnection {
 	who := authz.PeerOf(p.Conn)
 	c := &wire.ClientConnection{
-		Address: p.Conn.RemoteAddr().String(), Software: p.Hello.Software, Process: p.Hello.Process,
+		Address: p.Conn.RemoteAddr().String(), Software: softwareOf(p.Hello), Process: p.Hello.Process,
 		Key: uint64(who.Key), KeyName: who.Name, Role: who.Role.String(), Since: p.Since.UnixNano(),
-	}
-	if c.Software == "" { // released clients send none
-		c.Software = fmt.Sprint("protocol ", p.Hello.MaxVersion)
 	}
 	for method, at := range p.LastRequests {
 		switch {

@@ -42,7 +42,7 @@ func checkClientList(t *testing.T, n *Node) {
 		c.MountPoint != "/mnt" || c.Version != eggs.BuildVersion || c.Since == 0 || c.LastRequest == 0 {
 		t.Errorf("got %+v", c)
 	}
-	if host := n.nodeStatus().Host; host != hostName() {
+	if host := n.NodeStatus().Host; host != hostName() {
 		t.Errorf("the node reports the host name %q", host)
 	}
 	mount.Close()

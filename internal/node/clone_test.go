@@ -159,15 +159,15 @@ func TestLaterCloneEnds(t *testing.T) {
 			c.run(c.clone)
 			c.net.Heal()
 			if byGossip {
-				c.original.suspects.announced(gossip.NodeInfo{Addr: c.clone.Addr()})
-				for _, addr := range c.original.suspects.addresses() {
-					c.original.probeClone(t.Context(), addr)
+				c.original.clones.suspects.announced(gossip.NodeInfo{Addr: c.clone.Addr()})
+				for _, addr := range c.original.clones.suspects.addresses() {
+					c.original.clones.probe(t.Context(), addr)
 				}
 			} else {
 				go c.clone.watchClones(t.Context())
 			}
 			wantCloneError(t, <-c.clone.failed, "also running at "+originalHost)
-			wait.Until(t, "the original reports the clone", func() bool { return c.original.cloneSeen.Load() != 0 })
+			wait.Until(t, "the original reports the clone", func() bool { return c.original.clones.seen.Load() != 0 })
 			if len(c.original.failed) > 0 {
 				t.Fatal("the original ends")
 			}
@@ -188,7 +188,7 @@ func TestOwnClientIsNoClone(t *testing.T) {
 		})
 		require.NoError(t, err)
 		conn.Close()
-		if n.probeClone(t.Context(), n.Addr()) || len(n.failed) > 0 {
+		if n.clones.probe(t.Context(), n.Addr()) || len(n.failed) > 0 {
 			t.Fatal("the node takes itself for a clone")
 		}
 	})
@@ -201,8 +201,8 @@ func TestEpochIgnoresSlowClock(t *testing.T) {
 	ahead := time.Now().Add(time.Hour).UnixNano()
 	edit(t, n, func(id *datadir.Identity) { id.Epoch = ahead })
 	require.NoError(t, n.beginEpoch())
-	if saved, err := datadir.Load(n.cfg.Data); err != nil || n.start <= ahead || saved.Epoch != n.start {
-		t.Errorf("start %d after epoch %d; saved %+v, %v", n.start, ahead, saved, err)
+	if saved, err := datadir.Load(n.cfg.Data); err != nil || n.clones.start <= ahead || saved.Epoch != n.clones.start {
+		t.Errorf("start %d after epoch %d; saved %+v, %v", n.clones.start, ahead, saved, err)
 	}
 }
 
@@ -264,7 +264,7 @@ func checkCopiedDisk(t *testing.T, remedy string) {
 		require.NoError(t, errors.Join(os.RemoveAll(path), os.Mkdir(path, 0o755)))
 	}
 	n = withDisks(t, cfg) // it hears from no peer
-	require.NoError(t, n.openLateDisks())
+	require.NoError(t, n.disks.openLate(t.Context()))
 	served := servedIDs(n)[1]
 	if remedy == "empty" {
 		if served == "" || served == copied {
@@ -275,7 +275,7 @@ func checkCopiedDisk(t *testing.T, remedy string) {
 	if served != "" {
 		t.Fatal("the copy is served")
 	}
-	_, err := n.attachDisk(datadir.Disk{Path: path, Added: true})
+	_, err := n.disks.attach(t.Context(), datadir.Disk{Path: path, Added: true})
 	require.NoError(t, err)
 	if d := n.dir.Identity().Disks[1]; servedIDs(n)[1] != copied || d != (datadir.Disk{Path: path, ID: copied}) {
 		t.Errorf("after it was added: %v, %+v", n.blocks.Disks()[1], d)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -62,79 +61,73 @@ func (s *suspects) announced(other gossip.NodeInfo) {
 	s.epoch.Store(max(s.epoch.Load(), other.Epoch))
 }
 
-// watchClones advances the epoch, and looks for a process with this node's id that was unreachable at the start, or
-// that started while this one was.
-func (n *Node) watchClones(ctx context.Context) {
-	probe, advance := time.NewTicker(probeEvery), time.NewTicker(epochEvery)
-	defer probe.Stop()
+// watch advances the epoch, and looks for a process with this node's id that was unreachable at the start, or
+// that started while this one was. announce has gossip send the epoch. rejoin is called after a clone has ended, to
+// replace what the cluster has heard from it.
+func (c *cloneDetector) watch(ctx context.Context, announce func(), rejoin func(context.Context)) {
+	search, advance := time.NewTicker(probeEvery), time.NewTicker(epochEvery)
+	defer search.Stop()
 	defer advance.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-advance.C:
-			n.announceEpoch()
-		case <-probe.C:
+			c.advanceEpoch()
+			announce()
+		case <-search.C:
 			found := false
-			for _, addr := range n.suspects.addresses() {
-				found = n.probeClone(ctx, addr) || found
+			for _, addr := range c.suspects.addresses() {
+				found = c.probe(ctx, addr) || found
 			}
-			if !found && n.cloneSeen.Swap(0) != 0 {
-				n.reclaimIdentity(ctx)
+			if !found && c.seen.Swap(0) != 0 {
+				c.advanceEpoch()
+				announce()
+				rejoin(ctx)
 			}
 		}
 	}
 }
 
-func (n *Node) announceEpoch() {
-	if _, err := n.dir.AdvanceEpoch(n.suspects.epoch.Load()); err != nil {
-		n.log.Warn("cannot advance the epoch of the data folder", "err", err)
+// advanceEpoch raises the epoch above all that were announced with this node's id.
+func (c *cloneDetector) advanceEpoch() {
+	if _, err := c.dir.AdvanceEpoch(c.suspects.epoch.Load()); err != nil {
+		c.log.Warn("cannot advance the epoch of the data folder", "err", err)
 	}
-	n.gossip.Update()
 }
 
-// reclaimIdentity replaces what the cluster has heard from a clone that has ended: its epoch and its address.
-func (n *Node) reclaimIdentity(ctx context.Context) {
-	n.announceEpoch()
-	n.joinGossip(ctx)
-	n.enrolAgain()
-}
-
-// probeClone reports whether another process with this node's id answers at addr. The hellos tell each of the two about
+// probe reports whether another process with this node's id answers at addr. The hellos tell each of the two about
 // the other.
-func (n *Node) probeClone(ctx context.Context, addr string) bool {
+func (c *cloneDetector) probe(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := wire.Dial(ctx, wire.DialConfig{
-		Addr: addr, Hello: n.hello(),
-		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNRPC) },
-	})
+	conn, err := c.dial(ctx, addr)
 	if err != nil {
 		if kind := eggs.KindOf(err); kind == eggs.WrongCluster || kind == eggs.Permission {
-			n.suspects.remove(addr)
+			c.suspects.remove(addr)
 		}
 		return false
 	}
 	defer conn.Close()
-	if !n.meetClone(conn.Peer(), addr) {
-		n.suspects.remove(addr)
+	if !c.meet(conn.Peer(), addr) {
+		c.suspects.remove(addr)
 		return false
 	}
 	return true
 }
 
-// meetClone reports whether a peer is another process with this node's id, and ends this one if it started later. A
+// meet reports whether a peer is another process with this node's id, and ends this one if it started later. A
 // released binary has no start and can't be made to end, so it counts as the earlier one.
-func (n *Node) meetClone(peer *wire.Hello, where string) bool {
-	if peer.Node != uint64(n.id) || peer.Start == n.start {
+func (c *cloneDetector) meet(peer *wire.Hello, where string) bool {
+	if peer.Node != uint64(c.id) || peer.Start == c.start {
 		return false
 	}
-	if peer.Start < n.start {
-		n.fail(n.cloneError("node %s is also running at %s, and started there first, so this process is a clone of "+
+	if peer.Start < c.start {
+		c.fail(c.cloneError("node %s is also running at %s, and started there first, so this process is a clone of "+
 			"it and ends; blocks written to its disks are missing now: keep them, and run 'eggs scrub /' "+
-			"(runbook: clones)", n.id, where))
-	} else if n.cloneSeen.Swap(peer.Start) != peer.Start {
-		n.events.add("error", fmt.Sprintf("a clone of this node has been running at %s, and is ending; "+
+			"(runbook: clones)", c.id, where))
+	} else if c.seen.Swap(peer.Start) != peer.Start {
+		c.event("error", fmt.Sprintf("a clone of this node has been running at %s, and is ending; "+
 			"run 'eggs scrub /' to rebuild the blocks that were written to its disks", where))
 	}
 	return true

@@ -13,30 +13,10 @@ import (
 	"eggsfs/wire"
 )
 
-// clusterView is what one node knows about the members and their disks.
-type clusterView struct {
-	members []*wire.MemberStatus
-	facts   *wire.Facts
-}
-
-// addressOf returns the last known address of a node, or "".
-func (v *clusterView) addressOf(node eggs.NodeID) string {
-	return cmp.Or(v.member(node).GetAddress(), clusterfacts.Node(v.facts, node).GetAddress())
-}
-
-func (v *clusterView) member(node eggs.NodeID) *wire.MemberStatus {
-	for _, m := range v.members {
-		if m.Id == uint64(node) {
-			return m
-		}
-	}
-	return nil
-}
-
 // ownView returns the view of this node, which is running.
-func (n *Node) ownView() *clusterView {
-	v := &clusterView{facts: n.router.Facts()}
-	for _, nv := range n.gossip.View().Nodes {
+func (s *diskSet) ownView() *clusterView {
+	v := &clusterView{facts: s.facts()}
+	for _, nv := range s.gossip.View().Nodes {
 		v.members = append(v.members, &wire.MemberStatus{Id: uint64(nv.ID), Address: nv.Addr})
 	}
 	return v
@@ -44,7 +24,7 @@ func (n *Node) ownView() *clusterView {
 
 // findCopies returns, by path, why found disks must not be served: the node that they are recorded for serves them
 // right now. If it does not, the disk has moved here. view may be nil.
-func (n *Node) findCopies(view *clusterView, found map[string]string) map[string]error {
+func (s *diskSet) findCopies(ctx context.Context, view *clusterView, found map[string]string) map[string]error {
 	copies := map[string]error{}
 	if view == nil {
 		return copies
@@ -53,16 +33,16 @@ func (n *Node) findCopies(view *clusterView, found map[string]string) map[string
 	for path, text := range found {
 		id, _ := eggs.ParseNodeID(text)
 		f := clusterfacts.Disk(view.facts, uint64(id))
-		if f == nil || f.Node == uint64(n.id) {
+		if f == nil || f.Node == uint64(s.id) {
 			continue
 		}
 		owner, ok := asked[f.Node]
 		addr := view.addressOf(eggs.NodeID(f.Node))
-		if !ok && addr != "" && !n.dir.Identity().IsOwnAddress(n.ctx, addr) {
-			owner = n.askStatus(n.ctx, addr)
+		if !ok && addr != "" && !s.dir.Identity().IsOwnAddress(ctx, addr) {
+			owner = s.peers.askStatus(ctx, addr)
 			asked[f.Node] = owner
 		}
-		if d := servedDisk(owner, f.Id); d != nil && owner.Id != uint64(n.id) {
+		if d := servedDisk(owner, f.Id); d != nil && owner.Id != uint64(s.id) {
 			copies[path] = copyError(owner, d)
 		}
 	}
@@ -84,12 +64,12 @@ func copyError(owner *wire.NodeStatus, d *wire.DiskStatus) error {
 		display.ShortID(owner.Id), owner.Address, d.Path)
 }
 
-// resolveDiskConflicts handles disks that another node serves too, because it opened a copy while this node was
+// resolveConflicts handles disks that another node serves too, because it opened a copy while this node was
 // unreachable, or the reverse. The node that opened the disk later withdraws it, and the other one records it as its
 // own again. reported has the disks whose conflict was logged.
-func (n *Node) resolveDiskConflicts(ctx context.Context, reported map[uint64]bool) {
-	view, facts := n.gossip.View(), n.router.Facts()
-	self, ok := view.Node(n.id)
+func (s *diskSet) resolveConflicts(ctx context.Context, reported map[uint64]bool) {
+	view, facts := s.gossip.View(), s.facts()
+	self, ok := view.Node(s.id)
 	if !ok {
 		return
 	}
@@ -100,34 +80,34 @@ func (n *Node) resolveDiskConflicts(ctx context.Context, reported map[uint64]boo
 	isMine := func(d gossip.DiskInfo) bool { return mine[d.ID] }
 	contested := false
 	for _, nv := range view.Nodes {
-		if nv.ID != n.id && nv.State == gossip.Alive && slices.ContainsFunc(nv.Disks, isMine) {
+		if nv.ID != s.id && nv.State == gossip.Alive && slices.ContainsFunc(nv.Disks, isMine) {
 			contested = true
-			n.yieldDisks(n.askStatus(ctx, nv.Addr), reported)
+			s.yield(s.peers.askStatus(ctx, nv.Addr), reported)
 		}
 	}
 	if !contested && slices.ContainsFunc(facts.GetDisks(), func(f *wire.DiskFact) bool {
-		return mine[eggs.DiskID(f.Id)] && !f.Retired && f.Node != uint64(n.id)
+		return mine[eggs.DiskID(f.Id)] && !f.Retired && f.Node != uint64(s.id)
 	}) {
-		n.enrolAgain()
+		s.enrolment.request()
 	}
 }
 
-// yieldDisks withdraws the disks that another node, which may be nil, has served for longer.
-func (n *Node) yieldDisks(other *wire.NodeStatus, reported map[uint64]bool) {
-	for _, d := range n.blocks.Disks() {
+// yield withdraws the disks that another node, which may be nil, has served for longer.
+func (s *diskSet) yield(other *wire.NodeStatus, reported map[uint64]bool) {
+	for _, d := range s.blocks.Disks() {
 		theirs := servedDisk(other, d.Id)
-		if theirs == nil || d.Error != "" || other.Id == uint64(n.id) {
+		if theirs == nil || d.Error != "" || other.Id == uint64(s.id) {
 			continue
 		}
-		opened := cmp.Or(theirs.Opened, other.Started) // released nodes open their disks only when they start
-		order := cmp.Or(cmp.Compare(d.Opened, opened), cmp.Compare(uint64(n.id), other.Id))
+		opened := diskOpened(other, theirs)
+		order := cmp.Or(cmp.Compare(d.Opened, opened), cmp.Compare(uint64(s.id), other.Id))
 		switch {
 		case order > 0:
-			n.blocks.Withdraw(eggs.DiskID(d.Id), copyError(other, theirs))
-			n.gossip.Update()
+			s.blocks.Withdraw(eggs.DiskID(d.Id), copyError(other, theirs))
+			s.gossip.Update()
 		case !reported[d.Id]:
 			reported[d.Id] = true
-			n.events.add("error", fmt.Sprintf("node %s at %s has opened a copy of disk %s (%s); once it has stopped "+
+			s.event("error", fmt.Sprintf("node %s at %s has opened a copy of disk %s (%s); once it has stopped "+
 				"serving the copy, run 'eggs scrub /' to rebuild the blocks that were written there",
 				display.ShortID(other.Id), other.Address, eggs.DiskID(d.Id), d.Path))
 		}

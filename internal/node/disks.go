@@ -3,15 +3,15 @@ package node
 import (
 	"context"
 	"fmt"
-	"net"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"eggsfs/blockd"
-	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/display"
-	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/gossip"
+	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/wire"
 )
@@ -19,63 +19,75 @@ import (
 // watchDisksEvery is how soon a disk that is mounted late is opened, and a copy of a disk is noticed.
 const watchDisksEvery = 2 * time.Second
 
-// findDisks records which disk is at which path, and which of them another node serves.
-func (n *Node) findDisks() error {
-	id := n.dir.Identity()
+// diskSet decides which of the configured paths this node serves: at the start, when a disk appears later, and when
+// another node serves a copy of one.
+type diskSet struct {
+	id        eggs.NodeID
+	dir       *datadir.Dir
+	peers     *peers
+	enrolment *enrolment
+	log       *slog.Logger
+	event     func(level, text string)
+
+	blocks *blockd.Server // set by open
+
+	// Set when gossip is open. find and open come before that.
+	gossip *gossip.Gossip
+	facts  func() *wire.Facts
+
+	mu     sync.Mutex       // held while disks are opened after the start; guards copies
+	copies map[string]error // by path: disks that another node serves
+}
+
+// find records which disk is at which path, and which of them another node serves.
+func (s *diskSet) find(ctx context.Context) error {
+	id := s.dir.Identity()
 	found := id.ReadDiskIDs(id.DiskPaths())
-	if n.peerView == nil && !id.LogExists && len(found) > 0 {
-		n.peerView = n.askPeers()
+	view := s.peers.atStart
+	if view == nil && !id.LogExists && len(found) > 0 {
+		view = s.peers.askView(ctx)
 	}
-	n.copies = n.findCopies(n.peerView, found)
-	n.peerView = nil
+	s.copies = s.findCopies(ctx, view, found)
+	s.peers.atStart = nil
 	for _, d := range id.Disks {
-		if err := n.copies[d.Path]; err != nil && !id.LogExists {
+		if err := s.copies[d.Path]; err != nil && !id.LogExists {
 			return &eggs.Error{Op: "node.Start", Name: d.Path, Kind: eggs.InUse, Err: &CloneError{fmt.Sprintf(
 				"%v; a new node needs disks of its own", err)}}
 		}
 	}
-	return n.dir.Update(func(id *datadir.Identity) bool {
-		changed := id.ExcludeCopies(found, n.copies)
-		changed = id.MatchDisks(found, n.events.add) || changed
-		id.ReplaceRetiredDisks(n.events.add)
+	return s.dir.Update(func(id *datadir.Identity) bool {
+		changed := id.ExcludeCopies(found, s.copies)
+		changed = id.MatchDisks(found, s.event) || changed
+		id.ReplaceRetiredDisks(s.event)
 		return changed
 	})
 }
 
-// diskConfig returns how to open a disk.
-func (n *Node) diskConfig(d datadir.Disk) blockd.DiskConfig {
+// configOf returns how to open a disk.
+func (s *diskSet) configOf(d datadir.Disk) blockd.DiskConfig {
 	c := blockd.DiskConfig{
-		Path: d.Path, Class: d.Class, Device: datadir.DeviceOf(n.cfg.Data, d.Path), Refuse: n.copies[d.Path],
+		Path: d.Path, Class: d.Class, Device: datadir.DeviceOf(s.dir.Path(), d.Path), Refuse: s.copies[d.Path],
 	}
 	if c.Refuse == nil {
 		want, _ := eggs.ParseNodeID(d.ID)
-		c.Want, c.Refuse = eggs.DiskID(want), d.Refusal(n.cfg.Data)
+		c.Want, c.Refuse = eggs.DiskID(want), d.Refusal(s.dir.Path())
 	}
 	return c
 }
 
-// openDisks opens the block services. A disk that fails is shown in the status, and the others serve.
-func (n *Node) openDisks() error {
-	conf := blockd.Config{
-		Auth: n.key.Blocks(), Node: n.id, Cluster: n.dir.Identity().ClusterID(), Reserve: n.cfg.Reserve,
-		Adopt: n.diskAdopter(), Ancestor: n.dir.Identity().Lineage.First(),
-		RepairRate: n.cfg.RepairRate, Scrub: scrubConfig(n),
-		// Below this version a node may go back to a binary that refuses disks with segments.
-		Segments: func() bool { return n.writes() >= wire.SmallFilesVersion && !n.cfg.TestBlockFiles },
-		Logger:   n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },
+// open opens the block services of all configured disks, with the other settings of conf.
+func (s *diskSet) open(conf blockd.Config) (_ *blockd.Server, err error) {
+	for _, d := range s.dir.Identity().Disks {
+		conf.Disks = append(conf.Disks, s.configOf(d))
 	}
-	for _, d := range n.dir.Identity().Disks {
-		conf.Disks = append(conf.Disks, n.diskConfig(d))
-	}
-	blocks, err := blockd.Open(conf)
-	n.blocks = blocks
-	return err
+	s.blocks, err = blockd.Open(conf)
+	return s.blocks, err
 }
 
 // rememberIDs writes the ids of newly formatted disks into the identity.
-func (n *Node) rememberIDs() error {
-	served := n.blocks.Disks()
-	return n.dir.Update(func(id *datadir.Identity) (changed bool) {
+func (s *diskSet) rememberIDs() error {
+	served := s.blocks.Disks()
+	return s.dir.Update(func(id *datadir.Identity) (changed bool) {
 		for _, st := range served {
 			i := slices.IndexFunc(id.Disks, func(d datadir.Disk) bool { return d.Path == st.Path })
 			if i >= 0 && id.Disks[i].ID == "" && st.Id != 0 && st.Error == "" {
@@ -86,9 +98,9 @@ func (n *Node) rememberIDs() error {
 	})
 }
 
-// watchDisks opens disks that appear after the start, divides the space of shared file systems, and resolves conflicts
+// watch opens disks that appear after the start, divides the space of shared file systems, and resolves conflicts
 // about a disk with other nodes.
-func (n *Node) watchDisks(ctx context.Context) {
+func (s *diskSet) watch(ctx context.Context) {
 	tick := time.NewTicker(watchDisksEvery)
 	defer tick.Stop()
 	reported := map[uint64]bool{}
@@ -98,50 +110,50 @@ func (n *Node) watchDisks(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if err := n.openLateDisks(); err != nil {
-			n.log.Warn("cannot record a disk that appeared", "err", err)
+		if err := s.openLate(ctx); err != nil {
+			s.log.Warn("cannot record a disk that appeared", "err", err)
 		}
-		shareSpace(n.blocks, n.id, n.gossip.View(), n.router.Facts())
-		n.resolveDiskConflicts(ctx, reported)
+		shareSpace(s.blocks, s.id, s.gossip.View(), s.facts())
+		s.resolveConflicts(ctx, reported)
 	}
 }
 
-// openLateDisks tries again to open the configured disks that could not be opened so far. It leaves copies alone, which
+// openLate tries again to open the configured disks that could not be opened so far. It leaves copies alone, which
 // must not replace their originals just because those are down.
-func (n *Node) openLateDisks() error {
-	n.disksMu.Lock()
-	defer n.disksMu.Unlock()
-	paths := slices.DeleteFunc(n.blocks.Unopened(), func(path string) bool { return n.copies[path] != nil })
+func (s *diskSet) openLate(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	paths := slices.DeleteFunc(s.blocks.Unopened(), func(path string) bool { return s.copies[path] != nil })
 	if len(paths) == 0 {
 		return nil
 	}
-	disks, err := n.identifyDisks(paths)
+	disks, err := s.identify(ctx, paths)
 	if err != nil {
 		return err
 	}
 	for _, d := range disks {
-		if id, err := n.blocks.Attach(n.diskConfig(d)); err == nil { // the status shows the error
-			n.announceDisk(id, d.Path)
+		if id, err := s.blocks.Attach(s.configOf(d)); err == nil { // the status shows the error
+			s.announce(id, d.Path)
 		}
 	}
-	return n.rememberIDs()
+	return s.rememberIDs()
 }
 
-// identifyDisks is findDisks for some unopened paths of a running node. It returns their records. n.disksMu is held.
-func (n *Node) identifyDisks(paths []string) (disks []datadir.Disk, err error) {
-	found := n.dir.Identity().ReadDiskIDs(paths)
-	for path, why := range n.findCopies(n.ownView(), found) {
-		n.copies[path] = why
-		n.events.add("error", fmt.Sprintf("disk at %s is not served: %v", path, why))
+// identify is find for some unopened paths of a running node. It returns their records. s.mu is held.
+func (s *diskSet) identify(ctx context.Context, paths []string) (disks []datadir.Disk, err error) {
+	found := s.dir.Identity().ReadDiskIDs(paths)
+	for path, why := range s.findCopies(ctx, s.ownView(), found) {
+		s.copies[path] = why
+		s.event("error", fmt.Sprintf("disk at %s is not served: %v", path, why))
 	}
-	err = n.dir.Update(func(id *datadir.Identity) bool {
-		changed := id.ExcludeCopies(found, n.copies)
+	err = s.dir.Update(func(id *datadir.Identity) bool {
+		changed := id.ExcludeCopies(found, s.copies)
 		for _, d := range id.Disks {
 			if !slices.Contains(paths, d.Path) {
 				found[d.Path] = d.ID
 			}
 		}
-		changed = id.MatchDisks(found, n.events.add) || changed
+		changed = id.MatchDisks(found, s.event) || changed
 		for _, d := range id.Disks {
 			if slices.Contains(paths, d.Path) {
 				disks = append(disks, d)
@@ -152,38 +164,68 @@ func (n *Node) identifyDisks(paths []string) (disks []datadir.Disk, err error) {
 	return disks, err
 }
 
-// announceDisk tells the cluster about a disk that was opened after the start.
-func (n *Node) announceDisk(id eggs.DiskID, path string) {
-	n.events.add("info", fmt.Sprintf("disk %s at %s is now served", id, path))
-	n.gossip.Update()
-	n.enrolAgain()
+// announce tells the cluster about a disk that was opened after the start.
+func (s *diskSet) announce(id eggs.DiskID, path string) {
+	s.event("info", fmt.Sprintf("disk %s at %s is now served", id, path))
+	s.gossip.Update()
+	s.enrolment.request()
 }
 
-// readOnlyProblems reports the read-only disks that are not retired.
-func readOnlyProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
-	for _, d := range st.Disks {
-		if d.ReadOnly == "" || d.Error != "" || clusterfacts.Disk(st.Facts, d.Id).GetRetired() {
-			continue
-		}
-		id, why := display.ShortID(d.Id), client.PlainCause(d.ReadOnly)
-		all = append(all, &wire.Problem{
-			What: fmt.Sprintf("disk %s (%s) of node %s is read-only: %s", d.Path, id, me, why),
-			Doing: "its blocks are still read, but it takes no new ones and erases none; repair it and restart the " +
-				"node, or run 'eggs disk drain " + id + "' and then 'eggs disk retire " + id + "'",
-		})
+// attach opens a disk at a new path, or at a configured path that could not be opened so far, and remembers it.
+func (s *diskSet) attach(ctx context.Context, d datadir.Disk) (eggs.DiskID, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d, err := s.recordOfAdded(d)
+	if err != nil {
+		return 0, err
 	}
-	return all
+	found := s.dir.Identity().ReadDiskIDs([]string{d.Path})
+	if err := s.findCopies(ctx, s.ownView(), found)[d.Path]; err != nil {
+		return 0, addDiskError(d.Path, eggs.InUse, err.Error())
+	}
+	delete(s.copies, d.Path)
+	wanted := d
+	if wanted.Copy = ""; d.Copy != "" && found[d.Path] == d.Copy { // the operator puts it in place of its original
+		wanted.ID = d.Copy
+	}
+	id, err := s.blocks.Attach(s.configOf(wanted))
+	if err != nil {
+		return 0, err
+	}
+	d.Copy = ""
+	if err := s.dir.Update(func(record *datadir.Identity) bool {
+		if i := slices.IndexFunc(record.Disks, func(x datadir.Disk) bool { return x.Path == d.Path }); i >= 0 {
+			record.Disks[i] = d
+		} else {
+			record.Disks = append(record.Disks, d)
+		}
+		record.MatchDisks(map[string]string{d.Path: id.String()}, s.event)
+		return true
+	}); err != nil {
+		s.blocks.Withdraw(id, err) // it must get no blocks, since the next start would not know it
+		return 0, err
+	}
+	return id, nil
 }
 
-// inodeProblems reports the disks that have no free inodes, for which 'df' still shows free space.
-func inodeProblems(me string, disks []*wire.DiskStatus) (all []*wire.Problem) {
-	for _, d := range disks {
-		if d.NoInodes {
-			all = append(all, &wire.Problem{
-				What:  fmt.Sprintf("disk %s of node %s is full: its file system has no free inodes", d.Path, me),
-				Doing: "each large block needs an inode ('df -i'); enlarge the file system, remove files, or add disks",
-			})
+// recordOfAdded returns the record with which to open an added disk. A path that expects a disk keeps expecting it,
+// unless that disk is retired.
+func (s *diskSet) recordOfAdded(d datadir.Disk) (datadir.Disk, error) {
+	disks := s.dir.Identity().Disks
+	i := slices.IndexFunc(disks, func(x datadir.Disk) bool { return x.Path == d.Path })
+	if i < 0 {
+		if len(disks) >= config.MaxBlockServices {
+			return d, addDiskError(d.Path, eggs.TooLarge,
+				fmt.Sprintf("a node has at most %d disks", config.MaxBlockServices))
 		}
+		return d, nil
 	}
-	return all
+	known := disks[i]
+	if d.Class != eggs.ClassAny && d.Class != known.Class {
+		return d, addDiskError(d.Path, eggs.Conflict, "the node has this path with another class; change its settings")
+	}
+	if known.Retired || known.Vacated {
+		known.ID, known.Retired, known.Vacated = "", false, false
+	}
+	return known, nil
 }

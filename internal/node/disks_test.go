@@ -23,9 +23,8 @@ func withDisks(t *testing.T, cfg Config) *Node {
 	t.Helper()
 	n, err := openDataDir(t, cfg)
 	require.NoError(t, err)
-	n.replicas = newReplicas()
-	n.replicas.host, n.router = &raftgroup.Host{}, newRouter(n)
-	require.NoError(t, errors.Join(n.findDisks(), n.openDisks(), n.rememberIDs()))
+	n.replicas.host, n.router = &raftgroup.Host{}, newRouter(0, n.replicas.cdcState, nil)
+	require.NoError(t, errors.Join(n.findDisks(), n.openDisks(), n.disks.rememberIDs()))
 	t.Cleanup(n.blocks.Close)
 	udp, err := n.cfg.Network.ListenPacket(n.Addr())
 	require.NoError(t, err)
@@ -35,6 +34,7 @@ func withDisks(t *testing.T, cfg Config) *Node {
 		Dial: n.cfg.Network.Dial, Self: n.nodeInfo,
 	})
 	require.NoError(t, err)
+	n.disks.gossip, n.disks.facts = n.gossip, n.router.Facts
 	t.Cleanup(n.gossip.Close)
 	return n
 }
@@ -58,17 +58,17 @@ func TestDisksAppearLater(t *testing.T) {
 	known := usedDataDir(t, cfg).dir.Identity().Disks
 	require.NoError(t, os.Rename(dir+"/mnt", dir+"/away"))
 	n := withDisks(t, cfg)
-	require.NoError(t, n.openLateDisks())
+	require.NoError(t, n.disks.openLate(t.Context()))
 	if got := servedIDs(n); !slices.Equal(got, []string{"", ""}) || !missingFile(dir+"/mnt") {
 		t.Fatalf("served %q", got)
 	}
 	require.NoError(t, errors.Join(os.MkdirAll(dir+"/mnt/a", 0o755), os.Rename(dir+"/away/a", dir+"/mnt/b")))
-	require.NoError(t, n.openLateDisks())
+	require.NoError(t, n.disks.openLate(t.Context()))
 	if got := servedIDs(n); !slices.Equal(got, []string{"", known[0].ID}) || !missingFile(dir+"/mnt/a/identity") {
 		t.Fatalf("served %q; the empty mount point must stay empty", got)
 	}
 	require.NoError(t, errors.Join(os.Remove(dir+"/mnt/a"), os.Rename(dir+"/away/b", dir+"/mnt/a")))
-	require.NoError(t, n.openLateDisks())
+	require.NoError(t, n.disks.openLate(t.Context()))
 	if got := servedIDs(n); !slices.Equal(got, []string{known[1].ID, known[0].ID}) {
 		t.Fatalf("served %q", got)
 	}
@@ -87,11 +87,11 @@ func TestAddedDiskIsRemembered(t *testing.T) {
 		"/a": eggs.Exist, "/foreign": eggs.WrongCluster, "/copy": eggs.Conflict, "/typo/b": eggs.Invalid,
 		"/data": eggs.Conflict,
 	} {
-		if _, err := n.attachDisk(datadir.Disk{Path: dir + path, Added: true}); eggs.KindOf(err) != want {
+		if _, err := n.disks.attach(t.Context(), datadir.Disk{Path: dir + path, Added: true}); eggs.KindOf(err) != want {
 			t.Errorf("%s: %v, want %v", path, err, want)
 		}
 	}
-	added, err := n.attachDisk(datadir.Disk{Path: dir + "/b", Added: true})
+	added, err := n.disks.attach(t.Context(), datadir.Disk{Path: dir + "/b", Added: true})
 	require.NoError(t, err)
 	before := servedIDs(n)
 	if len(before) != 2 || before[1] != added.String() {
@@ -107,10 +107,10 @@ func TestAddedDiskIsRemembered(t *testing.T) {
 func TestLaterCopyOfDiskIsWithdrawn(t *testing.T) {
 	n := withDisks(t, Config{Data: t.TempDir(), BlockServices: 2})
 	mine := n.blocks.Disks()
-	n.yieldDisks(&wire.NodeStatus{Id: 1, Address: "other:1", Disks: []*wire.DiskStatus{
+	n.disks.yield(&wire.NodeStatus{Id: 1, Address: "other:1", Disks: []*wire.DiskStatus{
 		{Id: mine[0].Id, Opened: mine[0].Opened + 1}, {Id: mine[1].Id, Opened: mine[1].Opened - 1},
 	}}, map[uint64]bool{})
-	require.NoError(t, n.openLateDisks())
+	require.NoError(t, n.disks.openLate(t.Context()))
 	now := n.blocks.Disks()
 	if now[0].Error != "" || now[1].Id != 0 || !strings.Contains(now[1].Error, "other:1") {
 		t.Errorf("disks: %v", now)

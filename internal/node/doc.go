@@ -1,26 +1,32 @@
-// Package node is one server process. It is the only package that knows all the others: it checks the configuration,
-// starts the parts in order (see Start), implements the small interfaces that they declare, and stops them in the
-// reverse order.
+// Package node is one server process. It is the only package that knows all subsystems: [Node] starts the parts in
+// order (see Start), gives each what it needs of the others, dispatches requests to them (rpc.go), and stops them
+// in the reverse order. Other packages decide about files, blocks and groups.
 //
-// Other packages decide about files, blocks and groups. What this one decides for the cluster is where things are:
+// # Parts
 //
-//	placer.go  executes the replica plan of package placement, on the CDC leader
-//	hosting.go when a node may start or delete a replica
-//	retire.go  when a silent disk is given up
+// Packages below this one know nothing of Node:
 //
-// # The data directory
+//	config   the settings, with their defaults and limits
+//	datadir  the data directory: its lock, node.json, which disk is at which path
+//	probe    who is at an address, before the node has routes
+//	clock    the time that is written into entries; detects wrong clocks
+//	placer   on the coordinator's leader: moves replicas, retires silent disks
+//	views    pins and streams whole groups, for checks and backups
+//	restore  makes a data directory from a backup, and the reverse
+//	authz    checks requests against the role of the caller's key
+//	web      the status page and the metrics
 //
-//	lock           held (flock) while a process uses the directory
-//	node.json      who this node is: cluster, node id, addresses, disks, groups
-//	cluster.key    the cluster's key, made by the first node
-//	raft.log       the shared Raft log of all groups
-//	raft.log.journal/  what was committed to it and is not in it yet
-//	raft.log.archive/  what was truncated from it while a replica lacks it
-//	state/         the Pebble store of all groups
-//	blocks/00 …    simulated disks, unless --disk names real ones
+// Types in this package own one responsibility each, with its lock:
 //
-// The directory may be moved (data_dir_move.go), and disks are recognised by their identity at any configured path
-// (disk_match.go).
+//	replicas       the hosted shards and coordinator; hosting.go says when one may be started or deleted
+//	diskSet        which disks are served
+//	router         the routes and the facts
+//	enrolment      this node's record in the facts
+//	keyList        which restricted keys are valid; keyRotation replaces the cluster's key
+//	cloneDetector  other processes with this node's id
+//
+// upkeep.go and backups.go start the background maintenance. compat.go has the fallbacks for older clusters, and
+// commands.go the entry points that need no running node.
 //
 // # Copies
 //
@@ -30,10 +36,4 @@
 // (clone.go). Two processes that could not reach each other meet later through gossip or the former address, and the
 // one that started at the later epoch ends (clone_watch.go). A disk that two nodes have stays with the node that opened
 // it first (disk_copies.go).
-//
-// # Restores
-//
-// A restore makes a cluster with a new id (restore.go). Its nodes know its ancestors (lineage.go), and adopt their
-// disks once those clusters are silent (adopt.go). A drill is a restore without disks or peers (drill.go). export.go
-// makes a backup of a stopped node's directory, and backups.go runs the automatic ones.
 package node

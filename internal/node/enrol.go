@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,23 +21,32 @@ const enrolRetry = 200 * time.Millisecond
 // enrolAtOnce is how many disks are recorded at the same time. Each costs a commit.
 const enrolAtOnce = 32
 
-// stayEnrolled enrols this node, and again after each call of enrolAgain.
+// enrolment is the state of this node's record in the facts. It is safe for concurrent use.
+type enrolment struct {
+	done    atomic.Bool            // the node was recorded at least once since it started
+	refused atomic.Pointer[string] // why the last attempt failed
+	due     chan struct{}          // holds a token when the node must be recorded again
+}
+
+func newEnrolment() *enrolment { return &enrolment{due: make(chan struct{}, 1)} }
+
+// request has the node's address and disks recorded again, in the background.
+func (e *enrolment) request() {
+	select {
+	case e.due <- struct{}{}:
+	default: // an enrolment is due already
+	}
+}
+
+// stayEnrolled enrols this node, and again after each request.
 func (n *Node) stayEnrolled(ctx context.Context) {
 	for {
 		n.enrol(ctx)
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.reenrol:
+		case <-n.enrolment.due:
 		}
-	}
-}
-
-// enrolAgain has the node's address and disks recorded again, in the background.
-func (n *Node) enrolAgain() {
-	select {
-	case n.reenrol <- struct{}{}:
-	default: // an enrolment is due already
 	}
 }
 
@@ -58,8 +68,8 @@ func (n *Node) enrol(ctx context.Context) {
 		err := n.tryEnrol(ctx)
 		if err == nil {
 			n.rememberRecorded()
-			n.enrolled.Store(true)
-			n.refused.Store(nil)
+			n.enrolment.done.Store(true)
+			n.enrolment.refused.Store(nil)
 			return
 		}
 		if ctx.Err() != nil {
@@ -69,7 +79,7 @@ func (n *Node) enrol(ctx context.Context) {
 			n.fail(err)
 		}
 		why := err.Error()
-		n.refused.Store(&why)
+		n.enrolment.refused.Store(&why)
 		n.log.Debug("not recorded as a member yet", "err", err)
 		select {
 		case <-ctx.Done():

@@ -54,10 +54,10 @@ func TestDroppedCoordinator(t *testing.T) {
 	n := startNode(t, Config{BlockServices: -1})
 	keyFor(t, n, auth.Client, "mount")
 	who := auth.Identity{Role: auth.Client, Key: auth.KeyID(n.replicas.cdcState.Keys()[0].Id), Name: "mount"}
-	require.NoError(t, (&keyList{n: n}).admit(who))
+	require.NoError(t, n.newKeyList().admit(who))
 	before := n.router.Facts().Version
 	require.NoError(t, n.replicas.drop(eggs.CDCGroup))
-	if err := (&keyList{n: n}).admit(who); eggs.KindOf(err) != eggs.Unavailable {
+	if err := n.newKeyList().admit(who); eggs.KindOf(err) != eggs.Unavailable {
 		t.Errorf("no coordinator can confirm the key: %v", err)
 	}
 	if now := n.router.Facts().Version; now < before {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -126,11 +125,7 @@ func (n *Node) sameCluster() error {
 func (n *Node) askCluster(ctx context.Context, addr string) (eggs.ClusterID, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := wire.Dial(ctx, wire.DialConfig{
-		Addr:  addr,
-		Dial:  func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNRPC) },
-		Hello: n.hello(),
-	})
+	conn, err := n.dialRPC(ctx, addr)
 	if err != nil {
 		return 0, err
 	}
@@ -144,7 +139,7 @@ func (n *Node) askCluster(ctx context.Context, addr string) (eggs.ClusterID, err
 
 func (n *Node) hello() *wire.Hello {
 	h := wire.NewHello(n.dir.Identity().ClusterID(), n.id, eggs.BuildVersion)
-	h.Start = n.start
+	h.Start = n.clones.start
 	return h
 }
 

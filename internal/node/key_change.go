@@ -5,70 +5,61 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/gossip"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 
-// changeKey takes the next ring of the cluster's key: first into the key file, then into use. It is idempotent.
-func (n *Node) changeKey(ring []byte) error {
+// keyRotation is this node's part in replacing the cluster's key.
+type keyRotation struct {
+	key    *auth.Key
+	file   string
+	gossip *gossip.Gossip
+	router *router
+	event  func(level, text string)
+
+	mu sync.Mutex // held while the key is replaced
+}
+
+// serve answers ChangeKey.
+func (k *keyRotation) serve(_ context.Context, r *wire.ChangeKey) (wire.Message, error) {
+	return &wire.ChangeKeyReply{Error: wire.ErrorOf(k.step(r.Ring))}, nil
+}
+
+// step takes the next ring of the cluster's key: first into the key file, then into use. It is idempotent.
+func (k *keyRotation) step(ring []byte) error {
 	next, err := auth.ParseKey(ring)
 	if err != nil {
 		return err
 	}
-	n.keyMu.Lock()
-	defer n.keyMu.Unlock()
-	if next, err = n.key.Step(next); err != nil {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if next, err = k.key.Step(next); err != nil {
 		return err
 	}
-	if err := next.Save(n.dir.Identity().KeyFile); err != nil {
+	if err := next.Save(k.file); err != nil {
 		return fmt.Errorf("%w; restart the node with a writable copy as its --key-file", err)
 	}
-	if next == n.key {
+	if next == k.key {
 		return nil
 	}
-	if err := n.gossip.SetKeys(next.GossipKeys()); err != nil {
+	if err := k.gossip.SetKeys(next.GossipKeys()); err != nil {
 		return err
 	}
-	n.key.Replace(next)
-	n.router.refresh()       // holders of other keys have theirs renewed
+	k.key.Replace(next)
+	k.router.refresh()       // holders of other keys have theirs renewed
 	phase, _ := next.Phase() // Step has validated it
-	n.events.add("info", "the cluster's key is being replaced by "+next.Young()+": this node "+phase.String())
+	k.event("info", "the cluster's key is being replaced by "+next.Young()+": this node "+phase.String())
 	return nil
-}
-
-// renew signs the certificate of a restricted key again, if that key is valid.
-func (l *keyList) renew(ctx context.Context, r *wire.RenewKey) (wire.Message, error) {
-	signer := l.n.key.ID()
-	who, cert, authority, err := l.n.key.Renew(r.Certificate)
-	if err == nil {
-		err = l.admit(who)
-	}
-	if err == nil {
-		err = l.recordSigner(ctx, who, signer)
-	}
-	if err != nil {
-		return &wire.RenewKeyReply{Error: wire.ErrorOf(err)}, nil
-	}
-	return &wire.RenewKeyReply{Certificate: cert, Authority: authority}, nil
-}
-
-// recordSigner tells the coordinator which cluster key has renewed a key, so that the list can show those that were not
-// renewed.
-func (l *keyList) recordSigner(ctx context.Context, who auth.Identity, signer string) error {
-	if l.n.writes() < wire.KeySignersVersion || factOfKey(l.n.replicas.cdcState.Keys(), who.Key).GetSigner() == signer {
-		return nil
-	}
-	fact := &wire.KeyFact{Id: uint64(who.Key), Name: who.Name, Role: who.Role.String(), Signer: signer}
-	_, err := l.n.client.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutKey{PutKey: &wire.PutKey{Key: fact}}})
-	return err
 }
 
 // outdated returns an error for a connection that was made with a key which the cluster has forgotten since. A peer
 // that has the new one reconnects.
-func (n *Node) outdated(conn net.Conn) error {
-	if t, ok := conn.(*tls.Conn); ok && !n.key.Accepts(t.ConnectionState()) {
+func outdated(key *auth.Key, conn net.Conn) error {
+	if t, ok := conn.(*tls.Conn); ok && !key.Accepts(t.ConnectionState()) {
 		return eggs.E("node.Admit", eggs.Unavailable, "the cluster's key was replaced: dial again")
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"eggsfs/blockd"
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/authz"
@@ -21,13 +23,25 @@ const keysMaxAge = 2 * time.Second
 
 // keyList knows which restricted keys are valid, and ends connections with others.
 type keyList struct {
-	n *Node
+	ctx      context.Context // ends requests to the coordinator
+	key      *auth.Key
+	replicas *replicas
+	client   *client.Client
+	blocks   *blockd.Server
+	writes   func() uint32 // see Node.writes
 
 	mu    sync.Mutex
 	asked []*wire.KeyFact // what the coordinator answered last
 	when  time.Time
 	peers map[*authz.BlockConn]struct{} // open connections for blocks
 	rafts map[net.Conn]struct{}         // open ones of other nodes
+}
+
+func (n *Node) newKeyList() *keyList {
+	return &keyList{
+		ctx: n.ctx, key: n.key, replicas: n.replicas, client: n.client, blocks: n.blocks, writes: n.writes,
+		peers: map[*authz.BlockConn]struct{}{}, rafts: map[net.Conn]struct{}{},
+	}
 }
 
 // keyError returns why a key is refused that the list has like that, or nil.
@@ -57,8 +71,8 @@ func (l *keyList) admit(who auth.Identity) error {
 	if who.Role == auth.Operator {
 		return nil
 	}
-	held := l.n.replicas.Group(eggs.CDCGroup) != nil // the list of a dropped replica misses later revocations
-	if f := factOfKey(l.n.replicas.cdcState.Keys(), who.Key); f != nil && (held || f.Revoked != 0) {
+	held := l.replicas.Group(eggs.CDCGroup) != nil // the list of a dropped replica misses later revocations
+	if f := factOfKey(l.replicas.cdcState.Keys(), who.Key); f != nil && (held || f.Revoked != 0) {
 		return keyError(who, f)
 	}
 	keys, err := l.ask(who.Key)
@@ -77,9 +91,9 @@ func (l *keyList) ask(key auth.KeyID) ([]*wire.KeyFact, error) {
 	if age < keysMaxAge && factOfKey(keys, key) != nil {
 		return keys, nil
 	}
-	ctx, cancel := context.WithTimeout(l.n.ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(l.ctx, dialTimeout)
 	defer cancel()
-	a, err := l.n.client.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{}}})
+	a, err := l.client.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{}}})
 	if err != nil {
 		return nil, err
 	}
@@ -90,10 +104,10 @@ func (l *keyList) ask(key auth.KeyID) ([]*wire.KeyFact, error) {
 }
 
 // watch ends the connections of keys that were revoked, until ctx ends.
-func (l *keyList) watch(ctx context.Context) {
+func (l *keyList) watch(ctx context.Context, rpc *wire.Server) {
 	for {
-		changed := l.n.replicas.cdcState.FactsChanged()
-		l.endRefused()
+		changed := l.replicas.cdcState.FactsChanged()
+		l.endRefused(rpc)
 		select {
 		case <-ctx.Done():
 			return
@@ -103,7 +117,7 @@ func (l *keyList) watch(ctx context.Context) {
 	}
 }
 
-func (l *keyList) endRefused() {
+func (l *keyList) endRefused(rpc *wire.Server) {
 	verdicts := map[auth.KeyID]error{}
 	refused := func(who auth.Identity) error {
 		if who.Role == auth.Operator {
@@ -118,10 +132,10 @@ func (l *keyList) endRefused() {
 		}
 		return err
 	}
-	l.n.rpc.End(func(conn net.Conn) error { return cmp.Or(l.n.outdated(conn), refused(authz.PeerOf(conn))) })
+	rpc.End(func(conn net.Conn) error { return cmp.Or(outdated(l.key, conn), refused(authz.PeerOf(conn))) })
 	l.mu.Lock()
 	for c := range l.rafts {
-		if l.n.outdated(c) != nil {
+		if outdated(l.key, c) != nil {
 			c.Close() // the other node dials again
 		}
 	}
@@ -131,7 +145,7 @@ func (l *keyList) endRefused() {
 	}
 	l.mu.Unlock()
 	for _, p := range peers {
-		if refused(p.Peer()) != nil || l.n.outdated(p.Conn) != nil {
+		if refused(p.Peer()) != nil || outdated(l.key, p.Conn) != nil {
 			p.Close()
 		}
 	}
@@ -142,7 +156,7 @@ func (l *keyList) serveRaft(conn net.Conn, peer eggs.NodeID) {
 	l.mu.Lock()
 	l.rafts[conn] = struct{}{}
 	l.mu.Unlock()
-	l.n.replicas.host.Serve(conn, peer)
+	l.replicas.host.Serve(conn, peer)
 	l.mu.Lock()
 	delete(l.rafts, conn)
 	l.mu.Unlock()
@@ -152,7 +166,7 @@ func (l *keyList) serveRaft(conn net.Conn, peer eggs.NodeID) {
 func (l *keyList) serveBlocks(conn net.Conn) {
 	t, secure := conn.(*tls.Conn)
 	if !secure || authz.PeerOf(conn).Role == auth.Operator {
-		l.n.blocks.ServeConn(conn)
+		l.blocks.ServeConn(conn)
 		return
 	}
 	p := authz.NewBlockConn(t, authz.PeerOf(conn))
@@ -164,8 +178,35 @@ func (l *keyList) serveBlocks(conn net.Conn) {
 	l.mu.Lock()
 	l.peers[p] = struct{}{}
 	l.mu.Unlock()
-	l.n.blocks.ServeConn(p)
+	l.blocks.ServeConn(p)
 	l.mu.Lock()
 	delete(l.peers, p)
 	l.mu.Unlock()
+}
+
+// renew signs the certificate of a restricted key again, if that key is valid.
+func (l *keyList) renew(ctx context.Context, r *wire.RenewKey) (wire.Message, error) {
+	signer := l.key.ID()
+	who, cert, authority, err := l.key.Renew(r.Certificate)
+	if err == nil {
+		err = l.admit(who)
+	}
+	if err == nil {
+		err = l.recordSigner(ctx, who, signer)
+	}
+	if err != nil {
+		return &wire.RenewKeyReply{Error: wire.ErrorOf(err)}, nil
+	}
+	return &wire.RenewKeyReply{Certificate: cert, Authority: authority}, nil
+}
+
+// recordSigner tells the coordinator which cluster key has renewed a key, so that the list can show those that were not
+// renewed.
+func (l *keyList) recordSigner(ctx context.Context, who auth.Identity, signer string) error {
+	if !recordsKeySigners(l.writes()) || factOfKey(l.replicas.cdcState.Keys(), who.Key).GetSigner() == signer {
+		return nil
+	}
+	fact := &wire.KeyFact{Id: uint64(who.Key), Name: who.Name, Role: who.Role.String(), Signer: signer}
+	_, err := l.client.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutKey{PutKey: &wire.PutKey{Key: fact}}})
+	return err
 }

@@ -71,6 +71,14 @@ func (n *Node) dial(ctx context.Context, addr, alpn string) (net.Conn, error) {
 	return wire.DialTLS(ctx, n.cfg.Network, addr, conf)
 }
 
+// dialRPC connects to the node at an address, with this process's hello.
+func (n *Node) dialRPC(ctx context.Context, addr string) (*wire.Conn, error) {
+	return wire.Dial(ctx, wire.DialConfig{
+		Addr: addr, Hello: n.hello(),
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNRPC) },
+	})
+}
+
 // accept hands the connections of one protocol to serve, until the listener closes. What nodes say to each other is for
 // the cluster's own key.
 func (n *Node) accept(alpn string, serve func(net.Conn)) {
@@ -95,7 +103,7 @@ func (n *Node) accept(alpn string, serve func(net.Conn)) {
 
 // serve begins to answer requests.
 func (n *Node) serve() error {
-	keys := &keyList{n: n, peers: map[*authz.BlockConn]struct{}{}, rafts: map[net.Conn]struct{}{}}
+	keys := n.newKeyList()
 	n.rpc = wire.NewServer(wire.ServerConfig{
 		Hello: n.hello, Logger: n.log, Guard: authz.GuardOf,
 		MaxConns: connLimit(&n.cfg), Background: backgroundMethods,
@@ -115,7 +123,7 @@ func (n *Node) serve() error {
 	n.onClose(func() { n.rpc.Close() })
 	n.accept(wire.ALPNRPC, n.rpc.ServeConn)
 	n.accept(wire.ALPNBlock, keys.serveBlocks)
-	n.background(keys.watch)
+	n.background(func(ctx context.Context) { keys.watch(ctx, n.rpc) })
 	n.accept(wire.ALPNRaft, func(c net.Conn) {
 		t, ok := c.(*tls.Conn)
 		if !ok {
@@ -152,7 +160,7 @@ func (n *Node) admit(conn net.Conn, peer *wire.Hello) error {
 	}
 	if peer.Start != 0 { // a node's client sends no start, and may dial its own node
 		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-		n.meetClone(peer, host) // it is admitted, so that it gets this process's hello
+		n.clones.meet(peer, host) // it is admitted, so that it gets this process's hello
 	}
 	if peer.Node != 0 {
 		return wire.CheckCluster(n.protocol(), peer.MinVersion, peer.MaxVersion)

@@ -108,9 +108,7 @@ func (n *Node) updateRaftPeers() {
 	in, addrs := meshInput(n.id, n.replicas.host, facts, view)
 	n.rememberMembers(addrs, facts)
 	n.gossip.SetRoster(rosterOf(n.replicas.host, facts))
-	// A new node, at version 0, needs no relay frames yet: it learns the leaders as it connects, and from nodes that
-	// dial all others.
-	if v := n.protocol(); v > 0 && v < wire.LargeClusterVersion {
+	if dialsAllNodes(n.protocol()) {
 		n.replicas.host.SetPeers(slices.Collect(maps.Keys(addrs)))
 	} else {
 		plan := mesh.New(in)
@@ -156,7 +154,7 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 	id := n.dir.AwaitIdentity() // a disk that is being added gets no blocks before node.json has it
 	info := gossip.NodeInfo{
 		ID: n.id, Addr: id.Advertised(), Domain: id.Domain, Roles: id.Roles,
-		Version: eggs.BuildVersion, Clock: n.clock.Now(), Start: n.start, Epoch: id.Epoch,
+		Version: eggs.BuildVersion, Clock: n.clock.Now(), Start: n.clones.start, Epoch: id.Epoch,
 	}
 	if r := n.dataSpace.Load(); r != nil {
 		info.Short, info.Full = r.Short(n.cfg.Reserve), len(r.Oversized) > 0
@@ -188,4 +186,12 @@ func (n *Node) aliveNodes() map[uint64]bool {
 	}
 	alive[uint64(n.id)] = true
 	return alive
+}
+
+// watchClones runs the clone detector. After a clone has ended, the cluster gets this process's address again.
+func (n *Node) watchClones(ctx context.Context) {
+	n.clones.watch(ctx, n.gossip.Update, func(ctx context.Context) {
+		n.joinGossip(ctx)
+		n.enrolment.request()
+	})
 }

@@ -7,12 +7,12 @@ import (
 )
 
 // Measure implements web.Measurer.
-func (r reporter) Measure(to metrics.Sink) {
-	r.n.measureSelf(to)
-	r.n.measureUpkeep(to)
-	r.n.measureBackups(to)
-	r.n.measureRequests(to)
-	r.n.measureDisks(to)
+func (n *Node) Measure(to metrics.Sink) {
+	n.measureSelf(to)
+	n.measureUpkeep(to)
+	n.measureBackups(to)
+	n.measureRequests(to)
+	n.measureDisks(to)
 }
 
 func (n *Node) measureSelf(to metrics.Sink) {
@@ -28,7 +28,7 @@ func (n *Node) measureSelf(to metrics.Sink) {
 		}
 	}
 	to.Value(metrics.NodesDown, float64(down))
-	to.Value(metrics.Clients, float64(n.clients.Load()))
+	to.Value(metrics.Clients, float64(n.stats.clients.Load()))
 }
 
 func (n *Node) measureUpkeep(to metrics.Sink) {
@@ -43,7 +43,7 @@ func (n *Node) measureUpkeep(to metrics.Sink) {
 	to.Value(metrics.RebalancedBytes, float64(n.repair.scheduler.RebalancedBytes()))
 	to.Value(metrics.Rebalancing, metrics.Truth(rebalance != nil && rebalance.State == wire.RebalanceStatus_MOVING))
 	to.Value(metrics.RepairQueue, float64(found.Queued))
-	if u := n.usage.Load(); u != nil {
+	if u := n.tasks.usage.Load(); u != nil {
 		us := u.Stats()
 		to.Value(metrics.UsageReports, float64(us.Reports))
 		to.Value(metrics.UsageRequests, float64(us.Requests))
@@ -65,7 +65,7 @@ func (n *Node) measureUpkeep(to metrics.Sink) {
 // measureRequests gives the durations of what was asked at least once.
 func (n *Node) measureRequests(to metrics.Sink) {
 	for i, m := range methods {
-		c := n.requests.took[i].Counts()
+		c := n.stats.requests.took[i].Counts()
 		if c.Total() == 0 {
 			continue
 		}
@@ -74,10 +74,10 @@ func (n *Node) measureRequests(to metrics.Sink) {
 			kind = "change"
 		}
 		to.Durations(metrics.RequestTime, c, kind, m.name)
-		to.Value(metrics.RequestFailures, float64(n.requests.failed[i].Load()), kind, m.name)
+		to.Value(metrics.RequestFailures, float64(n.stats.requests.failed[i].Load()), kind, m.name)
 	}
-	to.Durations(metrics.CommitTime, n.commits.took.Counts())
-	to.Value(metrics.CommitFailures, float64(n.commits.failed.Load()))
+	to.Durations(metrics.CommitTime, n.stats.commits.took.Counts())
+	to.Value(metrics.CommitFailures, float64(n.stats.commits.failed.Load()))
 }
 
 func (n *Node) measureDisks(to metrics.Sink) {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"eggsfs/blockd"
 	"eggsfs/wire"
 )
 
@@ -23,7 +24,7 @@ type minutes struct {
 func (n *Node) watchMinutes(ctx context.Context) {
 	for {
 		now := n.clock.Now().Std()
-		n.lastMinutes(now)
+		n.stats.lastMinutes(now, n.blocks)
 		select {
 		case <-ctx.Done():
 			return
@@ -33,9 +34,9 @@ func (n *Node) watchMinutes(ctx context.Context) {
 }
 
 // lastMinutes returns what the node did in each of the last minutes. The last one is not over.
-func (n *Node) lastMinutes(now time.Time) []*wire.Minute {
-	done := n.workDone()
-	m := &n.minutes
+func (s *stats) lastMinutes(now time.Time, blocks *blockd.Server) []*wire.Minute {
+	done := s.workDone(blocks)
+	m := &s.minutes
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.at(now.Unix()/60, done)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,61 +25,66 @@ import (
 	"eggsfs/wire"
 )
 
-// Node is one server process.
+// Node is one server process. It starts and stops its parts, connects them, and dispatches requests to them.
 type Node struct {
-	cfg     Config
-	log     *slog.Logger
-	events  *events
-	started time.Time
-	id      eggs.NodeID
-	key     *auth.Key
-	keyMu   sync.Mutex // held while the key is replaced
-	dir     *datadir.Dir
+	lifecycle
 
-	start     int64        // the epoch at which this process started
-	peerView  *clusterView // what a peer knew at the start; nil afterwards
-	suspects  suspects
-	cloneSeen atomic.Int64 // the start of a clone that is ending, else 0
+	cfg    Config
+	log    *slog.Logger
+	events *events
+	stats  stats
 
-	disksMu sync.Mutex       // held while disks are opened after the start; guards copies
-	copies  map[string]error // by path: disks that another node serves
+	// Who this node is.
+	id        eggs.NodeID
+	key       *auth.Key
+	dir       *datadir.Dir
+	dataSpace atomic.Pointer[datadir.Space] // as last reported to the others
+	clock     *clock.Clock
+	clones    *cloneDetector
 
+	// Its servers.
 	listener *wire.Listener
 	udp      net.PacketConn
-	replicas *replicas
-	blocks   *blockd.Server
-	gossip   *gossip.Gossip
-	router   *router
-	client   *client.Client
 	rpc      *wire.Server
-	handover func(context.Context) error // moves leaderships to other nodes; nil before the groups are open
-	views    *views.Server
 	web      *web.Server
-	backups  *backup.Scheduler // nil without automatic backups
+	views    *views.Server
+
+	// Its place in the cluster.
+	gossip    *gossip.Gossip
+	router    *router
+	client    *client.Client
+	enrolment *enrolment
+
+	// What it stores, and the work on that.
+	replicas *replicas
+	handover func(context.Context) error // moves leaderships to other nodes; nil before the groups are open
+	disks    *diskSet
+	blocks   *blockd.Server
 	repair   repairParts
+	tasks    tasks
+
+	serving chan struct{} // closed when this node answers, its own requests included
+	ready   chan struct{}
+	isReady atomic.Bool
+}
+
+// tasks are the background tasks besides repair whose state the status or the metrics show.
+type tasks struct {
+	backups  *backup.Scheduler  // nil without automatic backups
 	searcher *relocate.Searcher // nil unless the cluster was restored
 	safety   *safety.Monitor
 	usage    atomic.Pointer[usage.Reporter]
-	requests requests
-	minutes  minutes
-	commits  commitStats  // of entries that this node proposed
-	clients  atomic.Int64 // that follow the routes here
+}
 
-	ctx     context.Context
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
-	closers []func()
-	closing sync.Once
-
-	serving   chan struct{} // closed when this node answers, its own requests included
-	failed    chan error    // holds why this node must stop
-	enrolled  atomic.Bool
-	reenrol   chan struct{}          // holds a token when the facts about this node must be recorded again
-	refused   atomic.Pointer[string] // why enrolment is refused
-	dataSpace atomic.Pointer[datadir.Space]
-	clock     *clock.Clock
-	ready     chan struct{}
-	isReady   atomic.Bool
+// newNode returns a node of which nothing is open yet. cfg has been validated.
+func newNode(cfg Config) *Node {
+	n := &Node{
+		cfg: cfg, log: cfg.Logger, events: newEvents(cfg.Logger), replicas: newReplicas(), enrolment: newEnrolment(),
+		serving: make(chan struct{}), ready: make(chan struct{}),
+	}
+	n.started, n.failed = time.Now(), make(chan error, 1)
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	return n
 }
 
 // Start starts a node. It first locks the data directory and reads the node's identity, and checks that the node does
@@ -97,13 +101,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{
-		cfg: cfg, log: cfg.Logger, started: time.Now(), events: newEvents(cfg.Logger),
-		replicas: newReplicas(),
-		ready:    make(chan struct{}), serving: make(chan struct{}), failed: make(chan error, 1),
-		reenrol: make(chan struct{}, 1),
-	}
-	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n := newNode(cfg)
 	stop := context.AfterFunc(ctx, n.cancel)
 	for _, step := range []func() error{
 		n.openDataDir,
@@ -138,9 +136,9 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.watchMembers)
 	n.background(n.stayEnrolled)
 	n.background(n.watchClones)
-	n.background(n.watchDisks)
+	n.background(n.disks.watch)
 	n.background(n.reportUsage)
-	n.background(n.safety.Run)
+	n.background(n.tasks.safety.Run)
 	if !n.dir.Identity().Lineage.IsDrill() {
 		n.background(n.collect)
 		n.background(n.repair.scheduler.Run)
@@ -149,8 +147,8 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.background(n.retireDisks)
 		n.background(n.runBackups)
 	}
-	if n.searcher != nil {
-		n.background(n.searcher.Run)
+	if n.tasks.searcher != nil {
+		n.background(n.tasks.searcher.Run)
 	}
 	n.background(n.watchReady)
 	n.background(n.logWaiting)
@@ -159,25 +157,8 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-func (n *Node) background(f func(context.Context)) {
-	n.wg.Go(func() { f(n.ctx) })
-}
-
-// onClose has Close call f, after it has closed what was opened later.
-func (n *Node) onClose(f func()) { n.closers = append(n.closers, f) }
-
 // Ready is closed when every replica assigned to this node is a caught-up voter and its disks serve.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
-
-// Failed gets the error because of which this node must stop, such as that it was removed from the cluster.
-func (n *Node) Failed() <-chan error { return n.failed }
-
-func (n *Node) fail(err error) {
-	select {
-	case n.failed <- err:
-	default: // one reason is enough
-	}
-}
 
 // Addr returns the address that others dial.
 func (n *Node) Addr() string { return n.dir.Identity().Advertised() }
@@ -228,12 +209,7 @@ func (n *Node) Stop(ctx context.Context) error {
 
 // Close stops at once, in the reverse order of Start. Nothing that was acknowledged is lost.
 func (n *Node) Close() {
-	n.closing.Do(func() {
-		n.cancel()
-		for i := len(n.closers) - 1; i >= 0; i-- {
-			n.closers[i]()
-		}
-		n.wg.Wait()
+	n.shutDown(func() {
 		if n.dir != nil {
 			n.dir.Close()
 		}

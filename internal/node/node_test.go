@@ -69,7 +69,8 @@ func stopReportsHandover(t *testing.T) {
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		closed := false
-		n := &Node{log: slog.New(slog.DiscardHandler), handover: c.handover, cancel: func() { closed = true }}
+		n := &Node{log: slog.New(slog.DiscardHandler), handover: c.handover}
+		n.cancel = func() { closed = true }
 		if err := n.Stop(ctx); eggs.KindOf(err) != c.want || (err != nil) != (c.want != eggs.Other) {
 			t.Errorf("%s: %v", c.say, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 
+	"eggsfs/blockd"
 	"eggsfs/cdc"
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -20,15 +21,29 @@ import (
 	"eggsfs/wire"
 )
 
-// openDataDir locks the data directory, and reads or makes the node's identity.
+// openDataDir locks the data directory, reads or makes the node's identity, and makes the parts that need only that.
 func (n *Node) openDataDir() (err error) {
 	if n.dir, n.key, err = (datadir.Setup{Config: &n.cfg, Event: n.events.add}).Open(n.ctx); err != nil {
 		return err
 	}
 	n.id = n.dir.Identity().NodeID()
 	n.clock = clock.New(n.id, n.cfg.TestClockFile, n.log, n.events.add)
+	peers := &peers{id: n.id, dir: n.dir, seeds: n.cfg.Join, prober: n.prober(), log: n.log}
+	n.clones = &cloneDetector{
+		id: n.id, dir: n.dir, peers: peers, dial: n.dialRPC, fail: n.fail, log: n.log, event: n.events.add,
+	}
+	n.disks = &diskSet{id: n.id, dir: n.dir, peers: peers, enrolment: n.enrolment, log: n.log, event: n.events.add}
 	return nil
 }
+
+// findDisks records which disk is at which path.
+func (n *Node) findDisks() error { return n.disks.find(n.ctx) }
+
+// refuseClone fails if this node runs elsewhere. It comes before the node listens.
+func (n *Node) refuseClone() error { return n.clones.refuse(n.ctx) }
+
+// beginEpoch gives this process its start.
+func (n *Node) beginEpoch() error { return n.clones.begin() }
 
 // openGroups opens the log and the state of all groups and starts this node's replicas.
 func (n *Node) openGroups() error {
@@ -42,7 +57,7 @@ func (n *Node) openGroups() error {
 			}
 			return n.dial(ctx, addr, wire.ALPNRaft)
 		},
-		Fatal: n.cfg.Fatal, Event: n.events.add, Proposed: n.countCommit,
+		Fatal: n.cfg.Fatal, Event: n.events.add, Proposed: n.stats.countCommit,
 		Version: n.writes, Reserve: int64(n.cfg.Reserve), MinFree: n.dir.Space().MinFree(n.cfg.Reserve),
 	})
 	if err != nil {
@@ -117,7 +132,7 @@ func (n *Node) openStores() error {
 	if err != nil {
 		return err
 	}
-	return n.rememberIDs()
+	return n.disks.rememberIDs()
 }
 
 // openGossip joins the gossip.
@@ -127,12 +142,13 @@ func (n *Node) openGossip() error {
 	n.gossip, err = gossip.Open(gossip.Config{
 		Node: n.id, Cluster: id.ClusterID(), Advertise: id.Advertised(), Keys: n.key.GossipKeys(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNGossip) },
-		UDP:  n.udp, Self: n.nodeInfo, Clock: n.clock.Now, SameID: n.suspects.announced, Logger: n.log,
+		UDP:  n.udp, Self: n.nodeInfo, Clock: n.clock.Now, SameID: n.clones.suspects.announced, Logger: n.log,
 		Seeds: n.cfg.Join,
 	})
 	if err != nil {
 		return err
 	}
+	n.disks.gossip, n.disks.facts = n.gossip, n.router.Facts
 	n.onClose(func() { n.gossip.Close() })
 	n.accept(wire.ALPNGossip, func(c net.Conn) { n.gossip.ServeConn(c) })
 	return nil
@@ -140,7 +156,7 @@ func (n *Node) openGossip() error {
 
 // openClient makes this node's own client. Requests to the node itself do not use the network.
 func (n *Node) openClient() error {
-	n.router = newRouter(n)
+	n.router = newRouter(n.dir.Identity().ClusterID(), n.replicas.cdcState, n.routeSources)
 	var err error
 	n.client, err = client.New(client.Options{
 		Router: n.router, Key: n.key, Cluster: n.dir.Identity().ClusterID(), Self: n.id, Local: n.own,
@@ -181,7 +197,19 @@ func (n *Node) openWeb() error {
 		n.events.add("warn", fmt.Sprintf("there is no status page: %v; choose another address with --http", err))
 		return nil
 	}
-	n.web = web.Serve(ln, reporter{n}, n.log)
+	n.web = web.Serve(ln, n, n.log)
 	n.onClose(func() { n.web.Close() })
 	return nil
+}
+
+// openDisks opens the block services. A disk that fails is shown in the status, and the others serve.
+func (n *Node) openDisks() (err error) {
+	id := n.dir.Identity()
+	n.blocks, err = n.disks.open(blockd.Config{
+		Auth: n.key.Blocks(), Node: n.id, Cluster: id.ClusterID(), Reserve: n.cfg.Reserve,
+		Adopt: n.diskAdopter(), Ancestor: id.Lineage.First(), RepairRate: n.cfg.RepairRate, Scrub: n.scrubConfig(),
+		Segments: func() bool { return mayUseSegments(n.writes()) && !n.cfg.TestBlockFiles },
+		Logger:   n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return outdated(n.key, c) == nil },
+	})
+	return err
 }

@@ -6,6 +6,6 @@ import "context"
 // the whole tree, so only the coordinator's leader does it.
 func (n *Node) upgradeParity(ctx context.Context) {
 	n.repair.scheduler.UpgradeParity(ctx, n.repair.worker, n.client, func() bool {
-		return n.replicas.leadsCDC() && !isHeld(n)
+		return n.replicas.leadsCDC() && !n.isHeld()
 	})
 }

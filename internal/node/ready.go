@@ -22,12 +22,10 @@ const (
 )
 
 // Waiting returns what this node waits for, or "" when it is ready.
-func (n *Node) Waiting() string { return n.waiting() }
-
-func (n *Node) waiting() string {
+func (n *Node) Waiting() string {
 	facts := n.router.Facts()
 	me := clusterfacts.Node(facts, n.id)
-	if !n.enrolled.Load() {
+	if !n.enrolment.done.Load() {
 		if why := n.noMajority(facts); why != "" {
 			if p := n.movedProblem(); p != nil {
 				return why + "; " + p.What + ": " + p.Doing
@@ -38,7 +36,7 @@ func (n *Node) waiting() string {
 		if me != nil {
 			text = "the coordinator has not answered yet"
 		}
-		if why := n.refused.Load(); why != nil {
+		if why := n.enrolment.refused.Load(); why != nil {
 			return text + ": " + *why
 		}
 		return text
@@ -59,7 +57,7 @@ func (n *Node) waiting() string {
 			return "disk " + d.Path + " is not open yet"
 		}
 	}
-	if n.searcher != nil && n.searcher.Starting() {
+	if n.tasks.searcher != nil && n.tasks.searcher.Starting() {
 		return "its disks are searched for blocks that have moved since the backup"
 	}
 	return ""
@@ -126,7 +124,7 @@ func (n *Node) logWaiting(ctx context.Context) {
 		case <-time.After(pause):
 		}
 		pause = waitEvery
-		if why := n.waiting(); why != "" && why != logged {
+		if why := n.Waiting(); why != "" && why != logged {
 			n.log.Info("not ready yet: " + why)
 			logged = why
 		}
@@ -174,7 +172,7 @@ func (n *Node) waitingFor(g *wire.PutReplicas) string {
 func (n *Node) watchReady(ctx context.Context) {
 	every := readyEvery
 	for {
-		now := n.waiting() == ""
+		now := n.Waiting() == ""
 		if was := n.isReady.Swap(now); now && !was && every == readyEvery {
 			n.events.add("info", fmt.Sprintf("ready after %s", time.Since(n.started).Round(time.Millisecond)))
 			close(n.ready)

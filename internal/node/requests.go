@@ -10,10 +10,19 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"eggsfs/blockd"
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/wire"
 )
+
+// stats are what a node counts about its own work. The zero value is ready, and safe for concurrent use.
+type stats struct {
+	requests requests
+	commits  commitStats // of entries that this node proposed
+	minutes  minutes
+	clients  atomic.Int64 // that follow the routes here
+}
 
 // method is what a request to the metadata asks for, by the name of its message, such as lookup.
 type method struct {
@@ -106,16 +115,16 @@ type work struct {
 	failed, read, written uint64
 }
 
-func (n *Node) workDone() (w work) {
+func (s *stats) workDone(blocks *blockd.Server) (w work) {
 	for i, m := range methods {
 		to := &w.queries
 		if m.change {
 			to = &w.changes
 		}
-		n.requests.took[i].Add(to)
-		w.failed += n.requests.failed[i].Load()
+		s.requests.took[i].Add(to)
+		w.failed += s.requests.failed[i].Load()
 	}
-	for _, d := range n.blocks.Stats() {
+	for _, d := range blocks.Stats() {
 		w.read += d.BytesOut
 		w.written += d.BytesIn
 	}
@@ -123,22 +132,22 @@ func (n *Node) workDone() (w work) {
 }
 
 // countCommit counts an entry that this node proposed.
-func (n *Node) countCommit(took time.Duration, err error) {
-	n.commits.took.Observe(took)
+func (s *stats) countCommit(took time.Duration, err error) {
+	s.commits.took.Observe(took)
 	if err != nil && metrics.IsFailure(eggs.KindOf(err)) {
-		n.commits.failed.Add(1)
+		s.commits.failed.Add(1)
 	}
 }
 
 // addWork puts into a status what the node and its disks have done.
-func (n *Node) addWork(st *wire.NodeStatus) {
-	w, commits := n.workDone(), n.commits.took.Counts()
+func (s *stats) addWork(st *wire.NodeStatus, blocks *blockd.Server) {
+	w, commits := s.workDone(blocks), s.commits.took.Counts()
 	st.Work = &wire.Work{
 		Time: time.Now().UnixNano(), Queries: durations(&w.queries), Changes: durations(&w.changes), Failed: w.failed,
-		Read: w.read, Written: w.written, Commits: durations(&commits), Clients: uint32(max(n.clients.Load(), 0)),
+		Read: w.read, Written: w.written, Commits: durations(&commits), Clients: uint32(max(s.clients.Load(), 0)),
 	}
 	of := map[uint64]*wire.DiskWork{}
-	for _, d := range n.blocks.Stats() {
+	for _, d := range blocks.Stats() {
 		of[uint64(d.Disk)] = &wire.DiskWork{
 			Reads: d.Calls.Reads, ReadMicroseconds: uint64(d.Calls.ReadTime.Microseconds()),
 			Writes: d.Calls.Writes, WriteMicroseconds: uint64(d.Calls.WriteTime.Microseconds()),

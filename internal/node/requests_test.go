@@ -36,7 +36,7 @@ func TestStartIsNotMeasured(t *testing.T) {
 		if _, err := n.own(t.Context(), wire.MethodShardQuery, query); err == nil {
 			t.Fatal("the query succeeded")
 		}
-		if counts := n.requests.took[methodOf(query)].Counts(); counts.Total() != uint64(want) {
+		if counts := n.stats.requests.took[methodOf(query)].Counts(); counts.Total() != uint64(want) {
 			t.Errorf("ready %t: %d requests were measured, want %d", ready, counts.Total(), want)
 		}
 	}

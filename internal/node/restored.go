@@ -17,8 +17,8 @@ func (n *Node) openSearcher() error {
 	if l := n.dir.Identity().Lineage; l == nil || l.Drill {
 		return nil
 	}
-	n.searcher = relocate.NewSearcher(relocate.Config{
-		Client: n.client, Leads: n.replicas.leads, Facts: n.router.Facts, Held: func() bool { return isHeld(n) },
+	n.tasks.searcher = relocate.NewSearcher(relocate.Config{
+		Client: n.client, Leads: n.replicas.leads, Facts: n.router.Facts, Held: n.isHeld,
 		Temp: n.tempConfig(), Logger: n.log, Event: n.events.add,
 		Search: func(s eggs.ShardID) *wire.BlockSearch {
 			if shard := n.replicas.hosted(s); shard != nil {
@@ -45,10 +45,10 @@ func (n *Node) openSearcher() error {
 
 // searchProblem reports the shards of this node that have not searched all disks yet. It returns nil if there are none.
 func (n *Node) searchProblem(me string) *wire.Problem {
-	if n.searcher == nil {
+	if n.tasks.searcher == nil {
 		return nil
 	}
-	led := n.searcher.Due()
+	led := n.tasks.searcher.Due()
 	if led == 0 {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (n *Node) searchProblem(me string) *wire.Problem {
 		What:  fmt.Sprintf("%d shards of node %s search for blocks that have moved since the backup", led, me),
 		Doing: "files with such blocks can be read when their shard has searched all disks",
 	}
-	if err := n.searcher.LastError(); err != nil {
+	if err := n.tasks.searcher.LastError(); err != nil {
 		p.Doing += "; the last failure, which is retried: " + err.Error()
 	}
 	return p

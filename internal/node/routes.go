@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"eggsfs/cdc"
+	"eggsfs/eggs"
 	"eggsfs/internal/model/delta"
 	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
@@ -17,7 +19,8 @@ const routesEvery = 50 * time.Millisecond
 // nodes are alive), from the groups (which nodes lead) and from the durable facts (what was decided about disks). It
 // implements client.Router and raftshard.Blocks.
 type router struct {
-	n       *Node
+	replica *cdc.Machine // of the coordinator; empty if this node has none
+	sources func() routeSources
 	chooser placement.Chooser
 	retired atomic.Pointer[retiredSet]
 
@@ -33,8 +36,10 @@ type router struct {
 	facts *wire.Facts // the last ones asked for, where this node has no replica of the CDC
 }
 
-func newRouter(n *Node) *router {
-	return &router{n: n, Publisher: delta.NewPublisher(&wire.Routes{Cluster: uint64(n.dir.Identity().ClusterID())})}
+func newRouter(cluster eggs.ClusterID, replica *cdc.Machine, sources func() routeSources) *router {
+	return &router{
+		replica: replica, sources: sources, Publisher: delta.NewPublisher(&wire.Routes{Cluster: uint64(cluster)}),
+	}
 }
 
 // Facts returns the newest durable facts that this node has, never nil: those of its replica of the coordinator, which
@@ -43,7 +48,7 @@ func (r *router) Facts() *wire.Facts {
 	r.mu.Lock()
 	asked := r.facts
 	r.mu.Unlock()
-	if here := r.n.replicas.cdcState.Facts(); here.Version >= asked.GetVersion() {
+	if here := r.replica.Facts(); here.Version >= asked.GetVersion() {
 		return here
 	}
 	return asked
@@ -61,10 +66,14 @@ func (r *router) setFacts(f *wire.Facts) {
 func (r *router) refresh() {
 	r.building.Lock()
 	defer r.building.Unlock()
-	n := r.n
+	r.Update(r.builder.build(r.sources()), time.Now())
+}
+
+// routeSources returns what the routes are made from now.
+func (n *Node) routeSources() routeSources {
 	leaders, terms := n.replicas.host.Leaders()
-	r.Update(r.builder.build(routeSources{
-		cluster: n.dir.Identity().ClusterID(), key: n.key.Signs(), view: n.gossip.View(), facts: r.Facts(),
+	return routeSources{
+		cluster: n.dir.Identity().ClusterID(), key: n.key.Signs(), view: n.gossip.View(), facts: n.router.Facts(),
 		down: n.replicas.host.Down(), leaders: leaders, terms: terms,
-	}), time.Now())
+	}
 }

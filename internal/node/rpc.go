@@ -82,9 +82,10 @@ func (n *Node) handle(s *wire.Server) {
 	unary(s, wire.MethodHeartbeat, func(ctx context.Context, r *wire.Heartbeat) (wire.Message, error) {
 		return n.local(ctx, wire.MethodHeartbeat, r)
 	})
-	unary(s, wire.MethodChangeKey, func(_ context.Context, r *wire.ChangeKey) (wire.Message, error) {
-		return &wire.ChangeKeyReply{Error: wire.ErrorOf(n.changeKey(r.Ring))}, nil
-	})
+	rotation := &keyRotation{
+		key: n.key, file: n.dir.Identity().KeyFile, gossip: n.gossip, router: n.router, event: n.events.add,
+	}
+	unary(s, wire.MethodChangeKey, rotation.serve)
 	unary(s, wire.MethodAddDisk, n.addDisk)
 	unary(s, wire.MethodReplaceBlocks, n.serveReplacement)
 	unary(s, wire.MethodListClients, n.listClients)
@@ -113,7 +114,7 @@ func (n *Node) local(ctx context.Context, m wire.Method, req wire.Message) (wire
 	}
 	begin := time.Now()
 	reply, err := n.answer(ctx, m, req)
-	n.requests.count(ctx, method, time.Since(begin), reply, err)
+	n.stats.requests.count(ctx, method, time.Since(begin), reply, err)
 	return reply, err
 }
 
@@ -171,7 +172,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 	case *wire.Heartbeat:
 		return raftshard.Heartbeat(ctx, r, n.replicas.hosted), nil
 	case *wire.GetNodeStatus:
-		return statusFor(n, r), nil
+		return n.statusFor(r), nil
 	case *wire.HostGroup:
 		return &wire.HostGroupReply{Error: wire.ErrorOf(n.hostGroups(ctx, r))}, nil
 	case *wire.ChangeMembers:
@@ -198,8 +199,8 @@ func (n *Node) watchRoutes(ctx context.Context, body []byte, from *wire.Hello, s
 	}
 	subscription := n.router.Subscribe(q)
 	if from.Node == 0 {
-		n.clients.Add(1)
-		defer n.clients.Add(-1)
+		n.stats.clients.Add(1)
+		defer n.stats.clients.Add(-1)
 	}
 	for {
 		changed := n.router.Changed()

@@ -11,12 +11,12 @@ import (
 )
 
 // scrubConfig has the disks of a node scrub themselves once all shards can list what they expect on a disk.
-func scrubConfig(n *Node) blockd.ScrubConfig {
+func (n *Node) scrubConfig() blockd.ScrubConfig {
 	if n.dir.Identity().Lineage.IsDrill() {
 		return blockd.ScrubConfig{}
 	}
 	return blockd.ScrubConfig{
-		Enabled: func() bool { return n.writes() >= wire.LargeClusterVersion },
+		Enabled: func() bool { return disksScrub(n.writes()) },
 		Shards:  n.client, Start: n.serving, Rate: n.cfg.ScrubRate, TestPause: n.cfg.TestScrubPause,
 	}
 }

@@ -50,7 +50,7 @@ func TestDisksScrubThemselves(t *testing.T) {
 		return true
 	})
 	wait.Until(t, "each disk reports its scrub", func() bool {
-		return !slices.ContainsFunc(n.nodeStatus().Disks, func(d *wire.DiskStatus) bool { return d.Scrub == nil })
+		return !slices.ContainsFunc(n.NodeStatus().Disks, func(d *wire.DiskStatus) bool { return d.Scrub == nil })
 	})
 }
 
@@ -71,7 +71,7 @@ func TestLostSegmentIsRebuilt(t *testing.T) {
 	}
 	for i, stopped := range []bool{false, true} {
 		lost := span().Blocks[i]
-		segments := filepath.Join(servedDisk(n.nodeStatus(), lost.Disk).Path, "segments")
+		segments := filepath.Join(servedDisk(n.NodeStatus(), lost.Disk).Path, "segments")
 		if stopped {
 			n.Close()
 		}
@@ -82,13 +82,13 @@ func TestLostSegmentIsRebuilt(t *testing.T) {
 			t.Cleanup(n.Close)
 		}
 		wait.Until(t, "the loss is an event", func() bool {
-			return slices.ContainsFunc(n.nodeStatus().Events, func(e *wire.Event) bool {
+			return slices.ContainsFunc(n.NodeStatus().Events, func(e *wire.Event) bool {
 				return e.Level == "error" && strings.Contains(e.Text, "segment files are missing")
 			})
 		})
 		wait.Until(t, "the node is ready", n.isReady.Load)
 		wait.Until(t, "the block is replaced", func() bool {
-			problems := n.nodeStatus().Problems
+			problems := n.NodeStatus().Problems
 			replaced := !slices.Contains(span().BlockIDs(), lost.Block)
 			if !replaced && len(problems) == 0 {
 				t.Fatal("the node reports no problem before the repair")

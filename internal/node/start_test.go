@@ -1,7 +1,6 @@
 package node
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -19,8 +18,9 @@ func unstarted(t *testing.T, cfg Config) *Node {
 		cfg.Network = memnet.New(1).Host("127.0.0.1")
 	}
 	require.NoError(t, cfg.Validate())
-	log := slog.New(slog.DiscardHandler)
-	return &Node{cfg: cfg, log: log, events: newEvents(log), ctx: t.Context(), failed: make(chan error, 1)}
+	n := newNode(cfg)
+	n.ctx = t.Context()
+	return n
 }
 
 // openDataDir runs the first step of a start, and releases the directory.

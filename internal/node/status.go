@@ -13,24 +13,28 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/node/placer"
 	"eggsfs/internal/node/restore"
+	"eggsfs/internal/node/web"
 	"eggsfs/wire"
 )
 
-// reporter is this node as the status page sees it. It implements web.Reporter.
-type reporter struct{ n *Node }
+// A node is what its status page shows.
+var _ interface {
+	web.Reporter
+	web.Measurer
+	web.Surveyor
+} = (*Node)(nil)
 
-func (r reporter) NodeStatus() *wire.NodeStatus { return r.n.nodeStatus() }
-
-func (r reporter) ClusterStatus(ctx context.Context) (*client.ClusterStatus, error) {
-	return r.n.client.ClusterStatus(ctx)
+// ClusterStatus asks every node for its status.
+func (n *Node) ClusterStatus(ctx context.Context) (*client.ClusterStatus, error) {
+	return n.client.ClusterStatus(ctx)
 }
 
-func (r reporter) Waiting() string { return r.n.waiting() }
-
-func (r reporter) Group(id eggs.GroupID) (s *wire.GroupStatus, hash, index uint64) {
-	g := r.n.replicas.Group(id)
+// Group returns the status of a replica, and the checksum of its state after an entry. s is nil without a replica.
+func (n *Node) Group(id eggs.GroupID) (s *wire.GroupStatus, hash, index uint64) {
+	g := n.replicas.Group(id)
 	if g == nil {
 		return nil, 0, 0
 	}
@@ -39,9 +43,9 @@ func (r reporter) Group(id eggs.GroupID) (s *wire.GroupStatus, hash, index uint6
 }
 
 // statusFor returns the parts of a node's status that a request asks for.
-func statusFor(n *Node, q *wire.GetNodeStatus) *wire.NodeStatus {
+func (n *Node) statusFor(q *wire.GetNodeStatus) *wire.NodeStatus {
 	if !q.GroupsOnly {
-		st := n.nodeStatus()
+		st := n.NodeStatus()
 		n.router.served.Abridge(q, st)
 		return st
 	}
@@ -52,14 +56,14 @@ func statusFor(n *Node, q *wire.GetNodeStatus) *wire.NodeStatus {
 	return st
 }
 
-// nodeStatus returns the status of this node.
-func (n *Node) nodeStatus() *wire.NodeStatus {
+// NodeStatus returns the status of this node.
+func (n *Node) NodeStatus() *wire.NodeStatus {
 	id := n.dir.Identity()
 	st := &wire.NodeStatus{
 		Id: uint64(n.id), Address: id.Advertised(), Version: eggs.BuildVersion, Started: n.started.UnixNano(),
 		Ready: n.isReady.Load(), Events: n.events.all(), Cluster: uint64(id.ClusterID()), Domain: id.Domain,
 		Http: n.WebAddr(), Memory: resident(), CpuSeconds: cpuSeconds(), Disks: n.blocks.Disks(),
-		Host: hostName(), Facts: n.router.Facts(), Minutes: n.lastMinutes(n.clock.Now().Std()),
+		Host: hostName(), Facts: n.router.Facts(), Minutes: n.stats.lastMinutes(n.clock.Now().Std(), n.blocks),
 	}
 	st.Disks = append(st.Disks, id.AbsentDisks(n.id, st.Disks, st.Facts)...)
 	for s := range eggs.Shards {
@@ -80,7 +84,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 	for _, d := range st.Disks {
 		d.Node = uint64(n.id)
 	}
-	n.addWork(st)
+	n.stats.addWork(st, n.blocks)
 	if c := n.replicas.cdc.Load(); c != nil && n.replicas.leadsCDC() {
 		st.Cdc = n.cdcStat(c)
 	}
@@ -115,7 +119,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	if p := n.movedProblem(); p != nil && n.noMajority(st.Facts) != "" {
 		all = append(all, p)
 	}
-	switch why := n.waiting(); {
+	switch why := n.Waiting(); {
 	case why == "":
 	case len(st.Facts.GetGroups()) == 0 && strings.HasPrefix(why, awaitsMajority):
 		// The status can't conclude this from the facts: they are in the log, which waits for the others.
@@ -178,4 +182,20 @@ func cpuSeconds() float64 {
 		return 0
 	}
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
+}
+
+// Usage returns how much is in the file system. With Left it implements web.Surveyor.
+func (n *Node) Usage(ctx context.Context) (eggs.Usage, error) {
+	a, err := n.client.Stat(ctx, eggs.Root)
+	return a.Usage, err
+}
+
+// Left counts what the shards still have on retired disks.
+func (n *Node) Left(ctx context.Context, retired []eggs.DiskID) (map[eggs.DiskID]web.Left, error) {
+	left, err := repair.LeftOn(ctx, n.client, retired)
+	out := make(map[eggs.DiskID]web.Left, len(left))
+	for d, l := range left {
+		out[d] = web.Left(l)
+	}
+	return out, err
 }

@@ -19,7 +19,7 @@ import (
 
 // isHeld reports whether the cluster was restored and the operator has not confirmed that yet. A node of a restored
 // cluster assumes so until it has the facts.
-func isHeld(n *Node) bool {
+func (n *Node) isHeld() bool {
 	f := n.router.Facts()
 	return n.dir.Identity().Lineage != nil && f.GetCluster() == 0 || safety.HeldUntil(f, n.clock.Now()) != 0
 }
@@ -28,7 +28,7 @@ func isHeld(n *Node) bool {
 func (n *Node) collect(ctx context.Context) {
 	gc.NewCollector(gc.Config{
 		Client: n.client, Interval: n.cfg.GCInterval, Logger: n.log, Event: n.events.add,
-		Leads: func(s eggs.ShardID) bool { return n.replicas.leads(s) && !n.clock.Verdict().Pauses() && !isHeld(n) },
+		Leads: func(s eggs.ShardID) bool { return n.replicas.leads(s) && !n.clock.Verdict().Pauses() && !n.isHeld() },
 		Facts: n.router.Facts, Clock: n.clock.Now,
 	}).Run(ctx)
 }
@@ -42,7 +42,7 @@ func (n *Node) reportUsage(ctx context.Context) {
 			return shard != nil && shard.Unreported() > 0 && n.replicas.leads(s)
 		},
 	})
-	n.usage.Store(u)
+	n.tasks.usage.Store(u)
 	u.Run(ctx)
 }
 
@@ -55,7 +55,7 @@ type repairParts struct {
 
 // openRepair makes the scheduler and the worker, and the monitor that counts unsafe files.
 func (n *Node) openRepair() error {
-	n.safety = safety.NewMonitor(ledShards{n}, n.log)
+	n.tasks.safety = safety.NewMonitor(ledShards{n.replicas, n.router, n.client, n.writes}, n.log)
 	worker := repair.NewWorker(n.client, repair.WorkerConfig{
 		Rate: n.cfg.RepairRate, Disks: len(n.dir.Identity().Disks), Background: true, Logger: n.log,
 	})
@@ -63,7 +63,7 @@ func (n *Node) openRepair() error {
 	shards := localShards{&n.replicas.shards, n.replicas.leads}
 	n.repair.worker = worker
 	n.repair.scheduler = repair.NewScheduler(n.client, shards, dispatcher, repair.SchedulerConfig{
-		Facts: n.router.Facts, Held: func() bool { return isHeld(n) }, Logger: n.log, Event: n.events.add,
+		Facts: n.router.Facts, Held: n.isHeld, Logger: n.log, Event: n.events.add,
 	})
 	return nil
 }

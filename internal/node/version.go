@@ -45,7 +45,7 @@ func (n *Node) followVersion(facts *wire.Facts) error {
 		return nil
 	}
 	if v < wire.MaxVersion || n.lacksHostName(facts) {
-		n.enrolAgain()
+		n.enrolment.request()
 	}
 	n.events.add("info", fmt.Sprintf("the cluster speaks protocol %d now", v))
 	return nil

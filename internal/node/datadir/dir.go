@@ -19,6 +19,9 @@ type Dir struct {
 	identity atomic.Pointer[Identity]
 }
 
+// Path returns the absolute path of the directory.
+func (d *Dir) Path() string { return d.path }
+
 // Close releases the directory for other processes.
 func (d *Dir) Close() { d.lock.Close() }
 

@@ -49,7 +49,7 @@ type Identity struct {
 	Data       string `json:"data,omitempty"`     // where the directory was when this was written, see relocate
 	Epoch      int64  `json:"epoch,omitempty"`    // grows while the directory is in use, see Dir.AdvanceEpoch
 	Recorded   string `json:"recorded,omitempty"` // the address with which the node last enrolled
-	Reserve    uint64 `json:"reserve,omitempty"`  // as in config.Config, like the rates
+	Reserve    uint64 `json:"reserve,omitempty"`  // as in the settings, like the rates
 	RepairRate int64  `json:"repair_rate,omitempty"`
 	ScrubRate  int64  `json:"scrub_rate,omitempty"`
 

@@ -26,7 +26,6 @@ type Ceiling struct {
 // removed once the struct is within the limit.
 var LargeTypes = map[string]Ceiling{
 	"fuse.Config":                   {35, "a field per option of a mount"},
-	"internal/node.Node":            {57, "connects all parts of a server; not split yet"},
 	"internal/raft/raftgroup.Group": {35, "the state of one replica; not split yet"},
 	"internal/raft/raftgroup.peer":  {33, "connection and failure detector share a lock"},
 }
