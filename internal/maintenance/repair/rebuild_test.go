@@ -14,7 +14,9 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -74,8 +76,11 @@ func TestDrain(t *testing.T) {
 
 // TestLateWriter: a block that comes to a draining disk after nothing was found there is moved
 // within seconds, or the node could not be removed for minutes though its drain had ended.
-func TestLateWriter(t *testing.T) {
-	w, c := newLargeWorld(t)
+func TestLateWriter(t *testing.T) { bubble.Run(t, testLateWriter) }
+
+func testLateWriter(t *testing.T) {
+	cfg := memcluster.Config{Nodes: 4, Disks: 4, Network: memnet.New(1).Host("127.0.0.1")}
+	w, c := memcluster.NewWithPolicy(t, cfg, memcluster.Policy(0, 0))
 	d := w.Disks()[0]
 	w.SetDisk(bg, c, d.ID, "draining")
 	m := newLocal(c, repair.AllShards{}, repair.SchedulerConfig{Interval: 20 * time.Millisecond})
