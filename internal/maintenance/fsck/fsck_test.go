@@ -169,7 +169,8 @@ func dirID(n uint64) eggs.InodeID { return eggs.MakeInodeID(eggs.KindDirectory, 
 // can't fail proves nothing.
 func TestTree(t *testing.T) {
 	w := start(t)
-	if r := w.check(false); r.Found() > 0 || len(r.Unchecked) > 0 || r.Files != 24 || r.Directories != 5 || r.Disks != 8 {
+	r := w.check(false)
+	if r.Found() > 0 || len(r.Unchecked) > 0 || r.Files != 24 || r.Directories != 5 || r.Disks != 8 {
 		t.Fatalf("a new cluster: %+v %v", r, faults(r))
 	}
 	for i, c := range []struct {
@@ -236,9 +237,10 @@ func TestTree(t *testing.T) {
 	} {
 		dir := w.mkdir(eggs.Root, fmt.Sprint("plant", i))
 		memcluster.Apart(t, w.c, dir) // a shard sees by itself what is wrong within it
-		before := w.check(false)
 		c.plant(dir)
-		known := grown(before, w.check(false))
+		before := r
+		r = w.check(false)
+		known := grown(before, r)
 		if len(known) != len(c.want) || slices.ContainsFunc(c.want, func(s string) bool { return !known[s] }) {
 			t.Errorf("%s: %v, want %q", c.say, known, c.want)
 		}
