@@ -115,6 +115,3 @@ func keyFile(t *testing.T, w *memcluster.World) string {
 	require.NoError(t, os.WriteFile(path, w.Key.Text(), 0o600))
 	return path
 }
-
-// runVerb is the former name of runCommand, which rewrite_test.go still uses.
-var runVerb = runCommand

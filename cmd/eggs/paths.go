@@ -44,6 +44,3 @@ func orRoot(paths []string) []string {
 	}
 	return paths
 }
-
-// cleanPath is the former name of fspath.Clean, which rewrite.go still uses.
-var cleanPath = fspath.Clean

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
@@ -55,7 +56,7 @@ not rewritten; the others as in 'eggs help'.`,
   eggs rewrite --rate 200MiB /archive`,
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			for i := range a {
-				if a[i], err = cleanPath(a[i]); err != nil {
+				if a[i], err = fspath.Clean(a[i]); err != nil {
 					return err
 				}
 			}

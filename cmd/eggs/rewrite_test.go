@@ -36,13 +36,13 @@ func TestRewriteAndLoss(t *testing.T) {
 		{"disk retire --lost --accept-data-loss DISK", "is retired", exitOK},
 	} {
 		args := append(strings.Fields(disks.Replace(x.line)), "--cluster", w.Nodes[0].Addr, "--key-file", key)
-		if code, out := runVerb(t, args); code != x.code || !strings.Contains(out, x.want) {
+		if code, out := runCommand(t, args); code != x.code || !strings.Contains(out, x.want) {
 			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%s\nwant\n%s", x.line, code, x.code, out, x.want)
 		}
 	}
 	w.Disks()[0].Lose()
 	args := []string{"rewrite", "/", "--cluster", w.Nodes[0].Addr, "--key-file", key}
-	if code, out := runVerb(t, args); code != exitPartly || !strings.Contains(out, "/d/f") {
+	if code, out := runCommand(t, args); code != exitPartly || !strings.Contains(out, "/d/f") {
 		t.Errorf("rewrite of a lost file: exit code %d; it printed\n%s", code, out)
 	}
 }
