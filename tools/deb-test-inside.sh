@@ -86,7 +86,7 @@ eggs key rotate --finish
 systemctl restart eggsnode
 eggs status
 
-say "S3: the unit reads the settings, and so do the verbs"
+say "S3: the unit reads the settings, and so do the commands"
 sed -i 's|^#region:.*|region: here|' /etc/eggsfs/eggss3.yaml
 systemctl start eggss3
 until journalctl -u eggss3 | grep 'ready: S3 at http://127.0.0.1:9000, region here'; do sleep 0.2; done

@@ -43,7 +43,8 @@ program that will use it, so that you know which one to revoke.
 				return usageError{fmt.Errorf("--role %s: must be client or reader", role)}
 			}
 			if file == "json" || file == "table" || file == "-" {
-				return usageError{fmt.Errorf("-o %s: this verb takes the path of the new key file, as ./%[1]s", file)}
+				return usageError{fmt.Errorf("-o %s: this command takes the path of the new key file, as ./%[1]s",
+					file)}
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				to := cmp.Or(file, a[0]+".key")

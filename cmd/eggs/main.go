@@ -96,7 +96,7 @@ func exitCode(err error) int {
 func newRoot() *cobra.Command {
 	o := &options{}
 	root := &cobra.Command{
-		Use:   "eggs VERB",
+		Use:   "eggs COMMAND",
 		Short: "command-line client for the EggsFS distributed file system",
 		Long: `eggs accesses the files of an EggsFS cluster (ls, put, get, …) and administers the
 cluster (status, gc, …). Paths are absolute within the file system.

@@ -34,7 +34,7 @@ the access key that created them; bucket policies also refer to access keys.
 	return cmd
 }
 
-// withClient is the RunE of a verb that works on the cluster: it connects, runs the verb and disconnects.
+// withClient is the RunE of a command that works on the cluster: it connects, runs the command and disconnects.
 func withClient(s *settings, run func(ctx context.Context, c *client.Client, a []string) error) func(
 	*cobra.Command, []string,
 ) error {

@@ -111,7 +111,7 @@ var (
 	DiskFailed   = ofNode.gauge("disk_failed", "1 when the disk is out of service or read-only", "disk")
 
 	ScrubAge = ofNode.gauge("disk_scrub_age_seconds",
-		"age of the oldest check of a block on the disk; absent below protocol 10", "disk")
+		"age of the oldest check of a block on the disk", "disk")
 	ScrubOverdue = ofNode.gauge("disk_scrub_overdue",
 		"1 when that age exceeds 35 days, or the scrub has been failing for a day", "disk")
 
@@ -147,7 +147,7 @@ var (
 	ScrubbedBytes   = ofNode.counter("upkeep_scrubbed_bytes_total", "bytes verified by scrubbing")
 	ScrubBadBlocks  = ofNode.counter("upkeep_scrub_bad_blocks_total", "blocks that scrubbing found missing or corrupt")
 	ScrubPassesDone = ofNode.counter("upkeep_scrub_passes_total",
-		"scrub passes of this node's disks; below protocol 10, over the shards that it leads")
+		"scrub passes of this node's disks")
 )
 
 // A mount.

@@ -75,12 +75,12 @@ func code(s string) string {
 }
 
 var (
-	verbLine  = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
+	commandLine  = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
 	usageLine = regexp.MustCompile(`\nUsage:\n  (.*)`)
 )
 
-// verbs returns the names of a command's subcommands, in the order of its help, with what each does.
-func verbs(help string) [][2]string {
+// subcommands returns the names of a command's subcommands, in the order of its help, with what each does.
+func subcommands(help string) [][2]string {
 	var all [][2]string
 	_, rest, _ := strings.Cut(help, "\nUsage:\n")
 	for _, part := range strings.Split(rest, "\n\n") {
@@ -88,7 +88,7 @@ func verbs(help string) [][2]string {
 		if !strings.HasSuffix(title, ":") || strings.HasSuffix(title, "Flags:") || title == "Examples:" {
 			continue
 		}
-		for _, m := range verbLine.FindAllStringSubmatch(lines, -1) {
+		for _, m := range commandLine.FindAllStringSubmatch(lines, -1) {
 			if m[1] != "completion" && m[1] != "help" {
 				all = append(all, [2]string{m[1], m[2]})
 			}
@@ -97,7 +97,7 @@ func verbs(help string) [][2]string {
 	return all
 }
 
-// manual is the help of each verb of a program, by the words that call it.
+// manual is the help of each command of a program, by the words that call it.
 func manual(t *testing.T, bin, program string) (names []string, help map[string]string) {
 	t.Helper()
 	help = map[string]string{}
@@ -106,7 +106,7 @@ func manual(t *testing.T, bin, program string) (names []string, help map[string]
 		text := output(t, bin, program, append(words[:len(words):len(words)], "--help")...)
 		name := strings.Join(words, " ")
 		names, help[name] = append(names, name), text
-		for _, v := range verbs(text) {
+		for _, v := range subcommands(text) {
 			walk(append(words[:len(words):len(words)], v[0]))
 		}
 	}
@@ -166,7 +166,7 @@ func reference(t *testing.T, bin string, names []string, help map[string]string)
 		w("| ", code(o.name), " | ", cell(o.preset), " | ", cell(o.says), " |")
 	}
 	w()
-	b.verbs("eggs", names, help)
+	b.subcommands("eggs", names, help)
 	w()
 	gateway(t, bin, &b)
 	w()
@@ -174,12 +174,12 @@ func reference(t *testing.T, bin string, names []string, help map[string]string)
 	return b.String()
 }
 
-// verbs writes a table of a program's verbs.
-func (p *page) verbs(program string, names []string, help map[string]string) {
-	p.line("| verb | | flags |")
+// subcommands writes a table of a program's commands.
+func (p *page) subcommands(program string, names []string, help map[string]string) {
+	p.line("| command | | flags |")
 	p.line("|---|---|---|")
 	for _, name := range names[1:] {
-		if len(verbs(help[name])) > 0 {
+		if len(subcommands(help[name])) > 0 {
 			continue
 		}
 		above, last := "", name
@@ -187,7 +187,7 @@ func (p *page) verbs(program string, names []string, help map[string]string) {
 			above, last = name[:i], name[i+1:]
 		}
 		short := ""
-		for _, v := range verbs(help[above]) {
+		for _, v := range subcommands(help[above]) {
 			if v[0] == last {
 				short = v[1]
 			}
@@ -208,7 +208,7 @@ func gateway(t *testing.T, bin string, p *page) {
 	names, help := manual(t, bin, "eggss3")
 	p.line("## eggss3")
 	p.line()
-	p.line("A setting can be a flag, a variable, or a line of the YAML file that `--config` names, as with `eggsnode`. The verbs")
+	p.line("A setting can be a flag, a variable, or a line of the YAML file that `--config` names, as with `eggsnode`. The commands")
 	p.line("read them, too.")
 	p.line()
 	p.line("| flag | variable | default | |")
@@ -226,7 +226,7 @@ func gateway(t *testing.T, bin string, p *page) {
 		p.line("| ", code(o.name), " | ", code(v), " | ", cell(o.preset), " | ", cell(o.says), " |")
 	}
 	p.line()
-	p.verbs("eggss3", names, help)
+	p.subcommands("eggss3", names, help)
 }
 
 // measures writes the metrics that Prometheus gets.
@@ -245,7 +245,7 @@ func measures(p *page) {
 	}
 }
 
-// TestReferenceHelp: docs/reference.md lists every flag, variable and verb as the programs have them now, and every
+// TestReferenceHelp: docs/reference.md lists every flag, variable and command as the programs have them now, and every
 // command in the docs is one that the programs, or make, understand.
 func TestReferenceHelp(t *testing.T) {
 	bin, release, err := programs.Build(filepath.Join(root(t), "cmd"), filepath.Join(root(t), "cmd/eggss3"))

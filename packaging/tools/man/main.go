@@ -44,7 +44,7 @@ type writer struct {
 	version     string
 }
 
-// page writes the page of a verb, given by the words that call it, and those of the verbs below it.
+// page writes the page of a command, given by the words that call it, and those of the commands below it.
 func (w *writer) page(words []string, short string) error {
 	help, err := w.run(append(words[1:len(words):len(words)], "--help")...)
 	if err != nil {
@@ -73,16 +73,16 @@ func (w *writer) page(words []string, short string) error {
 			}
 		case p.title == "Examples":
 			b.WriteString(".SH EXAMPLES\n" + verbatim(p.text))
-		default: // a group of verbs
+		default: // a group of commands
 			fmt.Fprintf(&b, ".SH %s\n", strings.ToUpper(p.title))
-			for _, m := range verbLine.FindAllStringSubmatch(p.text, -1) {
+			for _, m := range commandLine.FindAllStringSubmatch(p.text, -1) {
 				fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", escape(m[1]), escape(m[2]))
 				if m[1] == "help" || m[1] == "completion" {
 					continue
 				}
-				verb := append(words[:len(words):len(words)], m[1])
-				below = append(below, strings.Join(verb, "-"))
-				if err := w.page(verb, m[2]); err != nil {
+				command := append(words[:len(words):len(words)], m[1])
+				below = append(below, strings.Join(command, "-"))
+				if err := w.page(command, m[2]); err != nil {
 					return err
 				}
 			}
@@ -112,7 +112,7 @@ func (w *writer) run(args ...string) (string, error) {
 
 var (
 	titleLine = regexp.MustCompile(`^([A-Z][A-Za-z ]*):\n`)
-	verbLine  = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
+	commandLine  = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
 	flagLine  = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+)(?: (\w+))? {2,}(.*)$`)
 	lastLine  = regexp.MustCompile(`(?m)^Use "[^"]*" for more information.*$`)
 )

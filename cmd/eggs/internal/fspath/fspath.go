@@ -56,7 +56,7 @@ func EntryName(fsys *eggsfs.FS, p string) (string, error) {
 		return "", err
 	}
 	if p == "/" || strings.HasSuffix(p, "/..") {
-		return "", SyntaxError{fmt.Errorf("%s: this verb needs a name below the root", display.Quote(p))}
+		return "", SyntaxError{fmt.Errorf("%s: this command needs a name below the root", display.Quote(p))}
 	}
 	return Name(fsys, p)
 }
