@@ -14,8 +14,9 @@ import (
 
 // group is a raft group of one voter that always leads.
 type group struct {
-	w     *World
-	state *statestore.Group
+	w       *World
+	state   *statestore.Group
+	applied chan struct{} // signals an entry to World.Shard
 
 	mu     sync.Mutex
 	index  uint64
@@ -40,7 +41,7 @@ func (g *group) newTerm() {
 	}
 }
 
-// majority waits while the cluster is frozen. A group's first entry passes, since World.Shard spins until it is there.
+// majority waits while the cluster is frozen. A group's first entry passes, since World.Shard waits until it is there.
 func (g *group) majority(ctx context.Context, op string) error {
 	if thaw := g.w.thaw.Load(); thaw != nil && g.entries() > 0 {
 		select {
@@ -75,9 +76,12 @@ func (g *group) Propose(ctx context.Context, data []byte) (any, error) {
 		return nil, eggs.E("memcluster.Propose", eggs.Unavailable, "the cluster is closed")
 	}
 	g.index++
-	return g.state.ApplyBatch([]*raft.Log{
-		{Index: g.index, Term: g.term, Type: raft.LogCommand, Data: data},
-	})[0], nil
+	result := g.state.ApplyBatch([]*raft.Log{{Index: g.index, Term: g.term, Type: raft.LogCommand, Data: data}})[0]
+	select {
+	case g.applied <- struct{}{}:
+	default:
+	}
+	return result, nil
 }
 
 // Read returns the state as of now.

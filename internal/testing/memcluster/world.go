@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -177,7 +176,7 @@ func (w *World) group(id eggs.GroupID, m statestore.Machine) *group {
 	if err != nil {
 		panic(err)
 	}
-	g := &group{w: w, state: gs, index: gs.AppliedIndex()}
+	g := &group{w: w, state: gs, index: gs.AppliedIndex(), applied: make(chan struct{}, 1)}
 	g.newTerm()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -210,7 +209,10 @@ func (w *World) Shard(id eggs.ShardID) *raftshard.Shard {
 		if found || w.ctx.Err() != nil {
 			break
 		}
-		runtime.Gosched() // no sleep: with a mutex held it would stop the clock of a bubble
+		select { // no sleep: with a mutex held it would stop the clock of a bubble
+		case <-g.applied:
+		case <-w.ctx.Done():
+		}
 	}
 	w.shards[id].Store(s)
 	return s
@@ -269,7 +271,7 @@ func (w *World) ClientWith(o client.Options) *client.Client {
 	if o.Timeout == 0 {
 		o.Timeout = 30 * time.Second // enough on a busy machine
 	}
-	if testing.Verbose() && o.Logger == nil {
+	if o.Logger == nil && testing.Verbose() {
 		o.Logger = slog.New(slog.NewTextHandler(logTo{w.TB}, nil))
 	}
 	c, err := client.New(o)
