@@ -7,6 +7,7 @@
 //	w.Elect(shard.Group(), 2)   // and one that knows only what is in the log
 //	w.Lose(wire.MethodShard, 1) // the next request is done, and its answer lost
 //	w.Disk(id).Fail(err)        // a disk answers with an error
+//	hook.Wrap(c)                // a client whose calls a Hook counts, fails or delays
 //
 // Each group has one state, whichever node leads it: this is for tests of clients, not of replication. Blocks are kept
 // in memory, and checked as a block service checks them.
