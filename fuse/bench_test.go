@@ -11,7 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/client"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
 
@@ -70,8 +71,8 @@ func cpu() float64 {
 	return s
 }
 
-// BenchmarkMount measures the processor time of the mount itself and of its users, without a cluster. A create may take
-// 0.8 ms in all; the client and the servers have what is left.
+// BenchmarkMount measures the processor time of the mount, its users, its client and the shards, without Raft and disks.
+// A create may take 0.8 ms in all.
 func BenchmarkMount(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Skip("needs root to mount")
@@ -101,7 +102,7 @@ func BenchmarkMount(b *testing.B) {
 
 func benchMount(b *testing.B) (*Mounted, string) {
 	dir := b.TempDir()
-	m, err := Mount(Config{Client: fstest.NewMemory(), Mountpoint: dir})
+	m, err := Mount(Config{Client: memcluster.New(b, memcluster.Config{}).ClientWith(client.Options{Lease: true}), Mountpoint: dir})
 	require.NoError(b, err)
 	return m, dir
 }

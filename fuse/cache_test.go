@@ -51,7 +51,7 @@ func TestReadFromCache(t *testing.T) {
 		want := fstest.Pattern(copySize, 1)
 		r.ok(os.WriteFile(r.path("f"), want, 0o644))
 		r.warm("f")
-		r.mem.SetHook(fail("Open", "", eggs.IO))
+		r.hook.Fail("Open", "", eggs.IO)
 		f, err := os.Open(r.path("f"))
 		r.ok(err)
 		defer f.Close()
@@ -75,7 +75,7 @@ func TestReadFromCache(t *testing.T) {
 			t.Error("a mapping has other bytes")
 		}
 		r.ok(unix.Munmap(p))
-		r.mem.SetHook(nil)
+		r.hook.Set(nil)
 	}
 }
 
@@ -94,6 +94,9 @@ func (p *passthrough) backings() (n int) {
 // Programs can do with a file that the kernel reads from the cache what they can do with any finished file. In each
 // case whoever has it open goes on reading the old bytes.
 func TestWriteWhileReadFromCache(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t, withCache(t, true))
 	want := fstest.Pattern(copySize, 1)
 	for name, change := range map[string]func(path string) string{
@@ -211,6 +214,6 @@ func TestWarmChangeable(t *testing.T) {
 	r.ok(os.WriteFile(r.other("f"), want, 0o644))
 	r.sh(`echo more >> "$O/f"`)
 	r.warm("f")
-	r.mem.SetHook(fail("Open", "", eggs.IO))
+	r.hook.Fail("Open", "", eggs.IO)
 	r.shows(r.open("f", os.O_RDONLY), string(want)+"more\n")
 }

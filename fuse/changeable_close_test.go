@@ -14,7 +14,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 )
 
 // TestCloseBesideLogger: close(2) publishes a line though another program keeps the log open. The line was on this
@@ -51,17 +52,23 @@ func TestOpenLog(t *testing.T) {
 // sends such a line in two pieces when it does not have the page. Another program's close published the first piece
 // alone, and the other mount's line came between the two.
 func TestLongLines(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newChangeable(t, func(c *Config) { c.pollInterval = 10 * time.Millisecond })
-	r.sh(`for m in "$D" "$O"; do for p in 1 2 3; do
-		( for i in $(seq 60); do printf '%0700d\n' $p >> "$m/log" || exit 1; done ) & done; done
+	r.sh(`n=` + seed.Sample("20", "60") + `; for m in "$D" "$O"; do for p in 1 2 3; do
+		( for i in $(seq $n); do printf '%0700d\n' $p >> "$m/log" || exit 1; done ) & done; done
 		for j in $(jobs -p); do wait $j; done
-		test $(grep -cE '^0{699}[123]$' log) = 360; cmp log "$O/log"`)
+		test $(grep -cE '^0{699}[123]$' log) = $((6 * n)); cmp log "$O/log"`)
 }
 
 // TestReadsWhatStatSays: a program that asks for a file's size finds so many bytes, while another mount appends without
 // a pause. The kernel ignores an answer about the size when its pages were dropped meanwhile, so each answer that came
 // with a newer version was lost, and the file ended where it had ended long before.
 func TestReadsWhatStatSays(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newChangeable(t)
 	r.sh(`echo line > log`)
 	f, err := os.Open(r.other("log"))
@@ -70,7 +77,7 @@ func TestReadsWhatStatSays(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		r.sh(`for i in $(seq 500); do echo line >> log; done`)
+		r.sh(`for i in $(seq ` + seed.Sample("100", "500") + `); do echo line >> log; done`)
 	}()
 	for over := false; !over; {
 		select {
@@ -96,7 +103,7 @@ func TestUnknownAppend(t *testing.T) {
 	r := newChangeable(t)
 	r.sh(`echo one > log`)
 	lost := false
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		if c.Op != "Closed" || lost {
 			return nil
 		}
@@ -111,7 +118,7 @@ func TestUnknownAppend(t *testing.T) {
 }
 
 // failingSync is a client that has lost a change which it had answered.
-type failingSync struct{ vfs.Backend }
+type failingSync struct{ *memcluster.Hooked }
 
 func (failingSync) Sync(context.Context) error { return eggs.IO }
 
@@ -119,7 +126,7 @@ func (failingSync) Sync(context.Context) error { return eggs.IO }
 // there once.
 func TestSyncFails(t *testing.T) {
 	r := newChangeable(t)
-	r.failingMount(Config{Client: failingSync{r.mem}, Debug: true})
+	r.failingMount(Config{Client: failingSync{r.newClient()}, Debug: true})
 	f := r.open("log", toAppend)
 	r.write(f, "line\n")
 	for range 2 {
@@ -162,20 +169,20 @@ func TestLostChangeStaysLost(t *testing.T) {
 
 // afterRename is a client that has something happen between a rename and its answer.
 type afterRename struct {
-	vfs.Backend
+	*memcluster.Hooked
 	do func()
 }
 
 func (c afterRename) Rename(ctx context.Context, a eggs.InodeID, from string, b eggs.InodeID, to string, _ bool) error {
 	defer c.do()
-	return c.Backend.Rename(ctx, a, from, b, to, false)
+	return c.Hooked.Rename(ctx, a, from, b, to, false)
 }
 
 // TestOpenDuringRename: a file that is opened while this mount renames it is not taken for the one that it replaces.
 func TestOpenDuringRename(t *testing.T) {
 	path, opened := make(chan string, 1), make(chan *os.File, 1)
 	r := newChangeable(t, func(c *Config) {
-		c.Client = afterRename{c.Client.(vfs.Backend), func() {
+		c.Client = afterRename{hooked(c), func() {
 			f, _ := os.OpenFile(<-path, os.O_WRONLY|os.O_APPEND, 0)
 			opened <- f
 		}}

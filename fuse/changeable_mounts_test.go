@@ -17,7 +17,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // open opens a file of the first mount until the test ends.
@@ -47,7 +47,7 @@ func (r *testMount) shows(f *os.File, want string) {
 // before has something happen just before the next call of op.
 func (r *testMount) before(op string, do func() error) {
 	var done atomic.Bool
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		if c.Op != op || done.Swap(true) {
 			return nil
 		}
@@ -58,10 +58,10 @@ func (r *testMount) before(op string, do func() error) {
 // succeed publishes the next version of a file with more at its end, as another mount would.
 func (r *testMount) succeed(name, more string) error {
 	o, next := createMode(0o644), client.Succession{}
-	if e, err := r.mem.Lookup(r.Context(), eggs.Root, name); err == nil {
+	if e, err := r.api.Lookup(r.Context(), r.root, name); err == nil {
 		more, o.Mode, next.First = r.content(e.Target)+more, e.Attr.Mode, cmp.Or(e.Attr.First, e.Target)
 	}
-	w, err := r.mem.Create(r.Context(), eggs.Root, name, o)
+	w, err := r.api.Create(r.Context(), r.root, name, o)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func TestPolicyTakenBack(t *testing.T) {
 // the place of another mount's lines.
 func TestPolicyUnknown(t *testing.T) {
 	r := newChangeable(t)
-	r.mem.SetHook(fail("Policies", "", eggs.Timeout))
+	r.hook.Fail("Policies", "", eggs.Timeout)
 	f, err := os.OpenFile(r.path("log"), toAppend, 0o644)
 	f.Close()
 	r.errno("create", err, syscall.ETIMEDOUT)
@@ -219,7 +219,7 @@ func TestPolicyUnknown(t *testing.T) {
 func TestMapWhatStatSays(t *testing.T) {
 	r := newChangeable(t)
 	tool(t, "python3", "python3")
-	r.sh(`echo old > f; python3 - <<'E'
+	r.sh(`echo old > f; python3 -S - <<'E'
 import mmap, os
 fd = os.open('f', os.O_RDONLY)
 os.read(fd, 4)
@@ -264,7 +264,7 @@ func TestStaleNodeIsLookedUpAgain(t *testing.T) {
 	r := newChangeable(t)
 	r.ok(r.succeed("log", "line\n"))
 	var injected atomic.Bool
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		if c.Op == "Stat" && !c.Inode.IsDir() && !injected.Swap(true) {
 			return eggs.NotExist
 		}

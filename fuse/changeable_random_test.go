@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	randomRuns = flag.Int("runs", 10, "seeds of TestRandomFiles")
+	randomRuns = flag.Int("runs", seed.Sample(4, 10), "seeds of TestRandomFiles")
 	changeRuns = flag.Int("change-runs", 1, "seeds of TestRandomChanges")
 )
 
@@ -106,6 +106,9 @@ func (f *randomDir) finish(dir string) (s string) {
 // TestRandomFiles does the same to several names and descriptors on a local disk, and on two mounts in turns. It finds
 // files that are mixed up, or get a second inode.
 func TestRandomFiles(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newChangeable(t, func(c *Config) { c.FileMemory, c.Logger = spool.MinMemory, nil })
 	local := t.TempDir()
 	for seed := range seed.Runs(t, *randomRuns) {

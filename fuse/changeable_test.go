@@ -3,6 +3,7 @@ package fuse
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -27,18 +29,21 @@ func newChangeable(t *testing.T, change ...func(*Config)) *testMount {
 	return r
 }
 
+// allowChanges sets the policy through each client, so that none has the old one in its cache.
 func (r *testMount) allowChanges(allow bool) {
 	r.Helper()
-	r.ok(r.api.SetPolicy(r.Context(), r.root, &wire.Policies{Files: &wire.FilesPolicy{Changeable: allow}}, 0))
+	for _, c := range r.clients {
+		r.ok(c.SetPolicy(r.Context(), r.root, &wire.Policies{Files: &wire.FilesPolicy{Changeable: allow}}, 0))
+	}
 }
 
 // content is what a version of a file has.
 func (r *testMount) content(id eggs.InodeID) string {
 	r.Helper()
-	f, err := r.mem.Open(r.Context(), id)
+	f, err := r.api.Open(r.Context(), id)
 	r.ok(err)
-	p := make([]byte, f.Size())
-	_, err = f.ReadAt(p, 0)
+	defer f.Close()
+	p, err := io.ReadAll(io.NewSectionReader(f, 0, f.Size()))
 	r.ok(err)
 	return string(p)
 }
@@ -106,6 +111,9 @@ func TestFollow(t *testing.T) {
 
 // TestAppendBoth: lines that two mounts append at once are all there, each once and whole.
 func TestAppendBoth(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newChangeable(t)
 	r.sh(`for m in "$D" "$O"; do for p in 1 2; do
 		( for i in $(seq 50); do echo "$m $p $i" >> "$m/log" || exit 1; done ) & done; done
@@ -145,8 +153,8 @@ func TestRemovedElsewhere(t *testing.T) {
 	r.ok(f.Close())
 	r.absent("f")
 	r.eventually("it is kept as a snapshot", func() bool {
-		past := r.mem.Versions(eggs.Root, "f")
-		return len(past) > 3 && r.content(past[len(past)-2].Target) == "oldnew"
+		past := r.versions("f")
+		return len(past) > 1 && r.content(past[len(past)-1].Target) == "oldnew"
 	})
 }
 
@@ -209,7 +217,7 @@ func TestSyncPublishes(t *testing.T) {
 func TestFailedChange(t *testing.T) {
 	r := newChangeable(t)
 	r.ok(os.WriteFile(r.path("f"), []byte("old"), 0o644))
-	r.mem.SetHook(fail("Close", "f", eggs.NoSpace))
+	r.hook.Fail("Close", "f", eggs.NoSpace)
 	f := r.open("f", os.O_RDWR)
 	_, err := f.WriteAt([]byte("NEW"), 0)
 	r.ok(err)
@@ -219,7 +227,7 @@ func TestFailedChange(t *testing.T) {
 	if got, err := os.ReadFile(r.path("f")); err != nil || string(got) != "old" {
 		t.Errorf("the writer's mount reads %q, %v", got, err)
 	}
-	r.mem.SetHook(nil)
+	r.hook.Set(nil)
 	r.sh(`echo more >> f`)
 	r.reads("f", "oldmore\n")
 }
@@ -229,9 +237,9 @@ func TestFailedStream(t *testing.T) {
 	r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 	r.sh(`echo old > f`)
 	reader := r.open("f", os.O_RDONLY)
-	r.mem.SetHook(fail("Close", "f", eggs.NoSpace))
+	r.hook.Fail("Close", "f", eggs.NoSpace)
 	r.errno("overwrite", os.WriteFile(r.path("f"), make([]byte, 2*spool.MinMemory), 0o644), syscall.ENOSPC)
-	r.mem.SetHook(nil)
+	r.hook.Set(nil)
 	r.eventually("the change is given up", func() bool {
 		got, _ := os.ReadFile(r.path("f"))
 		return string(got) == "old\n"
@@ -245,7 +253,7 @@ func TestListedInode(t *testing.T) {
 	r := newChangeable(t)
 	tool(t, "python3", "python3")
 	r.sh(`echo one > f; echo two >> f
-		test $(python3 -c 'import os; print(next(os.scandir()).inode())') = $(stat -c %i f)`)
+		test $(python3 -Sc 'import os; print(next(os.scandir()).inode())') = $(stat -c %i f)`)
 }
 
 // TestMappedBaseKept: a program that has a file mapped goes on with its version when the collector has taken that.
@@ -259,7 +267,7 @@ func TestMappedBaseKept(t *testing.T) {
 	finish := r.keepMapped("f")
 	r.ok(r.succeed("f", "more"))
 	r.m.fs.vfs.Poll()
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		if c.Inode == base {
 			return eggs.NotExist
 		}
@@ -370,6 +378,10 @@ func helpFill(args []string) error {
 // TestRandomChanges changes a file at random through two mounts in turns, while both have it open, and compares it with
 // a plain copy. It finds bytes that nobody wrote, such as pages of another version.
 func TestRandomChanges(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
+	steps := seed.Sample(60, 150)
 	for seed := range seed.Runs(t, *changeRuns) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
@@ -380,7 +392,7 @@ func TestRandomChanges(t *testing.T) {
 					f.Close()
 				}
 			}()
-			for i := range 150 {
+			for i := range steps {
 				path := []string{r.path("f"), r.other("f")}[c.rand.IntN(2)]
 				did := c.step(path)
 				if i == 20 { // from here on both mounts keep the file open

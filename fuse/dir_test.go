@@ -10,19 +10,16 @@ import (
 	"testing"
 	"time"
 
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // To make a file costs one lookup of its name and its publishing, and no request for attributes of its own. The
 // directory's times show each change.
 func TestRequestsOfACreate(t *testing.T) {
 	r := newTestMount(t)
-	if r.m == nil || os.Getenv("EGGS_TEST_CLUSTER") != "" {
-		return // counted in memory
-	}
 	tool(t, "setfattr", "attr")
 	var lookups, closes, others atomic.Int64
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		switch c.Op {
 		case "Lookup":
 			lookups.Add(1)

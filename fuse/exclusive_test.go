@@ -42,7 +42,7 @@ func TestExclusiveChangeableNeverReplaces(t *testing.T) {
 	r := newChangeable(t)
 	f := r.open("lock", exclusiveFlags|os.O_APPEND)
 	r.write(f, "mine")
-	other, err := r.mem.Client().Create(r.Context(), eggs.Root, "lock", createMode(0o644))
+	other, err := r.api.Create(r.Context(), r.root, "lock", createMode(0o644))
 	r.ok(err)
 	_, err = other.Write([]byte("theirs"))
 	r.ok(err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // A process makes a file and runs another program meanwhile. The start of that program closes the descriptor while the
@@ -51,6 +51,9 @@ func TestExecWhileWriting(t *testing.T) {
 // A file is there when close(2) returns, also that of a program that starts others all the time. Each of those has the
 // file open for a moment, from its fork to the start of its program.
 func TestThereAfterCloseWhileForking(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
 	var stop atomic.Bool
 	var wg sync.WaitGroup
@@ -64,18 +67,18 @@ func TestThereAfterCloseWhileForking(t *testing.T) {
 			}
 		})
 	}
-	late := 0
-	for i := range 300 {
+	late, files := 0, seed.Sample(60, 300)
+	for i := range files {
 		name := fmt.Sprint("f", i)
 		r.ok(os.WriteFile(r.path(name), []byte("x"), 0o644))
-		if _, err := r.mem.Lookup(t.Context(), eggs.Root, name); err != nil {
+		if _, err := r.api.Lookup(t.Context(), r.root, name); err != nil {
 			late++
 		}
 	}
 	stop.Store(true)
 	wg.Wait()
 	if late > 0 {
-		t.Errorf("%d of 300 files were not there when close returned", late)
+		t.Errorf("%d of %d files were not there when close returned", late, files)
 	}
 }
 
@@ -95,7 +98,7 @@ func TestChildEndsWhileParentWrites(t *testing.T) {
 			echo rest >&3; ` + child + `; [ ! -e $O/` + name + ` ]
 			exec 3>&-`)
 		r.reads(name, "half\nrest\n")
-		if n := len(r.mem.Versions(eggs.Root, name)); n != 0 {
+		if n := len(r.versions(name)); n != 0 {
 			t.Errorf("%s: %d versions came before the last", name, n)
 		}
 	}

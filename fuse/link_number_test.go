@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // TestLinkedFileKeepsNumberWhileOpen: SQLite compares the inode number of its path with the one at open before each
@@ -71,7 +72,7 @@ func TestCloseBesideOtherLink(t *testing.T) {
 
 // interrupted is a client that calls a function before it next creates a file.
 type interrupted struct {
-	*client.Client
+	*memcluster.Hooked
 	before atomic.Pointer[func()]
 }
 
@@ -85,14 +86,14 @@ func (c *interrupted) Create(ctx context.Context, dir eggs.InodeID, name string,
 	client.Writer, error,
 ) {
 	c.interrupt()
-	return c.Client.Create(ctx, dir, name, o)
+	return c.Hooked.Create(ctx, dir, name, o)
 }
 
 func (c *interrupted) CreateCopy(ctx context.Context, a *client.Attr, dir eggs.InodeID, name string,
 	o client.CreateOptions,
 ) (client.Writer, error) {
 	c.interrupt()
-	return c.Client.CreateCopy(ctx, a, dir, name, o)
+	return c.Hooked.CreateCopy(ctx, a, dir, name, o)
 }
 
 // TestLinkDuringChange: one mount links a file while another publishes its next version. The names then differ in
@@ -105,8 +106,8 @@ func TestLinkDuringChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newClusterMount(t, true, false)
 			r.sh(`echo old > a`)
-			api := &interrupted{Client: r.world.ClientWith(client.Options{Lease: true})}
-			_, third := r.mount(api)
+			api := &interrupted{}
+			_, third := r.mount(func(c *Config) { api.Hooked, c.Client = hooked(c), api })
 			inner := func() {
 				if out, err := r.try(c.inner); err != nil {
 					t.Errorf("%s: %v: %s", c.inner, err, out)

@@ -116,6 +116,9 @@ func (r *testMount) locksOut() {
 // A lock file that is overwritten gets another inode, and the kernel's own locks are by inode. So two jobs once ran at
 // the same time under one lock.
 func TestLocksAreByName(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
 	r.locksOut()
 	says, end := r.begin("exec 9>L; flock 9; echo up; cat")

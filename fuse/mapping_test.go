@@ -13,8 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
-	"eggsfs/internal/mount/vfs"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // mapPrelude gives a Python program mmap(2) without the duplicate descriptor that its own module keeps, and pause.
@@ -70,6 +69,9 @@ func (p *pausedProgram) awaitPause() {
 // waits for writeback. The handler read /proc/PID/maps, which needs that lock, and the kernel suspends the file's
 // writeback until the handler returns. Here the test suspends the writeback of a second file, to fix the order.
 func TestTruncateDuringMmap(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newChangeable(t)
 	r.sh(`echo old > f; echo old > g`)
 	p := r.runToPause(`
@@ -81,7 +83,7 @@ pause()
 mmap(g, 4, at)`)
 	r.ok(r.succeed("f", "new\n"))
 	g := r.version("g")
-	defer r.block(func(c fstest.Call) bool { return c.Inode == g })()
+	defer r.block(func(c memcluster.Call) bool { return c.Inode == g })()
 	p.resume()
 	r.eventually("mmap(2) waits", func() bool { return procfs.SyscallOf(uint32(p.cmd.Process.Pid)) == unix.SYS_MMAP })
 	done := make(chan error, 1)
@@ -135,10 +137,10 @@ pause()`)
 }
 
 // allHoles is a client whose files consist of one hole.
-type allHoles struct{ vfs.Backend }
+type allHoles struct{ *memcluster.Hooked }
 
 func (c allHoles) Stat(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
-	a, err := c.Backend.Stat(ctx, id)
+	a, err := c.Hooked.Stat(ctx, id)
 	a.Holes = []client.Hole{{Size: a.Size}}
 	return a, err
 }
@@ -146,7 +148,7 @@ func (c allHoles) Stat(ctx context.Context, id eggs.InodeID) (client.Attr, error
 // TestMappedHoleIsData: SEEK_DATA and st_blocks do not hide what a mapping has written into a hole while the pages are
 // still in the kernel. cp and tar copied zeros.
 func TestMappedHoleIsData(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.Client = allHoles{c.Client.(vfs.Backend)} })
+	r := newChangeable(t, func(c *Config) { c.Client = allHoles{hooked(c)} })
 	r.ok(r.succeed("f", string(make([]byte, 8<<10))))
 	fd := int(r.open("f", os.O_RDONLY).Fd())
 	_, err := unix.Seek(fd, 0, unix.SEEK_DATA)

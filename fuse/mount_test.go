@@ -2,7 +2,6 @@ package fuse
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"os"
@@ -20,11 +19,17 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
+
+	"eggsfs/internal/testing/seed"
 )
 
 // What people type must work, and the other mount must see it as soon as the command
 // has ended. Each row runs in a fresh directory $D/N, and then its check in $O/N.
 func TestShellHabits(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
 	tool(t, "rsync", "rsync")
 	tool(t, "git", "git")
@@ -158,6 +163,9 @@ func TestFinishedFilesDoNotChange(t *testing.T) {
 // Other mounts see nothing before close, and everything as soon as close has returned. This mount finds the file by its
 // name all the while, since git and cp -a use it.
 func TestVisibleAtClose(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
 	for i := range 40 {
 		name := fmt.Sprint("f", i)
@@ -416,7 +424,7 @@ func TestWritesAfterPublish(t *testing.T) {
 	r := newTestMount(t, func(c *Config) { c.FileMemory, c.blind = 1<<20, true })
 	r.sh("(echo a; /bin/echo b; echo c) > f")
 	r.reads("f", "a\nb\nc\n")
-	versions := len(r.mem.Versions(eggs.Root, "f"))
+	versions := len(r.versions("f"))
 	if versions == 0 {
 		t.Fatal("nothing was published in between: the test tests nothing")
 	}
@@ -458,9 +466,9 @@ func TestErrorsAreReported(t *testing.T) {
 	} {
 		f := r.create("f")
 		r.write(f, "abc")
-		r.mem.SetHook(fail("Close", "f", c.kind))
+		r.hook.Fail("Close", "f", c.kind)
 		r.errno("close", f.Close(), c.want)
-		r.mem.SetHook(nil)
+		r.hook.Set(nil)
 		r.absent("f")
 		if _, err := os.Stat(r.path("f")); !os.IsNotExist(err) {
 			t.Fatal("this mount still shows it: ", err)
@@ -468,28 +476,33 @@ func TestErrorsAreReported(t *testing.T) {
 	}
 	f := r.create("g")
 	r.write(f, "abc")
-	r.mem.SetHook(fail("Closed", "g", eggs.Indeterminate))
+	r.hook.Fail("Closed", "g", eggs.Indeterminate)
 	r.errno("close of unknown outcome", f.Close(), syscall.EIO)
-	r.mem.SetHook(nil)
+	r.hook.Set(nil)
 	r.reads("g", "abc")
 }
 
-// The small file comes first: a failed file frees its space at RELEASE, which may come after the next SetFreeSpace.
+// A program learns that there is no space, whether that shows at its close or in the middle of a stream.
 func TestNoSpaceIsReported(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("echo a > old")
-	for _, c := range []struct {
-		free   int64
-		script string
-	}{{3, "cp /proc/version old"}, {6 << 20, "dd if=/dev/zero of=big bs=1M count=20"}} {
-		r.mem.SetFreeSpace(c.free)
-		if out, err := r.try(c.script); err == nil || !strings.Contains(out, "No space left") {
-			t.Fatalf("%s: %v %s", c.script, err, out)
+	failsAfter := func(writes int32, script string) {
+		t.Helper()
+		var n atomic.Int32
+		r.hook.Set(func(c memcluster.Call) error {
+			if c.Op == "Write" && n.Add(1) > writes {
+				return eggs.NoSpace
+			}
+			return nil
+		})
+		if out, err := r.try(script); err == nil || !strings.Contains(out, "No space left") {
+			t.Fatalf("%s: %v %s", script, err, out)
 		}
-		r.mem.SetFreeSpace(1 << 30)
 		r.reads("old", "a\n")
 		r.absent("big")
 	}
+	failsAfter(0, "cp /proc/version old")
+	failsAfter(3, "dd if=/dev/zero of=big bs=1M count=20")
 }
 
 // A program may pause for longer than the cluster keeps its unfinished file. It must not lose a small file by that.
@@ -498,7 +511,7 @@ func TestExpiredConstructionIsRepeated(t *testing.T) {
 	f := r.create("f")
 	r.write(f, "abc")
 	once := true
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		if c.Op == "Close" && once {
 			once = false
 			return eggs.E("test", eggs.Expired, "")
@@ -506,7 +519,7 @@ func TestExpiredConstructionIsRepeated(t *testing.T) {
 		return nil
 	})
 	r.ok(f.Close())
-	r.mem.SetHook(nil)
+	r.hook.Set(nil)
 	r.reads("f", "abc")
 }
 
@@ -569,39 +582,41 @@ func TestReservedNameReplaced(t *testing.T) {
 
 // The names that stay in a large directory are listed once each, while others come and go.
 func TestReaddirWhileNamesComeAndGo(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
-	const n = 10_000
-	dir := filepath.Join(r.dir, "d")
-	r.ok(os.Mkdir(dir, 0o755))
-	e, err := r.mem.Lookup(t.Context(), eggs.Root, "d")
-	r.ok(err)
-	put := func(name string) {
-		w, err := r.mem.Create(context.Background(), e.Target, name, createMode(0o644))
-		if err == nil {
-			_, err = w.Close(context.Background())
-		}
-		if err != nil {
-			t.Error(err)
-		}
-	}
-	for i := range n {
-		put(fmt.Sprintf("stay-%d", i))
-	}
-	var stop atomic.Bool
+	n := seed.Sample(vfs.FirstPage+300, 10_000)
+	dir, id := r.path("d"), r.mkdirWithFiles("d", n)
+	// One name comes and one goes for each getdents(2), concurrently with it. Unpaced, they would use all processor time.
+	const passing = 10 // names at a time
+	ticks := make(chan struct{}, 1)
 	var churn sync.WaitGroup
 	churn.Go(func() {
-		for i := 0; !stop.Load(); i++ {
-			name := fmt.Sprintf("go-%d", i%500)
-			put(name)
-			if err := r.mem.Unlink(context.Background(), e.Target, name, 0); err != nil {
+		var names []string
+		for range ticks {
+			names = append(names, fmt.Sprint("go-", len(names)))
+			w, err := r.api.Create(t.Context(), id, names[len(names)-1], createMode(0o644))
+			if err == nil {
+				_, err = w.Close(t.Context())
+			}
+			if err == nil && len(names) > passing {
+				err = r.api.Unlink(t.Context(), id, names[len(names)-1-passing], 0)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		for _, name := range names[max(0, len(names)-passing):] {
+			if err := r.api.Unlink(t.Context(), id, name, 0); err != nil {
 				t.Error(err)
 			}
 		}
 	})
-	end := sync.OnceFunc(func() { stop.Store(true); churn.Wait() })
+	end := sync.OnceFunc(func() { close(ticks); churn.Wait() })
 	defer end()
 	for range 4 {
-		names, err := readAll(dir)
+		names, err := readAll(dir, func() { ticks <- struct{}{} })
 		r.ok(err)
 		count := map[string]int{}
 		for _, name := range names {
@@ -614,13 +629,14 @@ func TestReaddirWhileNamesComeAndGo(t *testing.T) {
 			t.Fatalf("listed %d names, the last ones %v", len(names), names[max(0, len(names)-3):])
 		}
 		for i := range n {
-			if c := count[fmt.Sprintf("stay-%d", i)]; c != 1 {
-				t.Fatalf("stay-%d was listed %d times", i, c)
+			if c := count[fmt.Sprint(i)]; c != 1 {
+				t.Fatalf("%d was listed %d times", i, c)
 			}
 		}
 	}
 	end()
-	if out := r.sh("ls d | wc -l; find d -type f | wc -l; cd d; rm -rf ../d; ls .. | wc -l"); out != "10000\n10000\n0\n" {
+	out := r.sh("ls d | wc -l; find d -type f | wc -l; cd d; rm -rf ../d; ls .. | wc -l")
+	if out != fmt.Sprintf("%d\n%d\n0\n", n, n) {
 		t.Fatalf("%q", out)
 	}
 }
@@ -659,8 +675,8 @@ func TestListedAheadIsNotKept(t *testing.T) {
 	}
 }
 
-// readAll lists a directory by small getdents, which end pages at odd places.
-func readAll(dir string) ([]string, error) {
+// readAll lists a directory by small getdents, which end pages at odd places. It calls before ahead of each.
+func readAll(dir string, before func()) ([]string, error) {
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
 		return nil, err
@@ -669,6 +685,7 @@ func readAll(dir string) ([]string, error) {
 	var names []string
 	buf := make([]byte, 3000)
 	for {
+		before()
 		n, err := unix.Getdents(fd, buf)
 		if err != nil || n == 0 {
 			return names, err
@@ -717,9 +734,12 @@ func TestPermissions(t *testing.T) {
 // A signal does not make stat(2) fail, and a process that is killed does not wait for
 // a cluster that is away.
 func TestInterrupts(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
 	block, asked := make(chan struct{}), make(chan struct{}, 10)
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		if c.Op == "Lookup" && c.Name == "slow" {
 			asked <- struct{}{}
 			<-block
@@ -747,7 +767,8 @@ func TestStatFS(t *testing.T) {
 	r := newTestMount(t)
 	var st unix.Statfs_t
 	r.ok(unix.Statfs(r.dir, &st))
-	if st.Blocks*uint64(st.Bsize) != fstest.Capacity || st.Namelen != eggs.MaxName {
+	const capacity = 4 << 40 // six disks of 1 TiB, with spans of 4+2 blocks
+	if st.Blocks*uint64(st.Bsize) != capacity || st.Namelen != eggs.MaxName {
 		t.Fatalf("%+v", st)
 	}
 	if got := r.sh("stat -f -c %T . ; awk -v d=$D '$2==d{print $1, $3}' /proc/mounts"); got != "fuseblk\neggsfs fuse.eggsfs\n" &&
@@ -758,11 +779,8 @@ func TestStatFS(t *testing.T) {
 
 // An unmount does not publish what is still open for writing, and does not wait for it.
 func TestUnmountDoesNotPublish(t *testing.T) {
-	mustMount(t)
-	r := &testMount{T: t, mem: fstest.NewMemory(), log: &lockedBuffer{}}
-	m, dir := r.mount(r.mem)
-	_, r.otherDir = r.mount(r.mem.Client())
-	r.dir = dir
+	r := newTestMount(t)
+	m, dir := r.m, r.dir
 	f := r.create("f")
 	r.write(f, "abc")
 	r.ok(m.Unmount())
@@ -780,9 +798,9 @@ func TestUnmountDoesNotPublish(t *testing.T) {
 func TestSubdirectory(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("mkdir -p a/b; echo x > a/b/f")
-	e, err := r.mem.Walk(t.Context(), "/a/b")
+	e, err := r.api.Lookup(t.Context(), r.version("a"), "b")
 	r.ok(err)
-	_, dir := r.mount(r.mem.Client(), func(c *Config) { c.Root = e.ID })
+	_, dir := r.mount(func(c *Config) { c.Root = e.Target })
 	got := r.sh("cd " + dir + "; cat f; echo y > g; ls -a; [ $(stat -c %i .) = $(stat -c %i ..) ] || true; stat -c %i .")
 	if got != "x\n.\n..\nf\ng\n1\n" {
 		t.Fatalf("%q", got)
@@ -796,7 +814,7 @@ func TestHangUpIsNoEnd(t *testing.T) {
 	f := r.create("f")
 	r.write(f, "abc")
 	r.ok(f.Close())
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		if c.Op == "Read" {
 			return &eggs.Error{Op: "test", Kind: eggs.IO, Err: io.EOF}
 		}

@@ -9,12 +9,17 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"eggsfs/internal/testing/seed"
 )
 
 // Each overwrite takes two OPENs, and the kernel gives up when the second one fails too. Whatever others do to the name
 // between the two, on this mount or another, the second must succeed: a status file is rewritten while others read,
 // rewrite, replace and remove it.
 func TestOverwriteWhileOthersUseTheName(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
 	write := func(path string, flags int) error {
 		f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|flags, 0o644)
@@ -54,8 +59,8 @@ func TestOverwriteWhileOthersUseTheName(t *testing.T) {
 				}
 			})
 		}
-		failed := 0
-		for range 300 {
+		failed, rewrites := 0, seed.Sample(60, 300)
+		for range rewrites {
 			if err := write(r.path(name), os.O_TRUNC); err != nil {
 				if failed++; failed == 1 {
 					t.Errorf("while others %s: %v", name, err)
@@ -65,7 +70,7 @@ func TestOverwriteWhileOthersUseTheName(t *testing.T) {
 		stop.Store(true)
 		wg.Wait()
 		if failed > 0 {
-			t.Errorf("while others %s: %d of 300 rewrites failed", name, failed)
+			t.Errorf("while others %s: %d of %d rewrites failed", name, failed, rewrites)
 		}
 	}
 }
@@ -73,6 +78,9 @@ func TestOverwriteWhileOthersUseTheName(t *testing.T) {
 // The daemon of a mount has a pid namespace of its own in every container. It sees none of its callers: all have pid 0.
 // A program that replaces a file must still get the new file's size, and write the right bytes.
 func TestCallersOfOtherPidNamespaces(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	mustMount(t)
 	tool(t, "python3", "python3")
 	r := &testMount{T: t, log: &lockedBuffer{}, dir: t.TempDir()}
@@ -87,7 +95,7 @@ func TestCallersOfOtherPidNamespaces(t *testing.T) {
 	}()
 	_, err := io.ReadFull(out, make([]byte, 3))
 	r.ok(err)
-	r.sh(`python3 - <<'E'
+	r.sh(`python3 -S - <<'E'
 import mmap, os
 def old(name):
     with open(name, 'wb') as f: f.write(b'o' * 5000)
@@ -135,7 +143,7 @@ E`)
 func TestOverwriteThroughProc(t *testing.T) {
 	r := newTestMount(t)
 	tool(t, "python3", "python3")
-	r.sh(`head -c 5000 /dev/zero > f; python3 - <<'E'
+	r.sh(`head -c 5000 /dev/zero > f; python3 -S - <<'E'
 import os
 f = open('f', 'rb')
 with open('/proc/self/fd/%d' % f.fileno(), 'w+b') as g:

@@ -17,13 +17,15 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
-	"eggsfs/internal/mount/vfs"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // The FUSE library's own tests of POSIX behaviour must hold, apart from those that ask for what EggsFS refuses on
 // purpose.
 func TestPosix(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	refused := map[string]string{
 		"TruncateFile":        "writes to a finished file",
 		"TruncateNoFile":      "truncates a finished file",
@@ -51,7 +53,7 @@ func TestPosix(t *testing.T) {
 
 // hanging is a file system whose lookups of one name never end.
 type hanging struct {
-	vfs.Backend
+	*memcluster.Hooked
 	asked *atomic.Bool
 }
 
@@ -61,13 +63,16 @@ func (h hanging) Lookup(ctx context.Context, dir eggs.InodeID, name string) (cli
 		<-ctx.Done()
 		return client.Entry{}, eggs.E("test", eggs.Canceled, "")
 	}
-	return h.Backend.Lookup(ctx, dir, name)
+	return h.Hooked.Lookup(ctx, dir, name)
 }
 
 // A process that is killed does not wait for a cluster that is away.
 func TestKilledWhileWaiting(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	var asked atomic.Bool
-	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client.(vfs.Backend), &asked} })
+	r := newTestMount(t, func(c *Config) { c.Client = hanging{hooked(c), &asked} })
 	c := exec.Command("stat", r.path("hang"))
 	r.ok(c.Start())
 	r.eventually("the lookup has arrived", asked.Load)
@@ -83,7 +88,7 @@ func TestKilledWhileWaiting(t *testing.T) {
 
 // helpMount mounts a file system in memory, says so, and waits to be killed.
 func helpMount(args []string) error {
-	_, err := Mount(Config{Client: fstest.NewMemory(), Mountpoint: args[0]})
+	_, err := Mount(Config{Client: memcluster.Standalone(client.Options{Lease: true}), Mountpoint: args[0]})
 	if err != nil {
 		return err
 	}
@@ -96,8 +101,8 @@ func init() { helpers["mount"] = helpMount }
 
 // The mount point of a daemon that died is replaced; one that answers is refused.
 func TestDeadMountIsReplaced(t *testing.T) {
-	mustMount(t)
-	r := &testMount{T: t, mem: fstest.NewMemory(), log: &lockedBuffer{}, dir: t.TempDir()}
+	r := newUnmounted(t)
+	r.dir = t.TempDir()
 	dir := filepath.Join(r.dir, "mnt")
 	r.ok(os.Mkdir(dir, 0o755))
 	for range 2 {
@@ -112,7 +117,7 @@ func TestDeadMountIsReplaced(t *testing.T) {
 		if _, err := io.ReadFull(out, b); err != nil || string(b) != "up\n" {
 			t.Fatalf("%q %v", b, err)
 		}
-		_, err = Mount(Config{Client: r.mem, Mountpoint: dir})
+		_, err = Mount(Config{Client: r.newClient(), Mountpoint: dir})
 		if eggs.KindOf(err) != eggs.InUse || !strings.Contains(err.Error(), "already") {
 			t.Fatal(err)
 		}
@@ -121,7 +126,7 @@ func TestDeadMountIsReplaced(t *testing.T) {
 		_, err = os.Stat(filepath.Join(dir, "f"))
 		r.errno("the dead mount point", err, syscall.ENOTCONN)
 	}
-	m, err := Mount(Config{Client: r.mem, Mountpoint: dir})
+	m, err := Mount(Config{Client: r.newClient(), Mountpoint: dir})
 	r.ok(err)
 	r.ok(os.WriteFile(filepath.Join(dir, "f"), nil, 0o600))
 	r.ok(m.Unmount())
@@ -129,7 +134,7 @@ func TestDeadMountIsReplaced(t *testing.T) {
 		path string
 		kind eggs.Kind
 	}{{filepath.Join(r.dir, "none"), eggs.NotExist}, {"/proc/version", eggs.NotDir}, {"", eggs.Invalid}} {
-		if _, err := Mount(Config{Client: r.mem, Mountpoint: c.path}); eggs.KindOf(err) != c.kind {
+		if _, err := Mount(Config{Client: r.newClient(), Mountpoint: c.path}); eggs.KindOf(err) != c.kind {
 			t.Errorf("mount at %q: %v", c.path, err)
 		}
 	}
@@ -137,9 +142,12 @@ func TestDeadMountIsReplaced(t *testing.T) {
 
 // Ctrl-C ends a program that opens a file while the cluster is away, also one that has a handler for it.
 func TestInterruptedWhileOpening(t *testing.T) {
-	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client.(vfs.Backend), new(atomic.Bool)} })
+	if inOwnProcess(t) {
+		return
+	}
+	r := newTestMount(t, func(c *Config) { c.Client = hanging{hooked(c), new(atomic.Bool)} })
 	tool(t, "python3", "python3")
-	c := exec.Command("python3", "-c", `
+	c := exec.Command("python3", "-Sc", `
 import signal
 signal.signal(signal.SIGINT, signal.default_int_handler)
 print('up', flush=True)

@@ -13,7 +13,7 @@ import (
 func TestChildThatNeverWroteHoldsNothing(t *testing.T) {
 	r := newTestMount(t)
 	tool(t, "python3", "python3")
-	r.sh(`python3 - <<'E'
+	r.sh(`python3 -S - <<'E'
 import os, time
 r, w = os.pipe()
 f, flag = open('f', 'wb'), open('flag', 'wb')

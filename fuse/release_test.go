@@ -1,31 +1,17 @@
 package fuse
 
 import (
-	"context"
 	"os"
 	"testing"
-
-	"eggsfs/client"
-	"eggsfs/eggs"
-	"eggsfs/internal/mount/vfs"
 )
-
-// grantingLocks is a cluster that shares locks between mounts, and grants all of them.
-type grantingLocks struct{ vfs.Backend }
-
-func (grantingLocks) SharesLocks() bool { return true }
-
-func (grantingLocks) SetLocks(context.Context, eggs.InodeID, string, client.LockKind, []client.LockRange) (
-	*client.LockConflict, error,
-) {
-	return nil, nil
-}
 
 // TestReleaseLeavesSlotForWriteback: the end of a flock(2) writes back the mapped files beside it. The RELEASE waited
 // for that in the background slot that the kernel needed for the WRITE, and the mount hung.
 func TestReleaseLeavesSlotForWriteback(t *testing.T) {
-	t.Parallel()
-	r := newChangeable(t, func(c *Config) { c.MaxBackground, c.Client = 1, grantingLocks{c.Client.(vfs.Backend)} })
+	if inOwnProcess(t) {
+		return
+	}
+	r := newChangeable(t, func(c *Config) { c.MaxBackground = 1 })
 	r.sh("printf old > f; touch lock")
 	p := r.runToPause(`
 import fcntl

@@ -15,12 +15,12 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/mount/vfs"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // stalling is a client that reports a stall when the test says so.
 type stalling struct {
-	vfs.Backend
+	*memcluster.Hooked
 	stalled *atomic.Bool
 }
 
@@ -36,12 +36,12 @@ type outageMount struct {
 
 func newOutageMount(t *testing.T) *outageMount {
 	r := &outageMount{}
-	r.testMount = newTestMount(t, func(c *Config) { c.Client = stalling{c.Client.(vfs.Backend), &r.stalled} })
+	r.testMount = newTestMount(t, func(c *Config) { c.Client = stalling{hooked(c), &r.stalled} })
 	return r
 }
 
 func (r *outageMount) stall(op string) {
-	r.resume = sync.OnceFunc(r.block(func(c fstest.Call) bool {
+	r.resume = sync.OnceFunc(r.block(func(c memcluster.Call) bool {
 		if c.Op == op {
 			r.stalled.Store(true)
 		}
@@ -70,7 +70,9 @@ func (r *outageMount) kill(c *exec.Cmd, sig syscall.Signal) {
 
 // TestKilledDuringChange: the change goes on, and later requests in its directory stay behind it.
 func TestKilledDuringChange(t *testing.T) {
-	t.Parallel()
+	if inOwnProcess(t) {
+		return
+	}
 	r := newOutageMount(t)
 	r.stall("Mkdir")
 	c := r.start("print(); os.mkdir('d')")
@@ -92,7 +94,9 @@ func TestKilledDuringChange(t *testing.T) {
 
 // TestTerminatedDuringLastClose: a signal ends a program, whose exit then publishes its file.
 func TestTerminatedDuringLastClose(t *testing.T) {
-	t.Parallel()
+	if inOwnProcess(t) {
+		return
+	}
 	r := newOutageMount(t)
 	r.stall("Close")
 	c := r.start("os.write(os.open('f', os.O_WRONLY | os.O_CREAT), b'all'); print(); signal.pause()")
@@ -105,7 +109,9 @@ func TestTerminatedDuringLastClose(t *testing.T) {
 
 // TestKilledWriterIsRemembered: its close is looked at after it has left /proc, and must still count as a crash.
 func TestKilledWriterIsRemembered(t *testing.T) {
-	t.Parallel()
+	if inOwnProcess(t) {
+		return
+	}
 	r := newOutageMount(t)
 	r.stall("Save")
 	c := r.start("f = os.open('f', os.O_WRONLY | os.O_CREAT); os.write(f, b'half'); print(); os.fsync(f)")
@@ -118,7 +124,9 @@ func TestKilledWriterIsRemembered(t *testing.T) {
 
 // TestKilledDuringCreate: the kernel never learns of the handle, so the mount has to release it.
 func TestKilledDuringCreate(t *testing.T) {
-	t.Parallel()
+	if inOwnProcess(t) {
+		return
+	}
 	r := newOutageMount(t)
 	r.stall("Create")
 	c := r.start("print(); os.open('f', os.O_WRONLY | os.O_CREAT)")
@@ -134,7 +142,9 @@ func TestKilledDuringCreate(t *testing.T) {
 
 // TestAbandonedLockWaitEnds: the reply may overtake the kernel's INTERRUPT, which then never comes.
 func TestAbandonedLockWaitEnds(t *testing.T) {
-	t.Parallel()
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
 	k := killable{newFileSystem(r.m.fs.config, r.m.fs.client)} // without a kernel
 	defer k.procs.Close()
@@ -160,7 +170,9 @@ func TestAbandonedLockWaitEnds(t *testing.T) {
 
 // TestUmountWithAbandonedRequest: go-fuse calls OnUnmount only when all handlers have returned, which may be never.
 func TestUmountWithAbandonedRequest(t *testing.T) {
-	t.Parallel()
+	if inOwnProcess(t) {
+		return
+	}
 	r := newOutageMount(t)
 	r.stall("Mkdir")
 	c := r.start("print(); os.mkdir('d')")
@@ -174,13 +186,14 @@ func TestUmountWithAbandonedRequest(t *testing.T) {
 // TestKilledDuringChangeOfContent: the kernel drops the pages that a call has changed only after a successful reply.
 // So the mount went on showing the old bytes of a change whose program was killed.
 func TestKilledDuringChangeOfContent(t *testing.T) {
-	t.Parallel()
+	if inOwnProcess(t) {
+		return
+	}
 	for name, c := range map[string]struct{ call, want string }{
 		"fallocate": {"import ctypes as c; c.CDLL(None).fallocate(f, 3, c.c_long(0), c.c_long(2))", "\x00\x00x"},
 		"ftruncate": {"os.ftruncate(f, 1)", "o\x00x"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			r := newOutageMount(t)
 			r.allowChanges(true)
 			r.ok(r.succeed("f", "old"))

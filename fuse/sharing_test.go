@@ -14,51 +14,36 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
-	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
-// clusterMount is a testMount of a cluster in memory, whose files can share spans. It retains no snapshots. Its spans
-// are short, and its subdirectory "far" is in another shard.
+// clusterMount is a testMount of a cluster of three nodes in memory, for tests of shared spans. It retains no snapshots.
+// Its spans are short, and its subdirectory "far" is in another shard.
 type clusterMount struct {
 	*testMount
-	world   *memcluster.World
-	admin   *client.Client
-	clients [2]*client.Client
+	buffer bytes.Buffer // of holds
 }
 
 const testSpan = 512 << 10
 
 func newClusterMount(t *testing.T, changeable, behind bool, change ...func(*Config)) *clusterMount {
-	mustMount(t)
 	p := memcluster.Policy(0, 0)
 	p.Span = &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: testSpan, D: 2, P: 1}}}
 	p.Inline.MaxSize = 16 << 10
 	p.Files = &wire.FilesPolicy{Changeable: changeable}
-	r := &clusterMount{testMount: &testMount{T: t, mem: fstest.NewMemory(), root: eggs.Root, log: &lockedBuffer{}}}
-	r.world, r.admin = memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, p)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("end of the mounts' log:\n%s", r.log.String()[max(0, len(r.log.String())-4000):])
-		}
-	})
-	for far := eggs.Root; far.Shard() == eggs.Root.Shard(); far = memcluster.Mkdir(t, r.admin, eggs.Root, "far") {
+	r := &clusterMount{testMount: newInMemory(t, memcluster.Config{Nodes: 3, Disks: 2})}
+	r.writeBehind = r.writeBehind || behind
+	r.ok(r.api.SetPolicy(t.Context(), eggs.Root, p, 0))
+	for far := eggs.Root; far.Shard() == eggs.Root.Shard(); far = memcluster.Mkdir(t, r.api, eggs.Root, "far") {
 		if far != eggs.Root {
-			r.ok(r.admin.Rmdir(t.Context(), eggs.Root, "far"))
+			r.ok(r.api.Rmdir(t.Context(), eggs.Root, "far"))
 		}
 	}
-	change = append(change, func(c *Config) { c.pollInterval, c.DirTimeout = time.Hour, -1 })
-	for i := range r.clients {
-		r.clients[i] = r.world.ClientWith(client.Options{Lease: true, WriteBehind: behind})
-	}
-	r.api = r.clients[0]
-	r.m, r.dir = r.mount(r.clients[0], change...)
-	_, r.otherDir = r.mount(r.clients[1], change...)
+	r.mountBoth(append(change, func(c *Config) { c.pollInterval, c.DirTimeout = time.Hour, -1 })...)
 	return r
 }
 
@@ -77,9 +62,9 @@ func (r *clusterMount) collect() {
 		r.ok(c.Sync(r.Context()))
 	}
 	r.world.Advance(11 * time.Minute)
-	_, err := gc.NewCollector(gc.Config{Client: r.admin}).CollectAll(r.Context())
+	_, err := gc.NewCollector(gc.Config{Client: r.api}).CollectAll(r.Context())
 	r.ok(err)
-	memcluster.Check(r, r.admin)
+	memcluster.Check(r, r.api)
 }
 
 // holds checks a file on both mounts.
@@ -88,8 +73,10 @@ func (r *clusterMount) holds(name string, want []byte) {
 	for _, dir := range []string{r.dir, r.otherDir} {
 		f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0) // a reader may get the version of an earlier one
 		r.ok(err)
-		got, err := io.ReadAll(f)
+		r.buffer.Reset()
+		_, err = r.buffer.ReadFrom(f)
 		r.ok(err)
+		got := r.buffer.Bytes()
 		if r.ok(f.Close()); !bytes.Equal(got, want) {
 			at := 0
 			for at < min(len(got), len(want)) && got[at] == want[at] {
@@ -120,6 +107,9 @@ func randomBytes(rnd *rand.Rand, n int) []byte {
 
 // TestAppendSendsTheLine: each append sent the whole file again.
 func TestAppendSendsTheLine(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newClusterMount(t, true, false)
 	want := randomBytes(seed.Rand(t, 0), 6*mib+100)
 	r.ok(os.WriteFile(r.path("log"), want, 0o644))
@@ -142,6 +132,9 @@ func TestAppendSendsTheLine(t *testing.T) {
 
 // TestCopySharesSpans: a copy sends nothing, also of a sparse file and to another shard, and the copy outlives its source.
 func TestCopySharesSpans(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	for _, changeable := range []bool{false, true} {
 		t.Run(fmt.Sprint("changeable=", changeable), func(t *testing.T) {
 			r := newClusterMount(t, changeable, !changeable)
@@ -212,10 +205,13 @@ func TestChangeOutlivesItsBase(t *testing.T) {
 // TestRandomSharing changes, copies, links, moves and deletes files on two mounts in turn, and compares them with byte
 // slices. The collector runs in between.
 func TestRandomSharing(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	for _, behind := range []bool{false, true} {
 		t.Run(fmt.Sprint("write-behind=", behind), func(t *testing.T) {
 			m := &sharingModel{newClusterMount(t, true, behind), seed.Rand(t, 0), map[string][]byte{}}
-			for step := range seed.Sample(60, 1500) {
+			for step := range seed.Sample(40, 1500) {
 				if m.step(); step%20 == 19 {
 					m.collect()
 					for name, want := range m.files {

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // openWith opens a file of the first mount, writes to it, and leaves it open.
@@ -36,7 +37,7 @@ func (r *testMount) wantUnfinished(name, want string) {
 // failingMount replaces the first mount by one whose Unmount may fail.
 func (r *testMount) failingMount(c Config) {
 	r.Helper()
-	c.Mountpoint, c.pollInterval = r.TempDir(), time.Hour
+	c.Root, c.Mountpoint, c.pollInterval = r.root, r.TempDir(), time.Hour
 	m, err := Mount(c)
 	r.ok(err)
 	r.Cleanup(func() { _ = m.Unmount() })
@@ -179,7 +180,7 @@ func TestShutdownRefusesChanges(t *testing.T) {
 
 // unreserving records the names that are released by a call that waits for the cluster.
 type unreserving struct {
-	vfs.Backend
+	*memcluster.Hooked
 	names *sync.Map
 }
 
@@ -191,7 +192,7 @@ type unreservingWriter struct {
 func (u unreserving) Create(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (client.Writer, error) {
-	w, err := u.Backend.Create(ctx, dir, name, o)
+	w, err := u.Hooked.Create(ctx, dir, name, o)
 	return unreservingWriter{w.(vfs.Writer), func() { u.names.Store(name, true) }}, err
 }
 
@@ -203,7 +204,7 @@ func (w unreservingWriter) Detach() {
 // A name that O_EXCL has reserved is free when Unmount returns. Abort alone releases it in the background, too late.
 func TestShutdownReleasesReservedNames(t *testing.T) {
 	var released sync.Map
-	r := newTestMount(t, func(c *Config) { c.Client = unreserving{c.Client.(vfs.Backend), &released} })
+	r := newTestMount(t, func(c *Config) { c.Client = unreserving{hooked(c), &released} })
 	r.openWith("f", os.O_WRONLY|os.O_EXCL, "")
 	r.ok(r.m.Unmount())
 	if _, ok := released.Load("f"); !ok {
@@ -214,11 +215,11 @@ func TestShutdownReleasesReservedNames(t *testing.T) {
 // The error names each file that could not be saved, and no other.
 func TestShutdownNamesLostFiles(t *testing.T) {
 	r := newTestMount(t)
-	r.failingMount(Config{Client: r.mem})
+	r.failingMount(Config{Client: r.newClient()})
 	r.ok(os.Mkdir(r.path("dir"), 0o755))
 	r.openWith("dir/lost", os.O_WRONLY, "half")
 	r.openWith("kept", os.O_WRONLY, "half")
-	r.mem.SetHook(fail("Save", "lost", eggs.Unavailable))
+	r.hook.Fail("Save", "lost", eggs.Unavailable)
 	if err := r.m.Unmount(); err == nil || !strings.Contains(err.Error(), "save dir/lost: ") ||
 		strings.Contains(err.Error(), "kept") {
 		t.Errorf("Unmount: %v", err)
@@ -228,11 +229,13 @@ func TestShutdownNamesLostFiles(t *testing.T) {
 
 // An operation that never returns, and ignores its context, does not keep the mount from ending.
 func TestShutdownHasTimeLimit(t *testing.T) {
-	t.Parallel() // it waits two seconds for canceled operations
+	if inOwnProcess(t) {
+		return
+	}
 	r := newChangeable(t)
-	r.failingMount(Config{Client: r.mem, testConfig: testConfig{shutdownLimit: 500 * time.Millisecond}})
+	r.failingMount(Config{Client: r.newClient(), testConfig: testConfig{shutdownLimit: 500 * time.Millisecond}})
 	r.openWith("stuck", os.O_WRONLY, "half")
-	defer r.block(func(c fstest.Call) bool { return c.Op == "Close" })()
+	defer r.block(func(c memcluster.Call) bool { return c.Op == "Close" })()
 	if err := r.m.Unmount(); err == nil || !strings.Contains(err.Error(), "save stuck: "+vfs.ErrTooLate.Error()) {
 		t.Errorf("Unmount: %v", err)
 	}
@@ -241,7 +244,7 @@ func TestShutdownHasTimeLimit(t *testing.T) {
 // A change that write-behind has lost is an error of the shutdown.
 func TestShutdownReportsWriteBehind(t *testing.T) {
 	r := newTestMount(t)
-	r.failingMount(Config{Client: failingSync{r.mem}})
+	r.failingMount(Config{Client: failingSync{r.newClient()}})
 	if err := r.m.Unmount(); err == nil || !strings.Contains(err.Error(), "send pending changes") {
 		t.Errorf("Unmount: %v", err)
 	}
@@ -252,7 +255,7 @@ func TestUnmountSparesSuccessor(t *testing.T) {
 	r := newTestMount(t)
 	r.openWith("f", os.O_WRONLY, "half")
 	r.ok(unix.Unmount(r.dir, unix.MNT_DETACH))
-	r.mount(r.mem.Client(), func(c *Config) { c.Mountpoint = r.dir })
+	r.mount(func(c *Config) { c.Mountpoint = r.dir })
 	r.ok(r.m.Unmount())
 	r.ok(os.WriteFile(r.path("g"), []byte("new"), 0o644))
 	r.reads("g", "new")
@@ -265,7 +268,7 @@ func TestAbortFileSparesSuccessor(t *testing.T) {
 	r.ok(err)
 	r.ok(unix.Unmount(r.dir, unix.MNT_DETACH))
 	r.m.Wait()
-	_, r.dir = r.mount(r.mem.Client())
+	_, r.dir = r.mount()
 	r.write(abort, "1")
 	r.ok(os.WriteFile(r.path("f"), []byte("new"), 0o644))
 }

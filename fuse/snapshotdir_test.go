@@ -9,7 +9,8 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/client"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -19,11 +20,18 @@ func timestamp() string { return wait.Instant().UTC().Format(time.RFC3339Nano) }
 // Every directory has a .snapshot, which no listing shows. A name in it is a time, and is the directory as it was then.
 // Any program can read it, and none can change it.
 func TestSnapshotDirectories(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
-	r.sh("mkdir -p d/sub/deep; echo old > d/f; echo gone > d/gone; echo x > d/sub/deep/x; ln -s f d/l; mkdir many; " +
-		"cd many; seq 1100 | xargs touch; setfattr -n user.a -v b $D/d/f; chmod 640 $D/d/f")
+	r.sh("mkdir -p d/sub/deep; echo old > d/f; echo gone > d/gone; echo x > d/sub/deep/x; ln -s f d/l; " +
+		"setfattr -n user.a -v b d/f; chmod 640 d/f")
+	many := r.mkdirWithFiles("many", 1100)
 	at := timestamp()
 	r.sh("cp -a d was") // what a copy made then holds
+	batching := r.connect(client.Options{WriteBehind: true})
+	memcluster.Empty(t, batching, many)
+	r.ok(batching.Close())
 	r.sh("echo new > d/f; rm -r d/gone d/sub many; mkdir d/sub; echo other > d/sub/y; rm d/l")
 	for _, c := range []struct{ says, run, want string }{
 		{"a tree of then, as a copy of then", "diff -r --no-dereference d/.snapshot/$T was && echo same", "same\n"},
@@ -67,7 +75,7 @@ func TestSnapshotDirectories(t *testing.T) {
 func TestSnapshotNodesEnd(t *testing.T) {
 	var c Config
 	c.setDefaults()
-	f := newFileSystem(c, fstest.NewMemory())
+	f := newFileSystem(c, memcluster.New(t, memcluster.Config{}).Client())
 	defer f.vfs.Close()
 	look := func(parent uint64, name string) uint64 {
 		t.Helper()

@@ -96,7 +96,7 @@ func TestSynchronousWrites(t *testing.T) {
 		r.ok(err)
 		_, err = unix.Pwritev2(int(f.Fd()), [][]byte{[]byte("durable")}, 0, x.write)
 		r.ok(err)
-		if got := r.mem.Unfinished(x.name); got != "durable" {
+		if got := r.saved(x.name); got != "durable" {
 			t.Errorf("%s: %q was saved", x.name, got)
 		}
 		r.ok(errors.Join(f.Close(), reader.Close()))
@@ -138,7 +138,7 @@ func TestSynchronousWriteAfterTruncate(t *testing.T) {
 	f := r.open("f", os.O_WRONLY|os.O_SYNC)
 	r.ok(f.Truncate(0))
 	r.write(f, "durable")
-	if got := r.mem.Unfinished("f"); got != "durable" {
+	if got := r.saved("f"); got != "durable" {
 		t.Errorf("%q was saved", got)
 	}
 	r.ok(f.Close())

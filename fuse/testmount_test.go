@@ -3,12 +3,15 @@ package fuse
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,6 +23,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -38,14 +42,21 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
+	if err := flag.Set("test.parallel", parallelTests); err != nil {
+		panic(err)
+	}
+	debug.SetGCPercent(400) // the heap is small, and each cluster and mount allocates megabytes of buffers
 	os.Exit(m.Run())
 }
 
-// testMount is one file system in memory, mounted twice.
+// testMount is one cluster, mounted twice. Each mount has its own client with leases, as eggsfuse has.
 type testMount struct {
 	*testing.T
-	mem           *fstest.Memory
-	api           client.API   // of the first mount
+	world         *memcluster.World // nil with EGGS_TEST_CLUSTER
+	api           *client.Client    // of no mount: it has no leases, and no hook
+	clients       []*client.Client  // of the mounts
+	hook          memcluster.Hook   // sees the calls of all mounts
+	writeBehind   bool
 	root          eggs.InodeID // what is mounted
 	dir, otherDir string       // the two mount points
 	m             *Mounted
@@ -90,62 +101,96 @@ func tool(t *testing.T, name, pkg string) {
 
 func newTestMount(t *testing.T, change ...func(*Config)) *testMount {
 	t.Helper()
-	mustMount(t)
-	r := &testMount{T: t, mem: fstest.NewMemory(), root: eggs.Root, log: &lockedBuffer{}}
-	r.api = r.mem
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("log of the mounts:\n%s", r.log)
-		}
-	})
-	if addrs := os.Getenv("EGGS_TEST_CLUSTER"); addrs != "" {
-		r.onCluster(addrs, change...)
-		return r
-	}
-	r.m, r.dir = r.mount(r.mem, change...)
-	_, r.otherDir = r.mount(r.mem.Client(), change...)
+	r := newUnmounted(t)
+	r.mountBoth(change...)
 	return r
 }
 
-// onCluster mounts a directory of a running cluster instead: EGGS_TEST_CLUSTER=ADDR[,ADDR…] with EGGS_KEY_FILE runs the
-// tests of what a user sees on a real cluster, with EGGS_TEST_WRITE_BEHIND=1 on mounts with write-behind. Tests that
-// make the memory fail do not work there.
-func (r *testMount) onCluster(addrs string, change ...func(*Config)) {
-	r.Helper()
-	var root eggs.InodeID
-	for i := range 2 {
-		c, err := client.Open(r.Context(), client.Config{
-			Addrs: strings.Split(addrs, ","), Lease: true, WriteBehind: os.Getenv("EGGS_TEST_WRITE_BEHIND") != "",
-		})
-		r.ok(err)
-		r.Cleanup(func() { c.Close() })
-		if i == 0 {
-			a, err := c.Mkdir(r.Context(), eggs.Root, fmt.Sprint("test-", time.Now().UnixNano()), createMode(0o755))
-			r.ok(err)
-			root = a.ID
-			r.api, r.root = c, root
-		}
-		m, dir := r.mount(c, append(change, func(c *Config) { c.Root = root })...)
-		if i == 0 {
-			r.m, r.dir = m, dir
-		} else {
-			r.otherDir = dir
-		}
+// newUnmounted starts a cluster in memory, and mounts nothing.
+//
+// With EGGS_TEST_CLUSTER=ADDR[,ADDR…] and EGGS_KEY_FILE it uses a new directory of a running cluster instead. With
+// EGGS_TEST_WRITE_BEHIND=1 the mounts of all tests have write-behind. Some tests apply to neither.
+func newUnmounted(t *testing.T) *testMount {
+	t.Helper()
+	if os.Getenv("EGGS_TEST_CLUSTER") == "" {
+		return newInMemory(t, memcluster.Config{Nodes: 1, Disks: 6})
 	}
+	r := newFixture(t)
+	r.api = r.connect(client.Options{})
+	r.root = memcluster.Mkdir(t, r.api, eggs.Root, fmt.Sprint("test-", time.Now().UnixNano()))
+	return r
 }
 
-func (r *testMount) mount(mem client.API, change ...func(*Config)) (*Mounted, string) {
+// newInMemory is newUnmounted for a cluster in memory of any size.
+func newInMemory(t *testing.T, c memcluster.Config) *testMount {
+	t.Helper()
+	r := newFixture(t)
+	r.world = memcluster.New(t, c)
+	r.api = r.connect(client.Options{})
+	return r
+}
+
+// newFixture returns a testMount without a cluster.
+func newFixture(t *testing.T) *testMount {
+	t.Helper()
+	mustMount(t)
+	r := &testMount{T: t, root: eggs.Root, log: &lockedBuffer{}}
+	r.writeBehind = strings.HasPrefix(t.Name(), "TestWriteBehind/") || os.Getenv("EGGS_TEST_WRITE_BEHIND") != ""
+	t.Cleanup(func() {
+		if log := r.log.String(); t.Failed() {
+			t.Logf("end of the mounts' log:\n%s", log[max(0, len(log)-8000):])
+		}
+	})
+	return r
+}
+
+func (r *testMount) logger() *slog.Logger {
+	return slog.New(slog.NewTextHandler(r.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+// connect returns a new client, which is closed when the test ends.
+func (r *testMount) connect(o client.Options) *client.Client {
+	r.Helper()
+	if o.Logger = r.logger(); r.world != nil {
+		return r.world.ClientWith(o)
+	}
+	c, err := client.Open(r.Context(), client.Config{
+		Addrs: strings.Split(os.Getenv("EGGS_TEST_CLUSTER"), ","), Logger: o.Logger,
+		Lease: o.Lease, WriteBehind: o.WriteBehind,
+	})
+	r.ok(err)
+	r.Cleanup(func() { c.Close() })
+	return c
+}
+
+// newClient returns a client for one more mount.
+func (r *testMount) newClient() *memcluster.Hooked {
+	r.Helper()
+	c := r.connect(client.Options{Lease: true, WriteBehind: r.writeBehind})
+	r.clients = append(r.clients, c)
+	return r.hook.Wrap(c)
+}
+
+// hooked returns the client of a Config that testMount.mount has made, for a test that overrides some of its methods.
+func hooked(c *Config) *memcluster.Hooked { return c.Client.(*memcluster.Hooked) }
+
+func (r *testMount) mountBoth(change ...func(*Config)) {
+	r.Helper()
+	r.m, r.dir = r.mount(change...)
+	_, r.otherDir = r.mount(change...)
+}
+
+func (r *testMount) mount(change ...func(*Config)) (*Mounted, string) {
 	r.Helper()
 	dir := r.TempDir()
-	h := slog.NewTextHandler(r.log, &slog.HandlerOptions{Level: slog.LevelDebug})
-	c := Config{Client: mem, Mountpoint: dir, Logger: slog.New(h), SpillDir: os.TempDir()}
+	c := Config{Client: r.newClient(), Root: r.root, Mountpoint: dir, Logger: r.logger(), SpillDir: os.TempDir()}
 	for _, f := range change {
 		f(&c)
 	}
 	m, err := Mount(c)
 	r.ok(err)
 	r.Cleanup(func() {
-		r.mem.SetHook(nil) // the shutdown saves files whose RELEASE has not come yet
+		r.hook.Set(nil) // the shutdown saves files whose RELEASE has not come yet
 		if err := m.Unmount(); err != nil {
 			r.Error(err)
 		}
@@ -168,9 +213,9 @@ func (r *testMount) finished() {
 }
 
 // block makes matching calls wait until the function that it returns is called.
-func (r *testMount) block(match func(fstest.Call) bool) (unblock func()) {
+func (r *testMount) block(match func(memcluster.Call) bool) (unblock func()) {
 	done := make(chan struct{})
-	r.mem.SetHook(func(c fstest.Call) error {
+	r.hook.Set(func(c memcluster.Call) error {
 		if match(c) {
 			<-done
 		}
@@ -182,22 +227,29 @@ func (r *testMount) block(match func(fstest.Call) bool) (unblock func()) {
 // version returns the file that has a name in the root.
 func (r *testMount) version(name string) eggs.InodeID {
 	r.Helper()
-	e, err := r.mem.Lookup(r.Context(), eggs.Root, name)
+	e, err := r.api.Lookup(r.Context(), r.root, name)
 	r.ok(err)
 	return e.Target
 }
 
-// mkdirWithFiles makes a directory of n empty files. It bypasses the kernel, which is much faster.
-func (r *testMount) mkdirWithFiles(name string, n int) {
+// versions returns the earlier versions of a name in the root, oldest first.
+func (r *testMount) versions(name string) []client.Version {
 	r.Helper()
-	dir, err := r.api.Mkdir(r.Context(), r.root, name, createMode(0o755))
+	all, err := r.api.Versions(r.Context(), r.root, name)
 	r.ok(err)
+	return slices.DeleteFunc(all, func(v client.Version) bool { return v.To == 0 })
+}
+
+// mkdirWithFiles makes a directory of n empty files. It bypasses the kernel and commits in batches, which is much faster.
+func (r *testMount) mkdirWithFiles(name string, n int) eggs.InodeID {
+	r.Helper()
+	c := r.connect(client.Options{WriteBehind: true})
+	dir := memcluster.Mkdir(r, c, r.root, name)
 	for i := range n {
-		w, err := r.api.Create(r.Context(), dir.ID, fmt.Sprint(i), createMode(0o644))
-		r.ok(err)
-		_, err = w.Close(r.Context())
-		r.ok(err)
+		memcluster.Put(r, c, dir, fmt.Sprint(i), 0)
 	}
+	r.ok(c.Close())
+	return dir
 }
 
 // enter has a command run in the first mount. A shell goes there: until a new process runs its program, it holds up the
@@ -367,15 +419,6 @@ func helpStat(args []string) error {
 	_, err := os.Stat(args[0])
 	fmt.Println(strings.Contains(fmt.Sprint(err), "no such file"))
 	return nil
-}
-
-func fail(op, name string, k eggs.Kind) func(fstest.Call) error {
-	return func(c fstest.Call) error {
-		if c.Op == op && (name == "" || c.Name == name) {
-			return eggs.E("test", k, "")
-		}
-		return nil
-	}
 }
 
 func createMode(mode uint32) client.CreateOptions { return client.CreateOptions{Mode: mode} }

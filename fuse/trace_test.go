@@ -8,12 +8,13 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
 )
 
 // fileListings is a client that notes a call of ReadDirFiles.
 type fileListings struct {
-	*client.Client
+	*memcluster.Hooked
 	called *atomic.Bool
 }
 
@@ -21,14 +22,14 @@ func (c fileListings) ReadDirFiles(ctx context.Context, dir eggs.InodeID, after 
 	[]client.Entry, eggs.InodeID, bool, error,
 ) {
 	c.called.Store(true)
-	return c.Client.ReadDirFiles(ctx, dir, after, limit)
+	return c.Hooked.ReadDirFiles(ctx, dir, after, limit)
 }
 
 // TestDebugKeepsOptionalMethods: with --debug, copies shared no blocks, and listings asked other shards for attributes.
 func TestDebugKeepsOptionalMethods(t *testing.T) {
 	var called atomic.Bool
 	r := newClusterMount(t, false, false, func(c *Config) {
-		c.Debug, c.Client = true, fileListings{c.Client.(*client.Client), &called}
+		c.Debug, c.Client = true, fileListings{hooked(c), &called}
 	})
 	want := randomBytes(seed.Rand(t, 0), 4*mib)
 	r.ok(os.WriteFile(r.path("f"), want, 0o644))

@@ -1,7 +1,6 @@
 package fuse
 
 import (
-	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -9,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
 )
@@ -27,7 +27,7 @@ func TestSyncedBytesSurvive(t *testing.T) {
 			want = append(want, make([]byte, max(0, off+len(p)-len(want)))...)
 			copy(want[off:], p)
 			r.ok(f.Sync())
-			if got := r.mem.Unfinished("f"); got != string(want) {
+			if got := r.saved("f"); got != string(want) {
 				t.Fatalf("%q at %d of %d: %d bytes were saved, %q; want %d", p, off, size, len(got), clip(got), len(want))
 			}
 		}
@@ -47,11 +47,11 @@ func TestSyncedBytesSurvive(t *testing.T) {
 	}
 	f := r.create("g")
 	r.write(f, "abc")
-	r.mem.SetHook(fail("Save", "g", eggs.NoSpace))
+	r.hook.Fail("Save", "g", eggs.NoSpace)
 	if err := f.Sync(); err == nil || !strings.Contains(err.Error(), "no space") {
 		t.Errorf("fsync that could not: %v", err)
 	}
-	r.mem.SetHook(nil)
+	r.hook.Set(nil)
 	r.ok(f.Close())
 	r.reads("g", "abc")
 }
@@ -85,18 +85,34 @@ func helpHalf(args []string) error {
 	return syscall.Kill(os.Getpid(), syscall.SIGKILL)
 }
 
+// saved returns what the cluster has of the newest file that was to get a name in the root, and has none. It recovers
+// that file as a user would after a crash.
+func (r *testMount) saved(name string) string {
+	r.Helper()
+	files, now, _, err := r.api.ListTransient(r.Context(), r.root.Shard(), 0, 1000, false)
+	r.ok(err)
+	newest := client.TransientFile{Deadline: now}
+	for _, f := range files {
+		if f.Dir == r.root && f.Name == name && !f.Expired && f.Deadline > newest.Deadline {
+			newest = f
+		}
+	}
+	if newest.ID == 0 {
+		return ""
+	}
+	const copyName = "recovered"
+	_, err = r.api.Finish(r.Context(), client.UnfinishedFile{ID: newest.ID}, r.root, copyName, true)
+	r.ok(err)
+	return r.content(r.version(copyName))
+}
+
 // unfinishedSnapshots returns what the unfinished versions of a name have, oldest first.
 func (r *testMount) unfinishedSnapshots(name string) (all []string) {
 	r.Helper()
-	for _, v := range r.mem.Versions(eggs.Root, name) {
-		if a, err := r.mem.Stat(r.Context(), v.Target); err != nil || !a.Unfinished || !v.Owned {
-			continue
+	for _, v := range r.versions(name) {
+		if v.Unfinished() {
+			all = append(all, r.content(v.Target))
 		}
-		f, err := r.mem.Open(r.Context(), v.Target)
-		r.ok(err)
-		got, err := io.ReadAll(io.NewSectionReader(f, 0, f.Size()))
-		r.ok(err)
-		all = append(all, string(got))
 	}
 	return all
 }
@@ -104,6 +120,9 @@ func (r *testMount) unfinishedSnapshots(name string) (all []string) {
 // What a killed program wrote is never under the name, and not lost: all of it is in a snapshot, wherever the mount had
 // it. The name leads to what it led to before.
 func TestKilledWriterLeavesAnUnfinishedFile(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t, func(c *Config) { c.FileMemory = 1 << 20 })
 	r.ok(os.Mkdir(r.path("sub"), 0o755))
 	r.ok(os.WriteFile(r.path("old"), []byte("old"), 0o644))
@@ -141,9 +160,9 @@ func TestKilledWriterLeavesAnUnfinishedFile(t *testing.T) {
 		}
 		r.reads("old", "old")
 	}
-	r.mem.SetHook(fail("Archive", "f", eggs.Quota))
+	r.hook.Fail("Archive", "f", eggs.Quota)
 	_ = r.helper("half", "f", "5").Run()
-	r.eventually("it is kept", func() bool { return r.mem.Unfinished("f") == string(fstest.Pattern(5, 7)) })
+	r.eventually("it is kept", func() bool { return r.saved("f") == string(fstest.Pattern(5, 7)) })
 	r.absent("f")
 }
 
@@ -177,10 +196,10 @@ func TestSyncAfterMove(t *testing.T) {
 func TestRefusedUpdateLeavesTheFile(t *testing.T) {
 	r := newTestMount(t)
 	tool(t, "python3", "python3")
-	r.sh(`python3 -c "import zipfile
+	r.sh(`python3 -Sc "import zipfile
 with zipfile.ZipFile('q.zip', 'w') as z: z.writestr('a', 'b')"`)
 	r.finished()
-	r.sh(`python3 - <<'E'
+	r.sh(`python3 -S - <<'E'
 import zipfile
 old = open('q.zip', 'rb').read()
 try:

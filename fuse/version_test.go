@@ -140,11 +140,11 @@ func TestPagesOfFailedVersion(t *testing.T) {
 	r.reads("f", good)
 	_, err = f.WriteAt([]byte(evil), 0)
 	r.ok(err)
-	r.mem.SetHook(fail("Close", "f", eggs.NoSpace))
+	r.hook.Fail("Close", "f", eggs.NoSpace)
 	if err := f.Close(); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal("close: ", err)
 	}
-	r.mem.SetHook(nil)
+	r.hook.Set(nil)
 	if got, err := os.ReadFile(r.path("f")); err != nil || string(got) != good {
 		t.Fatalf("reads %q, %v", clip(string(got)), err)
 	}
@@ -242,7 +242,7 @@ func TestOldBytesWhileCut(t *testing.T) {
 	r := newTestMount(t)
 	tool(t, "python3", "python3")
 	r.ok(os.WriteFile(r.path("f"), []byte("the old ones"), 0o644))
-	says, end := r.begin(`python3 -c "
+	says, end := r.begin(`python3 -Sc "
 f = open('f', 'r+')
 f.truncate(0); f.write('half'); f.flush()
 print('up', flush=True)

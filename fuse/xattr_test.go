@@ -16,6 +16,9 @@ import (
 // full, as on ext4, for finished files, files that are being made and directories alike. What was there stays, and
 // removing one frees space.
 func TestXattrsAreBounded(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
 	r := newTestMount(t)
 	r.ok(os.WriteFile(r.path("finished"), []byte("x"), 0o644))
 	r.ok(os.Mkdir(r.path("directory"), 0o755))

@@ -1,0 +1,43 @@
+package fuse
+
+import (
+	"path"
+	"reflect"
+	"runtime"
+	"strings"
+	"testing"
+
+	"eggsfs/internal/testing/seed"
+)
+
+// TestWriteBehind repeats the tests of writing, closing, renaming and removing on mounts with write-behind, which
+// newFixture derives from the name of the test. Their assertions hold there too, since another mount waits for the
+// pending changes before it reads.
+func TestWriteBehind(t *testing.T) {
+	if inOwnProcess(t) {
+		return
+	}
+	short := []func(*testing.T){
+		TestFinishedFilesDoNotChange, TestByNameBeforeClose, TestUnlinkedBeforeClose, TestExclusive,
+		TestOverwriteIsAtomic, TestKilledWriterLeavesNoName, TestMmap, TestWritesAfterPublish,
+		TestErrorsAreReported, TestRenameBeforeClose, TestTruncateThroughProc, TestReservedNameReplaced,
+		TestPermissions, TestUnmountDoesNotPublish, TestEmptyFilesAreFilled, TestMoveWhileWriting,
+		TestExclusiveNameIsGivenBack, TestChangesReachTheNextVersion, TestTruncateWhatHasNoName,
+		TestOwnChangesAreSeen, TestOwnRewriteIsSeen, TestTruncateBeforeWriting, TestChangesOfDirectoriesAreSeen,
+		TestRequestsOfACreate, TestExchange, TestRemovalRequests, TestExclusiveNameSurvivesFsync,
+		TestRenameNoReplaceOfOpenFiles, TestSyncedBytesSurvive, TestSyncAfterMove,
+		TestSynchronousWriteAfterTruncate, TestAttrOfReplacedFile, TestChangeInPlace, TestRotated,
+		TestRemovedElsewhere, TestRenamedElsewhere, TestMovedElsewhere, TestAttributesElsewhere, TestConflict,
+		TestSyncPublishes, TestShutdownSavesOpenFiles, TestShutdownPublishesAcknowledgedContent,
+	}
+	long := []func(*testing.T){
+		TestShellHabits, TestPosix, TestVisibleAtClose, TestAnyHabitWhileCreating,
+		TestKilledWriterLeavesAnUnfinishedFile, TestOverwriteWhileOthersUseTheName, TestThereAfterCloseWhileForking,
+		TestListedWhilePublished, TestReaddirWhileNamesComeAndGo, TestAppendBoth, TestAppendConflict,
+		TestLocksAreByName, TestRandomFiles, TestRandomChanges,
+	}
+	for _, test := range append(short, seed.Sample(nil, long)...) {
+		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())
+		t.Run(strings.TrimPrefix(name, ".Test"), test)
+	}
+}
