@@ -6,9 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/fuse"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
 
@@ -17,9 +18,10 @@ func TestWarm(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to mount")
 	}
-	mem, dir, cache := fstest.NewMemory(), t.TempDir(), t.TempDir()
+	var hook memcluster.Hook
+	world, dir, cache := memcluster.New(t, memcluster.Config{}), t.TempDir(), t.TempDir()
 	mount := func(c fuse.Config) *fuse.Mounted {
-		c.Client, c.Mountpoint = mem, dir
+		c.Client, c.Mountpoint = hook.Wrap(world.ClientWith(client.Options{Lease: true})), dir
 		m, err := fuse.Mount(c)
 		require.NoError(t, err)
 		return m
@@ -44,14 +46,9 @@ func TestWarm(t *testing.T) {
 		}
 	}
 	warm("488 KiB in the cache\n", exitOK, "link")
-	mem.SetHook(func(c fstest.Call) error {
-		if c.Op == "Open" {
-			return eggs.E("test", eggs.IO, "")
-		}
-		return nil
-	})
+	hook.Fail("Open", "", eggs.IO)
 	warm("488 KiB in the cache\n", exitOK, "a/b", "a/two")
-	mem.SetHook(nil)
+	hook.Set(nil)
 	warm("eggs: 1.3 MiB are to be warmed, and the cache has 1.0 MiB: eggsfuse --cache-size sets that\n", exitFailure, "")
 	warm("0 B in the cache\n", exitOK, "a/tiny")
 	require.NoError(t, m.Unmount())

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/client"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // readOptions reads a list of options as a new mount does.
@@ -54,6 +54,7 @@ func TestOptionsWithoutEffectAreRefused(t *testing.T) {
 
 // A mount waits without limit, unless it is given a timeout. Mounting has a limit in any case.
 func TestTimeoutOptions(t *testing.T) {
+	world := memcluster.New(t, memcluster.Config{})
 	defer func(old func(context.Context, client.Config) (client.API, error)) { connect = old }(connect)
 	for list, want := range map[string]time.Duration{
 		"defaults": client.NoTimeout, "hard": client.NoTimeout, "soft,hard": client.NoTimeout,
@@ -67,7 +68,7 @@ func TestTimeoutOptions(t *testing.T) {
 			if c.Timeout != want || deadline.IsZero() || time.Until(deadline) > min(want, 5*time.Minute) {
 				t.Errorf("-o %s: timeout %v, mounting until %v; want %v", list, c.Timeout, deadline, want)
 			}
-			return fstest.NewMemory(), nil
+			return world.Client(), nil
 		}
 		_, err = s.reach()
 		must(t, err)

@@ -19,19 +19,19 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/fuse"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
-// The test binary is eggsfuse on a file system in memory, when EGGS_TEST_AS says so.
+// The test binary is eggsfuse on a cluster in its own memory, when EGGS_TEST_AS says so.
 func TestMain(m *testing.M) {
 	switch os.Getenv("EGGS_TEST_AS") {
 	case "":
 		os.Exit(m.Run())
 	case "memory":
 		connect = func(_ context.Context, c client.Config) (client.API, error) {
-			mem := fstest.NewMemory()
+			mem := inMemory(c)
 			_, err := mem.Mkdir(context.Background(), eggs.Root, "sub", client.CreateOptions{Mode: 0o755})
 			return mem, err
 		}
@@ -41,15 +41,15 @@ func TestMain(m *testing.M) {
 		}
 	case "slow":
 		tries := 0
-		connect = func(context.Context, client.Config) (client.API, error) {
+		connect = func(_ context.Context, c client.Config) (client.API, error) {
 			if tries++; tries == 1 {
 				return nil, eggs.E("client.Open", eggs.Unavailable, "no node answers")
 			}
-			return fstest.NewMemory(), nil
+			return inMemory(c), nil
 		}
 	case "new":
-		connect = func(context.Context, client.Config) (client.API, error) {
-			return &newCluster{Memory: fstest.NewMemory()}, nil
+		connect = func(_ context.Context, c client.Config) (client.API, error) {
+			return &newCluster{Client: inMemory(c)}, nil
 		}
 	case "connecting":
 		connect = func(context.Context, client.Config) (client.API, error) {
@@ -57,19 +57,14 @@ func TestMain(m *testing.M) {
 			select {}
 		}
 	case "unsaving":
-		connect = func(context.Context, client.Config) (client.API, error) {
-			mem := fstest.NewMemory()
-			mem.SetHook(func(c fstest.Call) error {
-				if c.Op == "Save" {
-					return eggs.E("client.Save", eggs.Unavailable, "no node answers")
-				}
-				return nil
-			})
-			return mem, nil
+		connect = func(_ context.Context, c client.Config) (client.API, error) {
+			var hook memcluster.Hook
+			hook.Fail("Save", "", eggs.Unavailable)
+			return hook.Wrap(inMemory(c)), nil
 		}
 	case "registered":
 		connect = func(_ context.Context, c client.Config) (client.API, error) {
-			return registered{fstest.NewMemory(), c.Addrs}, nil
+			return registered{inMemory(c), c.Addrs}, nil
 		}
 	case "panic":
 		connect = func(context.Context, client.Config) (client.API, error) { os.Exit(7); return nil, nil }
@@ -77,9 +72,16 @@ func TestMain(m *testing.M) {
 	os.Exit(run(os.Args))
 }
 
+// inMemory starts a cluster in this process, and returns a client with the settings that eggsfuse has asked for.
+func inMemory(c client.Config) *client.Client {
+	return memcluster.Standalone(client.Options{
+		Logger: c.Logger, Timeout: c.Timeout, Lease: c.Lease, WriteBehind: c.WriteBehind,
+	})
+}
+
 // newCluster has no root directory when it is first asked.
 type newCluster struct {
-	*fstest.Memory
+	*client.Client
 	asked bool
 }
 
@@ -88,7 +90,7 @@ func (n *newCluster) Walk(ctx context.Context, path string) (client.Attr, error)
 		n.asked = true
 		return client.Attr{}, eggs.E("client.Walk", eggs.NotExist, "/")
 	}
-	return n.Memory.Walk(ctx, path)
+	return n.Client.Walk(ctx, path)
 }
 
 // hang is a limit of time that no step exceeds unless it hangs, whatever else the machine does.

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
-	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -153,7 +152,7 @@ func TestWatchdogDoesNotHoldDevice(t *testing.T) {
 
 // registered is a client that records whose registrations it ends in the file $EGGS_TEST_ENDED.
 type registered struct {
-	*fstest.Memory
+	*client.Client
 	addrs []string
 }
 

@@ -14,10 +14,10 @@ import (
 // was replaced by an empty one. A write after that close is not lost.
 func TestBlankFileReplacesNothing(t *testing.T) {
 	for _, writeBehind := range []bool{false, true} {
-		runInCluster(t, client.Options{WriteBehind: writeBehind}, &wire.Policies{}, func(m *clusterFS) {
+		runInCluster(t, client.Options{WriteBehind: writeBehind}, &wire.Policies{}, func(m *testFS) {
 			h := m.open("f", unix.O_WRONLY)
 			defer h.Release()
-			m.put("f", "theirs")
+			m.putElsewhere("f", "theirs")
 			m.ok(h.Flush(Caller{}, 0))
 			m.has("f", "theirs")
 			if e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "f"); err != nil || e.Size != 6 {
@@ -32,7 +32,7 @@ func TestBlankFileReplacesNothing(t *testing.T) {
 
 // TestBlankFileSparesReservation: such a file does not take a name that another mount has created with O_EXCL.
 func TestBlankFileSparesReservation(t *testing.T) {
-	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 		w, err := m.other.Create(m.ctx, eggs.Root, "lock", client.CreateOptions{Exclusive: true})
 		m.ok(err)
 		h := m.open("lock", unix.O_WRONLY)
@@ -45,7 +45,7 @@ func TestBlankFileSparesReservation(t *testing.T) {
 
 // TestEmptiedFileReplaces: an empty file does replace another one after O_TRUNC, a truncation or a rename.
 func TestEmptiedFileReplaces(t *testing.T) {
-	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 		open := map[string]*Handle{
 			"O_TRUNC": m.open("O_TRUNC", unix.O_WRONLY|unix.O_TRUNC), "truncated": m.open("truncated", unix.O_WRONLY),
 			"renamed": m.open("temporary", unix.O_WRONLY),
@@ -53,7 +53,7 @@ func TestEmptiedFileReplaces(t *testing.T) {
 		m.ok(m.resizeNode(open["truncated"].node, 0))
 		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "temporary", eggs.Root, "renamed", 0))
 		for name, h := range open {
-			m.put(name, "theirs")
+			m.putElsewhere(name, "theirs")
 			m.ok(h.Flush(Caller{}, 0))
 			h.Release()
 			m.has(name, "")

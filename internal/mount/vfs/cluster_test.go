@@ -20,28 +20,37 @@ import (
 const (
 	clusterHost = "127.0.0.1"
 	mountHost   = "10.0.0.1"
+
+	// fewRequests is more fake time than the requests of one call take, and far less than any wait of the mount.
+	fewRequests = 20 * time.Millisecond
 )
 
-// clusterFS is a testFS on a real client, in a cluster in memory. It has no mem.
-type clusterFS struct {
-	*testFS
-	net   *memnet.Network
-	world *memcluster.World
-	other *client.Client // of another machine, without a cache
+// testCluster is what the mounts of a test share.
+type testCluster struct {
+	net     *memnet.Network
+	world   *memcluster.World
+	other   *client.Client  // of another machine, without a cache or a hook
+	hook    memcluster.Hook // sees the calls of all mounts
+	options client.Options  // of the mounts' clients
 }
 
 // runInCluster runs a test on a fake clock. The root has the policies p.
-func runInCluster(t *testing.T, o client.Options, p *wire.Policies, test func(*clusterFS)) {
+func runInCluster(t *testing.T, o client.Options, p *wire.Policies, test func(*testFS)) {
+	runOnNodes(t, memcluster.Config{}, o, p, test)
+}
+
+// runOnNodes is runInCluster for a cluster of any size.
+func runOnNodes(t *testing.T, size memcluster.Config, o client.Options, p *wire.Policies, test func(*testFS)) {
 	bubble.Run(t, func(t *testing.T) {
-		m, begun := &clusterFS{testFS: &testFS{t: t}, net: memnet.New(1)}, time.Now()
-		m.world = memcluster.New(t, memcluster.Config{Network: m.net.Host(clusterHost)})
-		m.other = m.world.Client()
-		m.ok(m.other.SetPolicy(t.Context(), eggs.Root, p, 0))
-		o.Network, o.Lease, o.Timeout = m.net.Host(mountHost), true, 5*time.Second
+		c, begun := &testCluster{net: memnet.New(1)}, time.Now()
+		size.Network = c.net.Host(clusterHost)
+		c.world, c.other = memcluster.NewWithPolicy(t, size, p)
+		o.Network, o.Lease, o.Timeout = c.net.Host(mountHost), true, 5*time.Second
 		o.Clock = func() time.Duration { return time.Since(begun) }
-		m.FS = New(Config{
-			Backend: m.world.ClientWith(o), Kernel: noKernel{}, Processes: blind{}, Root: eggs.Root,
-			Logger: slog.New(slog.DiscardHandler), PollInterval: time.Hour,
+		c.options = o
+		m := c.mount(t, Config{
+			Kernel: noKernel{}, Processes: blind{}, Root: eggs.Root, Logger: slog.New(slog.DiscardHandler),
+			DirTimeout: time.Second, PollInterval: time.Hour,
 			Limits: &spool.Limits{FileMemory: spool.MinMemory, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30},
 		})
 		defer m.Close()
@@ -50,7 +59,16 @@ func runInCluster(t *testing.T, o client.Options, p *wire.Policies, test func(*c
 	})
 }
 
-func (m *clusterFS) partition(cut bool) {
+// mount starts an FS with a client of its own. Both are closed when the test ends.
+func (c *testCluster) mount(t *testing.T, config Config) *testFS {
+	m := &testFS{t: t, testCluster: c, backend: c.hook.Wrap(c.world.ClientWith(c.options))}
+	config.Backend = m.backend
+	m.FS = New(config)
+	t.Cleanup(m.Close)
+	return m
+}
+
+func (m *testFS) partition(cut bool) {
 	m.net.Set(mountHost, clusterHost, memnet.Path{Cut: cut})
 	m.net.Set(clusterHost, mountHost, memnet.Path{Cut: cut})
 }
@@ -62,8 +80,8 @@ func (m *testFS) fails(call string, err error, want eggs.Kind) {
 	}
 }
 
-// put publishes a file from another machine.
-func (m *clusterFS) put(name, content string) {
+// putElsewhere publishes a file from another machine.
+func (m *testFS) putElsewhere(name, content string) {
 	m.t.Helper()
 	w, err := m.other.Create(m.ctx, eggs.Root, name, client.CreateOptions{Mode: 0o644})
 	m.ok(err)
@@ -74,7 +92,7 @@ func (m *clusterFS) put(name, content string) {
 }
 
 // has checks the current content of a name, "" if it has none, and that of its unfinished versions.
-func (m *clusterFS) has(name, current string, unfinished ...string) {
+func (m *testFS) has(name, current string, unfinished ...string) {
 	m.t.Helper()
 	ctx := context.Background()
 	versions, err := m.other.Versions(ctx, eggs.Root, name)

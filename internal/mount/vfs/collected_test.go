@@ -40,13 +40,13 @@ func (c collected) RemoveXattr(context.Context, eggs.InodeID, string) error { re
 // runCollected runs a test on an empty write-once file "lock" that is collected after its lookup.
 func runCollected(t *testing.T, test func(m *testFS, node eggs.InodeID)) {
 	runChangeable(t, func(m *testFS) {
-		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 		h := m.open("lock", unix.O_RDWR|unix.O_TRUNC)
 		m.ok(h.Flush(Caller{}, 0))
 		h.Release()
 		e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "lock")
 		m.ok(err)
-		m.client = collected{m.mem, e.ID}
+		m.client = collected{m.backend, e.ID}
 		test(m, e.ID)
 	})
 }
@@ -89,7 +89,7 @@ func TestCollectedWhileOpen(t *testing.T) {
 	for _, flags := range []uint32{unix.O_RDONLY, unix.O_RDWR} {
 		runCollected(t, func(m *testFS, node eggs.InodeID) {
 			gone := m.client
-			m.client = m.mem
+			m.client = m.backend
 			h := m.open("lock", flags)
 			defer h.Release()
 			m.client = gone

@@ -1,23 +1,21 @@
 package vfs
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 )
 
 // second starts another mount of the same file system.
-func (m *testFS) second() *testFS {
-	other := &testFS{t: m.t, mem: m.mem, FS: New(m.config)}
-	m.t.Cleanup(other.Close)
-	return other
-}
+func (m *testFS) second() *testFS { return m.mount(m.t, m.config) }
 
 func (m *testFS) writeAt(h *Handle, off int, s string) {
 	m.t.Helper()
@@ -57,11 +55,11 @@ func (m *testFS) reads(h *Handle, want string) {
 
 // once has something happen at the next call of op.
 func (m *testFS) once(op string, do func() error) {
-	m.mem.SetHook(func(c fstest.Call) error {
+	m.hook.Set(func(c memcluster.Call) error {
 		if c.Op != op {
 			return nil
 		}
-		m.mem.SetHook(nil)
+		m.hook.Set(nil)
 		return do()
 	})
 }
@@ -153,7 +151,7 @@ func TestIndeterminateChangeIsNotRepeated(t *testing.T) {
 func TestReservedNameBelowProtocol8(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		refusals := 0
-		m.mem.SetHook(func(c fstest.Call) error {
+		m.hook.Set(func(c memcluster.Call) error {
 			if c.Op == "Close" && refusals < maxFreeTries {
 				refusals++
 				return eggs.Exist
@@ -171,6 +169,7 @@ func TestReservedNameBelowProtocol8(t *testing.T) {
 func TestLocalLockRefusesMerge(t *testing.T) {
 	for _, noticed := range []bool{false, true} {
 		runChangeable(t, func(m *testFS) {
+			m.config.LocalLocks = true
 			m.put("db", 0, 0, "....")
 			h := m.open("db", unix.O_RDWR)
 			m.lockFile(h)
@@ -199,6 +198,7 @@ func TestLocalLockRefusesMerge(t *testing.T) {
 // has unlocked and locked the file since.
 func TestLocalLockTakenAgain(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
+		m.config.LocalLocks = true
 		m.put("db", 0, 0, "....")
 		h := m.open("db", unix.O_RDWR)
 		m.lockFile(h)
@@ -212,9 +212,17 @@ func TestLocalLockTakenAgain(t *testing.T) {
 	})
 }
 
+// versions returns the earlier versions of a name in the root, oldest first.
+func (m *testFS) versions(name string) []client.Version {
+	m.t.Helper()
+	all, err := m.other.Versions(m.ctx, eggs.Root, name)
+	m.ok(err)
+	return slices.DeleteFunc(all, func(v client.Version) bool { return v.To == 0 })
+}
+
 func (m *testFS) hasVersion(name, want string) bool {
-	for _, v := range m.mem.Versions(eggs.Root, name) {
-		if r, err := m.mem.Open(m.ctx, v.Target); err == nil && r.Size() == int64(len(want)) {
+	for _, v := range m.versions(name) {
+		if r, err := m.other.Open(m.ctx, v.Target); err == nil && r.Size() == int64(len(want)) {
 			p := make([]byte, len(want))
 			if _, _ = r.ReadAt(p, 0); string(p) == want {
 				return true
@@ -264,13 +272,13 @@ func TestLogMovedToAnotherDirectory(t *testing.T) {
 		m.appendLine("log", "one\n")
 		h := m.open("log", toAppend)
 		for _, move := range [][2]eggs.InodeID{{eggs.Root, near.ID}, {near.ID, eggs.Root}} {
-			m.ok(m.mem.Rename(m.ctx, move[0], "log", move[1], "log", false))
+			m.ok(m.other.Rename(m.ctx, move[0], "log", move[1], "log", false))
 			m.append(h, "more\n")
 			m.Poll()
 		}
 		m.published("log", "one\nmore\nmore\n")
 
-		m.ok(m.mem.Rename(m.ctx, eggs.Root, "log", dir, "log", false))
+		m.ok(m.other.Rename(m.ctx, eggs.Root, "log", dir, "log", false))
 		m.Poll()
 		if err := h.Write(Caller{}, []byte("x"), 0, toAppend, false); eggs.KindOf(err) != eggs.Stale {
 			m.t.Errorf("write: %v, want Stale", err)

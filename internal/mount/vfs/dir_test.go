@@ -16,7 +16,7 @@ func TestRenameNewOntoDirectory(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		h := m.open("new", unix.O_WRONLY)
 		defer h.Release()
-		_, err := m.mem.Mkdir(m.ctx, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
+		_, err := m.other.Mkdir(m.ctx, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
 		m.ok(err)
 		for flags, want := range map[uint32]error{0: eggs.IsDir, unix.RENAME_NOREPLACE: eggs.Exist} {
 			if err := m.Rename(m.ctx, Caller{}, eggs.Root, "new", eggs.Root, "dir", flags); !errors.Is(err, want) {

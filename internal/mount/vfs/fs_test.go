@@ -3,9 +3,7 @@ package vfs
 import (
 	"context"
 	"io"
-	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,18 +11,18 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
-	"eggsfs/internal/mount/spool"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
 
 const toAppend = unix.O_WRONLY | unix.O_APPEND
 
-// testFS is an FS on an in-memory file system, without a kernel. Its callers are in another pid namespace.
+// testFS is an FS on a cluster in memory, without a kernel. Its callers are in another pid namespace.
 type testFS struct {
 	*FS
-	t   *testing.T
-	mem *fstest.Memory
+	t       *testing.T
+	backend *memcluster.Hooked // the FS's client, which a test may wrap
+	*testCluster
 }
 
 type noKernel struct{}
@@ -44,17 +42,8 @@ func (blind) Inspect(procfs.Close) procfs.CloseInfo { return procfs.CloseInfo{By
 
 // runChangeable runs a test on a fake clock, in a root directory whose files are changeable.
 func runChangeable(t *testing.T, test func(*testFS)) {
-	synctest.Test(t, func(t *testing.T) {
-		mem := fstest.NewMemory()
-		m := &testFS{t: t, mem: mem, FS: New(Config{
-			Backend: mem, Kernel: noKernel{}, Processes: blind{}, Logger: slog.New(slog.DiscardHandler),
-			Root: eggs.Root, DirTimeout: time.Second, PollInterval: time.Hour,
-			Limits: &spool.Limits{FileMemory: spool.MinMemory, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30},
-		})}
-		defer m.Close()
-		m.ok(mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}, 0))
-		test(m)
-	})
+	p := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
+	runOnNodes(t, memcluster.Config{Nodes: 1, Disks: 6}, client.Options{}, p, test) // one node needs fewer connections
 }
 
 func (m *testFS) ok(err error) {
@@ -100,9 +89,9 @@ func (m *testFS) resizeNode(node eggs.InodeID, size uint64) error {
 // published checks what other mounts read.
 func (m *testFS) published(name, want string) {
 	m.t.Helper()
-	e, err := m.mem.Lookup(m.ctx, eggs.Root, name)
+	e, err := m.other.Lookup(m.ctx, eggs.Root, name)
 	m.ok(err)
-	r, err := m.mem.Open(m.ctx, e.Target)
+	r, err := m.other.Open(m.ctx, e.Target)
 	m.ok(err)
 	if got, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size())); err != nil || string(got) != want {
 		m.t.Fatalf("%s has %.100q, %v; want %.100q", name, got, err, want)
@@ -165,8 +154,8 @@ func (lostWriteBehind) Sync(context.Context) error { return eggs.IO }
 // TestFsyncWaitsForWriteBehind: fsync(2) covers all earlier changes of the mount, also if it publishes nothing.
 func TestFsyncWaitsForWriteBehind(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
-		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
-		m.client = lostWriteBehind{m.mem}
+		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		m.client = lostWriteBehind{m.backend}
 		h := m.open("write-once", toAppend)
 		defer h.Release()
 		m.append(h, "unpublished")
@@ -180,7 +169,7 @@ func TestFsyncWaitsForWriteBehind(t *testing.T) {
 // name. It had its own, so that two programs held one lock.
 func TestLockOfOverwrittenVersion(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
-		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 		overwrite := func(node eggs.InodeID) eggs.InodeID {
 			time.Sleep(concurrentTime)
 			if _, err := m.Open(m.ctx, Caller{}, node, unix.O_WRONLY|unix.O_TRUNC); eggs.KindOf(err) != eggs.Stale {
@@ -211,7 +200,7 @@ func TestLockOfOverwrittenVersion(t *testing.T) {
 // if the RELEASE of the handle that created it comes late. They got the unpublished content.
 func TestOverwriteBeforeRelease(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
-		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 		creator := m.open("f", toAppend)
 		m.append(creator, "old")
 		m.ok(creator.Flush(Caller{}, 0))

@@ -70,7 +70,7 @@ func TestForgetDuringLookup(t *testing.T) {
 		other.put("f", 0, 0, "new")
 		first, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "f")
 		m.ok(err)
-		found, err := m.mem.Lookup(m.ctx, eggs.Root, "f")
+		found, err := m.other.Lookup(m.ctx, eggs.Root, "f")
 		m.ok(err)
 		m.Forget(first.ID, 1)
 		if node, _ := m.inodes.show(found.Attr); node != 0 {
@@ -127,7 +127,7 @@ func TestCreatedTwiceAndRenamed(t *testing.T) {
 		m.second().appendLine("a", "one\n")
 		m.append(h, "two\n")
 		m.ok(h.Fsync())
-		m.ok(m.mem.Rename(m.ctx, eggs.Root, "a", eggs.Root, "b", false))
+		m.ok(m.other.Rename(m.ctx, eggs.Root, "a", eggs.Root, "b", false))
 		m.append(h, "three\n")
 		m.reads(m.open("b", unix.O_RDONLY), "one\ntwo\nthree\n")
 	})
@@ -141,9 +141,7 @@ func TestReaderAfterRestore(t *testing.T) {
 		other.appendLine("f", "one\n")
 		other.appendLine("f", "two\n")
 		h := m.open("f", unix.O_RDONLY)
-		oldest := m.mem.Versions(eggs.Root, "f")[0]
-		v := client.Version{Name: "f", Target: oldest.Target, From: oldest.Time}
-		m.ok(m.mem.Undelete(m.ctx, eggs.Root, v, "f", true))
+		m.ok(m.other.Undelete(m.ctx, eggs.Root, m.versions("f")[0], "f", true))
 		other.appendLine("f", "another\n")
 		m.reads(h, "one\ntwo\n")
 		m.reads(m.open("f", unix.O_RDONLY), "one\nanother\n")

@@ -25,8 +25,8 @@ func (m *testFS) refusesWrite(h *Handle, n int, want eggs.Kind) {
 }
 
 func TestWriteOverQuotaDropsPages(t *testing.T) {
-	runInCluster(t, client.Options{}, quotaOf(100, true), func(m *clusterFS) {
-		m.put("f", "old")
+	runInCluster(t, client.Options{}, quotaOf(100, true), func(m *testFS) {
+		m.putElsewhere("f", "old")
 		h := m.open("f", unix.O_RDWR)
 		defer h.Release()
 		m.refusesWrite(h, 101, eggs.Quota)

@@ -40,7 +40,7 @@ func (m *testFS) createIn(c Caller, dir eggs.InodeID, name string) error {
 }
 
 func (m *testFS) writeOnce() {
-	m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+	m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 }
 
 // TestChangesBelowMovedDirectory: after another mount's "mv out old", a write to out/sub/f landed in old. Each change
@@ -51,7 +51,7 @@ func TestChangesBelowMovedDirectory(t *testing.T) {
 		m.ok(m.createIn(thread, sub, "f"))
 		f, err := m.Lookup(m.ctx, thread, sub, "f")
 		m.ok(err)
-		m.ok(m.mem.Rename(m.ctx, eggs.Root, "out", eggs.Root, "old", false))
+		m.ok(m.other.Rename(m.ctx, eggs.Root, "out", eggs.Root, "old", false))
 		for _, c := range []struct {
 			name   string
 			change func() error
@@ -90,7 +90,7 @@ func TestChangesBelowMovedDirectory(t *testing.T) {
 func TestRetryCoversOnlyItsDirectory(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		a, b := m.mkdir(eggs.Root, "a"), m.mkdir(eggs.Root, "b")
-		m.ok(m.mem.Exchange(m.ctx, eggs.Root, "a", "b"))
+		m.ok(m.other.Exchange(m.ctx, eggs.Root, "a", "b"))
 		m.kind("create in a", m.createIn(thread, a, "f"), eggs.Stale)
 		m.kind("create in b", m.createIn(thread, b, "f"), eggs.Stale)
 	})
@@ -100,7 +100,7 @@ func TestRetryCoversOnlyItsDirectory(t *testing.T) {
 func TestPathIsCheckedAfterOutage(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		dir := m.mkdir(eggs.Root, "out")
-		m.ok(m.mem.Rename(m.ctx, eggs.Root, "out", eggs.Root, "old", false))
+		m.ok(m.other.Rename(m.ctx, eggs.Root, "out", eggs.Root, "old", false))
 		time.Sleep(10 * pathMargin)
 		m.kind("create", m.createIn(thread, dir, "f"), eggs.Stale)
 		time.Sleep(10 * pathMargin) // another thread waits although the loss has been noticed
@@ -113,9 +113,9 @@ func TestSecondMoveBetweenTries(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		job := m.mkdir(eggs.Root, "job")
 		out := m.mkdir(job, "out")
-		m.ok(m.mem.Rename(m.ctx, job, "out", job, "old", false))
+		m.ok(m.other.Rename(m.ctx, job, "out", job, "old", false))
 		m.kind("create", m.createIn(thread, out, "f"), eggs.Stale)
-		m.ok(m.mem.Rename(m.ctx, eggs.Root, "job", eggs.Root, "aside", false))
+		m.ok(m.other.Rename(m.ctx, eggs.Root, "job", eggs.Root, "aside", false))
 		m.ok(m.createIn(thread, out, "f"))
 	})
 }
@@ -124,7 +124,7 @@ func TestSecondMoveBetweenTries(t *testing.T) {
 func TestFormerNameIsChecked(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		dir, other := m.mkdir(eggs.Root, "out"), Caller{PID: thread.PID + 1}
-		m.ok(m.mem.Rename(m.ctx, eggs.Root, "out", eggs.Root, "old", false))
+		m.ok(m.other.Rename(m.ctx, eggs.Root, "out", eggs.Root, "old", false))
 		_, err := m.Lookup(m.ctx, other, eggs.Root, "old")
 		m.ok(err)
 		m.ok(m.createIn(other, dir, "f"))
@@ -136,8 +136,8 @@ func TestFormerNameIsChecked(t *testing.T) {
 // replaceOut has another mount move the directory out aside, and make a new one.
 func (m *testFS) replaceOut(aside string) {
 	m.t.Helper()
-	m.ok(m.mem.Rename(m.ctx, eggs.Root, "out", eggs.Root, aside, false))
-	_, err := m.mem.Mkdir(m.ctx, eggs.Root, "out", client.CreateOptions{Mode: 0o755})
+	m.ok(m.other.Rename(m.ctx, eggs.Root, "out", eggs.Root, aside, false))
+	_, err := m.other.Mkdir(m.ctx, eggs.Root, "out", client.CreateOptions{Mode: 0o755})
 	m.ok(err)
 }
 
@@ -205,7 +205,7 @@ func TestSecondTriesByNewName(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		old, threads := m.mkdir(eggs.Root, "out"), []Caller{thread, {PID: thread.PID + 1}}
 		m.mkdir(eggs.Root, "next")
-		m.ok(m.mem.Exchange(m.ctx, eggs.Root, "out", "next"))
+		m.ok(m.other.Exchange(m.ctx, eggs.Root, "out", "next"))
 		for _, c := range threads {
 			m.kind("the first try", m.paths.check(m.ctx, c.PID, old), eggs.Stale)
 		}
@@ -230,7 +230,7 @@ func TestOwnRenamesKeepPathsValid(t *testing.T) {
 func TestRemovedDirectoryIsStale(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		dir := m.mkdir(eggs.Root, "out")
-		m.ok(m.mem.Rmdir(m.ctx, eggs.Root, "out"))
+		m.ok(m.other.Rmdir(m.ctx, eggs.Root, "out"))
 		for range 2 {
 			m.kind("create", m.createIn(thread, dir, "f"), eggs.Stale)
 			m.kind("second create", m.createIn(thread, dir, "f"), eggs.Stale)
@@ -278,7 +278,7 @@ func TestOpenFileFollowsUnknownOutcome(t *testing.T) {
 			m.ok(err)
 			m.append(h, "new")
 			var apply func() error
-			m.client = lostReplies{m.mem, &apply}
+			m.client = lostReplies{m.backend, &apply}
 			m.kind("the change", c.change(m), eggs.Indeterminate)
 			_, err = m.Lookup(m.ctx, thread, eggs.Root, "f") // before the request arrives
 			m.ok(err)
@@ -312,7 +312,7 @@ func TestListsFileRenamedOverRemovedName(t *testing.T) {
 		m.appendLine("f", "old")
 		defer m.open("tmp", unix.O_WRONLY).Release()
 		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
-		m.ok(m.mem.Unlink(m.ctx, eggs.Root, "f", 0))
+		m.ok(m.other.Unlink(m.ctx, eggs.Root, "f", 0))
 		if got := m.list(); !slices.Equal(got, []string{"f"}) {
 			t.Errorf("the names are %q, want f", got)
 		}
@@ -327,13 +327,13 @@ func TestUnknownUnlinkSparesLaterFile(t *testing.T) {
 		m.appendLine("g", "second")
 		first := m.open("f", unix.O_RDONLY)
 		defer first.Release()
-		m.client = lostReplies{m.mem, new(func() error)}
+		m.client = lostReplies{m.backend, new(func() error)}
 		m.kind("unlink", m.Unlink(thread, eggs.Root, "f"), eggs.Indeterminate)
-		m.ok(m.mem.Rename(m.ctx, eggs.Root, "g", eggs.Root, "f", false))
+		m.ok(m.other.Rename(m.ctx, eggs.Root, "g", eggs.Root, "f", false))
 		h := m.open("f", toAppend)
 		defer h.Release()
 		m.append(h, " and more")
-		m.ok(m.mem.Unlink(m.ctx, eggs.Root, "f", 0))
+		m.ok(m.other.Unlink(m.ctx, eggs.Root, "f", 0))
 		m.ok(h.Flush(Caller{}, 0))
 		if got := h.file.info().orphan; got != removed {
 			t.Errorf("the file's state is %v, want that of an orphan, whose changes are kept", got)

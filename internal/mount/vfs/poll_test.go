@@ -5,14 +5,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
-	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
 
@@ -23,7 +22,7 @@ func TestLogAfterBurst(t *testing.T) {
 		h, burst := m.open("log", toAppend), strings.Repeat("b", 2*logPart+1)
 		m.append(h, burst)
 		m.Poll()
-		if _, err := m.mem.Lookup(m.ctx, eggs.Root, "log"); !errors.Is(err, eggs.NotExist) {
+		if _, err := m.other.Lookup(m.ctx, eggs.Root, "log"); !errors.Is(err, eggs.NotExist) {
 			m.t.Fatalf("lookup during the burst: %v, want NotExist", err)
 		}
 		m.append(h, "line\n")
@@ -54,7 +53,7 @@ func TestLogAfterSlowPublish(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		h := m.open("log", toAppend)
 		m.append(h, "one\n")
-		m.mem.SetHook(func(c fstest.Call) error {
+		m.hook.Set(func(c memcluster.Call) error {
 			if c.Op == "Close" {
 				time.Sleep(2 * time.Second)
 			}
@@ -77,11 +76,11 @@ func TestTruncatedLog(t *testing.T) {
 		m.published("log", "")
 
 		m.append(h, line)
-		m.mem.SetHook(func(c fstest.Call) error {
+		m.hook.Set(func(c memcluster.Call) error {
 			if c.Op != "Close" {
 				return nil
 			}
-			m.mem.SetHook(nil)
+			m.hook.Set(nil)
 			return eggs.Timeout
 		})
 		m.Poll()
@@ -100,7 +99,7 @@ func TestPollSkipsFileThatBecameWriteOnce(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		dir, err := m.Mkdir(Caller{}, eggs.Root, "once", 0o755)
 		m.ok(err)
-		m.ok(m.mem.SetPolicy(m.ctx, dir.ID, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		m.ok(m.backend.SetPolicy(m.ctx, dir.ID, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 		h := m.open("log", toAppend)
 		defer h.Release()
 		m.append(h, "half")
@@ -110,7 +109,7 @@ func TestPollSkipsFileThatBecameWriteOnce(t *testing.T) {
 			m.t.Fatal("the file is still changeable after the rename")
 		}
 		listed.publishLog()
-		if _, err := m.mem.Lookup(m.ctx, dir.ID, "log"); eggs.KindOf(err) != eggs.NotExist {
+		if _, err := m.other.Lookup(m.ctx, dir.ID, "log"); eggs.KindOf(err) != eggs.NotExist {
 			m.t.Errorf("before the close, another mount's lookup returns %v; want NotExist", err)
 		}
 	})
@@ -163,7 +162,7 @@ func TestCopyAfterPause(t *testing.T) {
 func (m *testFS) startPolling() *testFS {
 	c := m.config
 	c.PollInterval = 0
-	return &testFS{t: m.t, mem: m.mem, FS: New(c)}
+	return m.mount(m.t, c)
 }
 
 // TestPollOfStalledFile: a file whose shard does not answer has one poll in progress, and the other files are published
@@ -180,7 +179,7 @@ func TestPollOfStalledFile(t *testing.T) {
 		answer := make(chan struct{})
 		resume := sync.OnceFunc(func() { close(answer) })
 		defer resume()
-		m.mem.SetHook(func(c fstest.Call) error {
+		m.hook.Set(func(c memcluster.Call) error {
 			if c.Name == "stalled" {
 				<-answer
 			}
@@ -204,7 +203,7 @@ func TestPollOfStalledFile(t *testing.T) {
 			m.t.Errorf("%d polls of the stalled file are in progress, want 1", polls)
 		}
 		resume()
-		synctest.Wait()
+		time.Sleep(fewRequests)
 		m.published("stalled", "old\nnew\n")
 	})
 }
@@ -223,7 +222,7 @@ func TestCopyAfterSlowPoll(t *testing.T) {
 			m.append(h, part)
 			time.Sleep(pollInterval / 4)
 		}
-		if _, err := m.mem.Lookup(m.ctx, eggs.Root, "copy"); !errors.Is(err, eggs.NotExist) {
+		if _, err := m.other.Lookup(m.ctx, eggs.Root, "copy"); !errors.Is(err, eggs.NotExist) {
 			m.t.Errorf("lookup during the copy: %v, want NotExist", err)
 		}
 	})

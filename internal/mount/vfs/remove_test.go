@@ -21,7 +21,7 @@ type removalCost struct {
 // commitTime is longer than all round trips of a removal together.
 const commitTime = 100 * time.Millisecond
 
-func (m *clusterFS) costOf(f func()) removalCost {
+func (m *testFS) costOf(f func()) removalCost {
 	count := func() (c removalCost) {
 		w := m.world
 		for g, n := range w.Groups() {
@@ -45,7 +45,7 @@ func (m *clusterFS) costOf(f func()) removalCost {
 }
 
 // removeTree makes the calls that a kernel makes for rm -r. Older ones ask for the parent's attributes each time.
-func (m *clusterFS) removeTree(parent eggs.InodeID, name string) {
+func (m *testFS) removeTree(parent eggs.InodeID, name string) {
 	m.t.Helper()
 	c := Caller{PID: 1}
 	_, err := m.GetAttr(m.ctx, parent, false)
@@ -68,7 +68,7 @@ func (m *clusterFS) removeTree(parent eggs.InodeID, name string) {
 }
 
 // makeDir makes a directory of empty files.
-func (m *clusterFS) makeDir(parent eggs.InodeID, name string, files int) eggs.InodeID {
+func (m *testFS) makeDir(parent eggs.InodeID, name string, files int) eggs.InodeID {
 	m.t.Helper()
 	dir, err := m.Mkdir(Caller{PID: 1}, parent, name, 0o755)
 	m.ok(err)
@@ -90,7 +90,7 @@ func TestRemovalCost(t *testing.T) {
 		{false, removalCost{10, 0, 1, 11, 0, 12}, removalCost{10, 0, 1, 13, 0, 14}, removalCost{60, 0, 6, 66, 0, 72}},
 		{true, removalCost{1, 0, 1, 2, 0, 2}, removalCost{1, 0, 1, 4, 0, 4}, removalCost{10, 0, 6, 16, 0, 12}},
 	} {
-		runInCluster(t, client.Options{WriteBehind: tc.behind}, &wire.Policies{}, func(m *clusterFS) {
+		runInCluster(t, client.Options{WriteBehind: tc.behind}, &wire.Policies{}, func(m *testFS) {
 			m.config.DirTimeout = time.Second
 			top := m.makeDir(eggs.Root, "top", 1) // the first directories are in one shard, which is not the root's
 			m.makeDir(top, "near", 10)

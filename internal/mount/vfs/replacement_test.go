@@ -14,26 +14,26 @@ import (
 // When another caller took the name away, the new version kept its registration, and the empty directory could not be
 // removed.
 func TestReplacementReleasesDirectory(t *testing.T) {
-	rename := func(m *clusterFS, from eggs.InodeID, oldName string, to eggs.InodeID, newName string) {
+	rename := func(m *testFS, from eggs.InodeID, oldName string, to eggs.InodeID, newName string) {
 		m.ok(m.Rename(m.ctx, Caller{}, from, oldName, to, newName, 0))
 	}
 	for _, c := range []struct {
 		name    string
-		empty   func(m *clusterFS, dir eggs.InodeID)
+		empty   func(m *testFS, dir eggs.InodeID)
 		content string // of g in the root, after the close
 	}{
-		{"unlink", func(m *clusterFS, dir eggs.InodeID) { m.ok(m.Unlink(Caller{}, dir, "f")) }, "other"},
-		{"rename over it", func(m *clusterFS, dir eggs.InodeID) {
+		{"unlink", func(m *testFS, dir eggs.InodeID) { m.ok(m.Unlink(Caller{}, dir, "f")) }, "other"},
+		{"rename over it", func(m *testFS, dir eggs.InodeID) {
 			rename(m, eggs.Root, "g", dir, "f")
 			rename(m, dir, "f", eggs.Root, "g")
 		}, "other"},
-		{"rename it away", func(m *clusterFS, dir eggs.InodeID) { rename(m, dir, "f", eggs.Root, "g") }, "new"},
+		{"rename it away", func(m *testFS, dir eggs.InodeID) { rename(m, dir, "f", eggs.Root, "g") }, "new"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+			runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 				dir := m.makeDir(eggs.Root, "dir", 0)
-				m.put("g", "other")
-				m.put("f", "old")
+				m.putElsewhere("g", "other")
+				m.putElsewhere("f", "old")
 				rename(m, eggs.Root, "f", dir, "f")
 				open := func() (*Handle, error) {
 					e, err := m.Lookup(m.ctx, Caller{}, dir, "f")

@@ -24,7 +24,7 @@ func tryWrite(h *Handle, off, n int) error {
 // TestQuotaFailsWrite: a log gets every line that write(2) has accepted, up to the last byte of the quota. Only
 // close(2) failed, which shells ignore.
 func TestQuotaFailsWrite(t *testing.T) {
-	runInCluster(t, client.Options{}, quotaOf(100, true), func(m *clusterFS) {
+	runInCluster(t, client.Options{}, quotaOf(100, true), func(m *testFS) {
 		for range 10 {
 			m.appendLine("log", "0123456789")
 		}
@@ -49,8 +49,8 @@ func TestQuotaFailsWrite(t *testing.T) {
 
 // TestOpenFilesShareQuota: open files count with their growth, until they shrink or end.
 func TestOpenFilesShareQuota(t *testing.T) {
-	runInCluster(t, client.Options{}, quotaOf(100, true), func(m *clusterFS) {
-		m.put("old", strings.Repeat("x", 60))
+	runInCluster(t, client.Options{}, quotaOf(100, true), func(m *testFS) {
+		m.putElsewhere("old", strings.Repeat("x", 60))
 		old, a, b := m.open("old", unix.O_RDWR), m.open("a", unix.O_WRONLY), m.open("b", unix.O_WRONLY)
 		defer old.Release()
 		defer b.Release()
@@ -69,9 +69,9 @@ func TestOpenFilesShareQuota(t *testing.T) {
 // TestRefusedWriteLeavesUnfinishedFile: a write-once file that lacks bytes does not replace its predecessor, whose size
 // it may use. A refused fallocate(2) costs nothing.
 func TestRefusedWriteLeavesUnfinishedFile(t *testing.T) {
-	runInCluster(t, client.Options{}, quotaOf(100, false), func(m *clusterFS) {
+	runInCluster(t, client.Options{}, quotaOf(100, false), func(m *testFS) {
 		h, old := m.open("f", unix.O_WRONLY), strings.Repeat("o", 90)
-		m.put("f", old)
+		m.putElsewhere("f", old)
 		m.fails("fallocate", h.Allocate(Caller{}, 0, 0, 101), eggs.Quota)
 		m.ok(tryWrite(h, 0, 100))
 		m.fails("write", tryWrite(h, 100, 1), eggs.Quota)
@@ -84,7 +84,7 @@ func TestRefusedWriteLeavesUnfinishedFile(t *testing.T) {
 
 // TestIncompleteFileIsGoneAtClose: the name of a file that lacks a write does not outlast close(2) until RELEASE.
 func TestIncompleteFileIsGoneAtClose(t *testing.T) {
-	runInCluster(t, client.Options{}, quotaOf(100, false), func(m *clusterFS) {
+	runInCluster(t, client.Options{}, quotaOf(100, false), func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY)
 		m.ok(tryWrite(h, 0, 100))
 		m.fails("write", tryWrite(h, 100, 1), eggs.Quota)
@@ -98,7 +98,7 @@ func TestIncompleteFileIsGoneAtClose(t *testing.T) {
 
 // TestWriteNeedsNoRequest: while the quota has space, a write to memory does not notice an outage.
 func TestWriteNeedsNoRequest(t *testing.T) {
-	runInCluster(t, client.Options{}, quotaOf(100, false), func(m *clusterFS) {
+	runInCluster(t, client.Options{}, quotaOf(100, false), func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY)
 		defer h.Release()
 		m.partition(true)
@@ -116,7 +116,7 @@ func TestWriteNeedsNoRequest(t *testing.T) {
 
 // TestOpenFileFollowsQuota: a quota that is set while a file is open applies to it.
 func TestOpenFileFollowsQuota(t *testing.T) {
-	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY)
 		defer h.Release()
 		m.ok(m.other.SetPolicy(m.ctx, eggs.Root, quotaOf(100, false), 0))
@@ -132,14 +132,14 @@ func TestOpenFileFollowsQuota(t *testing.T) {
 func TestRefusedPublishKeepsBytes(t *testing.T) {
 	const quota = 3 * spool.MinMemory
 	for _, changeable := range []bool{false, true} {
-		runInCluster(t, client.Options{}, quotaOf(2*quota, changeable), func(m *clusterFS) {
+		runInCluster(t, client.Options{}, quotaOf(2*quota, changeable), func(m *testFS) {
 			sizes, open := map[string]int{"memory": 10, "stream": quota / 2, "overlay": quota / 2}, map[string]*Handle{}
 			for name, size := range sizes {
 				open[name] = m.open(name, unix.O_WRONLY)
 				m.ok(tryWrite(open[name], 0, size))
 			}
 			m.ok(tryWrite(open["overlay"], 0, 1))
-			m.put("filler", strings.Repeat("f", 2*quota))
+			m.putElsewhere("filler", strings.Repeat("f", 2*quota))
 			for name, h := range open {
 				m.fails("close of "+name, h.Flush(Caller{}, 0), eggs.Quota)
 				if changeable { // its RELEASE tries again
@@ -157,7 +157,7 @@ func TestRefusedPublishKeepsBytes(t *testing.T) {
 // TestFullDisksFailWrite: a write fails if the file needs blocks and no disk accepts them. Disks that are down may come
 // back.
 func TestFullDisksFailWrite(t *testing.T) {
-	runInCluster(t, client.Options{}, quotaOf(0, true), func(m *clusterFS) {
+	runInCluster(t, client.Options{}, quotaOf(0, true), func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY)
 		defer h.Release()
 		m.setDisks(false, true)
@@ -176,7 +176,7 @@ func TestFullDisksFailWrite(t *testing.T) {
 // TestFullDisksDiscardStream: the uploaded part of a file whose write has failed does not keep the disks full, even if
 // it could be archived.
 func TestFullDisksDiscardStream(t *testing.T) {
-	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY)
 		m.ok(tryWrite(h, 0, 2*spool.MinMemory))
 		m.setDisks(false, true)
@@ -188,7 +188,7 @@ func TestFullDisksDiscardStream(t *testing.T) {
 }
 
 // setDisks makes all disks writable or not, and two of the three nodes alive or not.
-func (m *clusterFS) setDisks(writable, alive bool) {
+func (m *testFS) setDisks(writable, alive bool) {
 	state := map[bool]string{false: "draining"}[writable]
 	for _, n := range m.world.Nodes[1:] {
 		n.Declare(true)

@@ -188,7 +188,7 @@ func TestPollDuringStalledWrite(t *testing.T) {
 // TestRefusedWriteIsComplete: a program that retries a refused append does not delay the publish of its earlier lines.
 func TestRefusedWriteIsComplete(t *testing.T) {
 	page := os.Getpagesize()
-	runInCluster(t, client.Options{}, quotaOf(uint64(page-10), true), func(m *clusterFS) {
+	runInCluster(t, client.Options{}, quotaOf(uint64(page-10), true), func(m *testFS) {
 		h := m.open("log", toAppend)
 		m.ok(h.Write(Caller{}, make([]byte, page-20), 0, toAppend, false))
 		m.fails("append", h.Write(Caller{}, make([]byte, 20), int64(page-20), toAppend, false), eggs.Quota)
@@ -208,7 +208,7 @@ func TestTruncateAfterAlignedAppend(t *testing.T) {
 		m.beginAppend(h, "one\n", os.Getpagesize())
 		start := time.Now()
 		m.ok(m.resizeNode(h.node, 0))
-		if waited := time.Since(start); waited > 0 {
+		if waited := time.Since(start); waited > fewRequests {
 			m.t.Errorf("truncate waited for %v", waited)
 		}
 	})

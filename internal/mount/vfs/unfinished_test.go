@@ -14,13 +14,14 @@ import (
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
 
 // runWriteOnce is runChangeable in a directory of write-once files.
 func runWriteOnce(t *testing.T, test func(*testFS)) {
 	runChangeable(t, func(m *testFS) {
-		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 		test(m)
 	})
 }
@@ -29,7 +30,7 @@ func runWriteOnce(t *testing.T, test func(*testFS)) {
 // --unfinished". The failed close aborted its writer.
 func TestUnarchivedFileStaysUnderConstruction(t *testing.T) {
 	for _, size := range []int{10, 2 * spool.MinMemory} {
-		runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+		runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 			h := m.open("f", unix.O_WRONLY)
 			m.ok(tryWrite(h, 0, size))
 			_, err := m.other.Mkdir(m.ctx, eggs.Root, "f", client.CreateOptions{})
@@ -48,7 +49,7 @@ func TestUnarchivedFileStaysUnderConstruction(t *testing.T) {
 
 // TestCloseInOutageKeepsBytes: the content of a close that has timed out becomes an unfinished version at RELEASE.
 func TestCloseInOutageKeepsBytes(t *testing.T) {
-	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY)
 		m.append(h, "content")
 		m.world.Refuse(wire.MethodShard, 1<<30, eggs.Unavailable)
@@ -64,7 +65,7 @@ func TestCloseInOutageKeepsBytes(t *testing.T) {
 // TestQueuedFileIsIndeterminate: a close after fsync(2) that times out while write-behind has its file must not claim
 // that it had no effect.
 func TestQueuedFileIsIndeterminate(t *testing.T) {
-	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *clusterFS) {
+	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
 		dir, err := m.Mkdir(Caller{}, eggs.Root, "d", 0o755)
 		m.ok(err)
 		_, h, err := m.Create(m.ctx, Caller{}, dir.ID, "f", unix.O_WRONLY|unix.O_TRUNC, 0o644)
@@ -93,7 +94,7 @@ func TestShutdownReportsStuckSave(t *testing.T) {
 		released.file.setState(torn)
 		stuck := make(chan struct{})
 		defer close(stuck)
-		m.mem.SetHook(func(c fstest.Call) error {
+		m.hook.Set(func(c memcluster.Call) error {
 			if c.Op == "Save" {
 				<-stuck
 			}
@@ -125,7 +126,7 @@ func TestShutdownAfterFailedClose(t *testing.T) {
 func (m *testFS) shutDownAfterFailedClose(release string) {
 	h := m.open("f", unix.O_RDWR)
 	m.append(h, "mine")
-	m.mem.SetHook(func(c fstest.Call) error {
+	m.hook.Set(func(c memcluster.Call) error {
 		if c.Op == "Close" {
 			return eggs.E("test", eggs.Permission, "")
 		}
@@ -183,7 +184,7 @@ func TestLastWriterPublishesDespiteChild(t *testing.T) {
 			m.ok(first.Flush(Caller{PID: firstCloser}, 0))
 			held = procfs.Nobody
 			m.ok(second.Flush(Caller{PID: 2}, 0))
-			if _, err := m.mem.Lookup(m.ctx, eggs.Root, "f"); (err == nil) != published {
+			if _, err := m.other.Lookup(m.ctx, eggs.Root, "f"); (err == nil) != published {
 				m.t.Errorf("after closes by %d and 2: lookup: %v, want published %t", firstCloser, err, published)
 			}
 		})
@@ -207,7 +208,7 @@ func TestLastClosePublishesBeforeEarlierRelease(t *testing.T) {
 				held = procfs.Another
 				m.ok(first.Flush(Caller{PID: secondOpener}, 0))
 			}
-			_, err = m.mem.Lookup(m.ctx, eggs.Root, "f")
+			_, err = m.other.Lookup(m.ctx, eggs.Root, "f")
 			m.fails("lookup before the last close", err, eggs.NotExist)
 			held = procfs.Nobody
 			m.ok(first.Flush(Caller{PID: 1}, 0))
@@ -221,7 +222,7 @@ func TestLastClosePublishesBeforeEarlierRelease(t *testing.T) {
 func TestStagedFileKeepsInode(t *testing.T) {
 	for _, steps := range []string{"Ws", "wsW", "wsWs", "wsWsW"} { // a small write, a large one, fsync(2)
 		t.Run(steps, func(t *testing.T) {
-			runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+			runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 				m.config.Limits.FileMemory, m.config.Limits.TotalMemory = 1<<20, -1
 				h, want := m.open("f", toAppend), ""
 				defer h.Release()
@@ -248,7 +249,7 @@ func TestStagedFileKeepsInode(t *testing.T) {
 // TestSyncedBytesOutliveTheirWriter: a file that becomes a stream may need another writer, as after a truncation. What
 // fsync(2) has saved must be in the cluster all the time, in case the mount dies.
 func TestSyncedBytesOutliveTheirWriter(t *testing.T) {
-	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY)
 		defer h.Release()
 		m.ok(tryWrite(h, 0, 1000))

@@ -14,7 +14,7 @@ import (
 )
 
 // loseFile closes a file under write-behind whose blocks the disks refuse.
-func (m *clusterFS) loseFile() {
+func (m *testFS) loseFile() {
 	dir, err := m.Mkdir(Caller{}, eggs.Root, "copies", 0o755)
 	m.ok(err)
 	failDisks := func(err error) {
@@ -35,8 +35,8 @@ func (m *clusterFS) loseFile() {
 
 // TestUnlockKeepsBanOnRemovals: an unlock meets the loss of a file, but removals fail until fsync(2) has reported it.
 func TestUnlockKeepsBanOnRemovals(t *testing.T) {
-	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *clusterFS) {
-		m.put("original", "content")
+	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
+		m.putElsewhere("original", "content")
 		m.loseFile()
 		lost, err := m.locks.sendWriteBehind()
 		m.ok(err)
@@ -53,8 +53,8 @@ func TestUnlockKeepsBanOnRemovals(t *testing.T) {
 func TestFsyncReportsLossOnce(t *testing.T) {
 	for _, content := range []string{"new", strings.Repeat("x", 2*spool.MinMemory)} {
 		changeable := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
-		runInCluster(t, client.Options{WriteBehind: true}, changeable, func(m *clusterFS) {
-			m.put("f", "old")
+		runInCluster(t, client.Options{WriteBehind: true}, changeable, func(m *testFS) {
+			m.putElsewhere("f", "old")
 			m.loseFile()
 			h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
 			defer h.Release()
