@@ -20,6 +20,14 @@ func testLimits(t *testing.T, file int64) *Limits {
 	return &Limits{FileMemory: file, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30}
 }
 
+// withZeros makes a Writer of one that has no holes.
+type withZeros struct{ client.Writer }
+
+func (w withZeros) WriteZeros(n int64) error {
+	_, err := w.Write(make([]byte, n))
+	return err
+}
+
 // After any sequence of operations, a file must read back and be published like a byte slice. The memory limit is small
 // enough to cause every transition between memory, stream and overlay.
 func TestFileMatchesModel(t *testing.T) {
@@ -32,7 +40,7 @@ func TestFileMatchesModel(t *testing.T) {
 			var model []byte
 			open := func() (Writer, error) {
 				w, err := m.Create(t.Context(), eggs.Root, fmt.Sprint("f", seed), client.CreateOptions{})
-				return w.(Writer), err
+				return withZeros{w}, err
 			}
 			for step := range 120 {
 				drive(t, r, c, &model, open)

@@ -41,7 +41,7 @@ func (f *sequentialFile) writer() (Writer, error) {
 	if f.w == nil || f.WriterStale() {
 		w, err := f.m.Create(f.t.Context(), eggs.Root, "f", client.CreateOptions{})
 		require.NoError(f.t, err)
-		f.w = w.(Writer)
+		f.w = withZeros{w}
 		f.SetWriterStale(false)
 	}
 	return f.w, nil

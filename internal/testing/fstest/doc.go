@@ -3,7 +3,8 @@
 // Memory implements client.API without a cluster, with all that a user can see. A file is written once, and appears
 // whole at Close. A replaced or deleted file becomes a version, and stays readable by its id. An exclusive create
 // reserves its name. A directory can replace only an empty directory. Memory.Client returns a second user of the same
-// tree, for tests with two mounts. A hook sees every operation, and may fail or delay it.
+// tree. It is the reference model of the client's model tests. It cannot be mounted: tests of a mount use
+// package memcluster.
 //
 // Suite runs the contract. It runs on Memory and on the real client.
 //

@@ -21,8 +21,6 @@ type writer struct {
 	mtime bool // the user has set it
 	next  client.Succession
 	data  []byte
-	kept  int // number of bytes saved: see Save
-	err   error
 	done  bool
 }
 
@@ -44,11 +42,8 @@ func (m *Memory) Create(
 		return nil, fail("Create", dir, name, eggs.NotDir)
 	}
 	w := &writer{m: m, dir: dir, name: name, first: o.IfAbsent}
-	if earlier, ok := o.Continues.(*writer); ok {
-		w.share(earlier.res)
-	}
-	if o.Exclusive && w.res == nil {
-		if err := w.reserve("Create", dir, name); err != nil {
+	if o.Exclusive {
+		if err := w.reserve(); err != nil {
 			return nil, err
 		}
 	}
@@ -66,36 +61,15 @@ func (m *Memory) Create(
 func (w *writer) ID() eggs.InodeID { return w.attr.ID }
 
 func (w *writer) Write(p []byte) (int, error) {
-	if err := w.m.begin(context.Background(), "Write", w.attr.ID, ""); err != nil {
-		return 0, err
-	}
+	w.m.s.mu.Lock()
 	defer w.m.s.mu.Unlock()
-	switch {
-	case w.done:
+	if w.done {
 		return 0, fail("Write", w.attr.ID, "", eggs.ReadOnly)
-	case w.err != nil:
-		return 0, w.err
-	case int64(len(p)) > w.m.s.free:
-		w.err = fail("Write", w.attr.ID, "", eggs.NoSpace)
-		return 0, w.err
 	}
-	w.m.s.free -= int64(len(p))
 	w.data = append(w.data, p...)
 	w.attr.Size = int64(len(w.data))
 	return len(p), nil
 }
-
-// WriteZeros appends n zeros. A Memory has no holes.
-func (w *writer) WriteZeros(n int64) error {
-	_, err := w.Write(make([]byte, n))
-	return err
-}
-
-// Pin does nothing: a Memory never reuses an id.
-func (w *writer) Pin() {}
-
-// LinkErr returns nil: a Memory defers nothing.
-func (w *writer) LinkErr() error { return nil }
 
 func (w *writer) Size() int64 {
 	w.m.s.mu.Lock()
@@ -158,20 +132,12 @@ func (w *writer) Close(ctx context.Context) (eggs.InodeID, error) {
 	if err := w.m.begin(ctx, "Close", w.dir, w.name); err != nil {
 		return 0, err
 	}
-	replaced, err := w.link()
-	hook := w.m.s.hook
-	w.m.s.mu.Unlock()
-	if err == nil && hook != nil {
-		err = hook(Call{"Closed", w.dir, w.name})
-	}
-	return replaced, err
+	defer w.m.s.mu.Unlock()
+	return w.link()
 }
 
 func (w *writer) link() (eggs.InodeID, error) {
 	s := w.m.s
-	if w.err != nil {
-		return 0, w.err
-	}
 	if w.done {
 		return 0, fail("Close", w.attr.ID, w.name, eggs.ReadOnly)
 	}
@@ -225,16 +191,11 @@ func (w *writer) Abort() {
 		return
 	}
 	w.done = true
-	w.m.s.free += int64(len(w.data))
 	w.data = nil
-	w.leaveReservation()
+	w.release()
 }
 
-type reader struct {
-	m    *Memory
-	id   eggs.InodeID
-	data []byte
-}
+type reader struct{ data []byte }
 
 // Open opens a finished file.
 func (m *Memory) Open(ctx context.Context, id eggs.InodeID) (client.Reader, error) {
@@ -251,25 +212,10 @@ func (m *Memory) Open(ctx context.Context, id eggs.InodeID) (client.Reader, erro
 	case id.Kind() != eggs.KindFile:
 		return nil, fail("Open", id, "", eggs.Invalid)
 	}
-	return &reader{m, id, n.data}, nil
+	return &reader{n.data}, nil
 }
 
-func (r *reader) ReadAt(p []byte, off int64) (int, error) {
-	if err := r.m.begin(context.Background(), "Read", r.id, ""); err != nil {
-		return 0, err
-	}
-	r.m.s.mu.Unlock()
-	return readAt(r.data, p, off)
-}
-
-// View is ReadAt.
-func (r *reader) View(p []byte, off int64) (*client.View, error) {
-	n, err := r.ReadAt(p, off)
-	if err != nil && err != io.EOF {
-		return nil, err
-	}
-	return &client.View{Slices: [][]byte{p[:n]}}, nil
-}
+func (r *reader) ReadAt(p []byte, off int64) (int, error) { return readAt(r.data, p, off) }
 
 func (r *reader) Size() int64  { return int64(len(r.data)) }
 func (r *reader) Close() error { return nil }

@@ -3,6 +3,7 @@ package fstest
 import (
 	"context"
 	"maps"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -11,13 +12,6 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
-
-// Call is one operation, as a hook sees it, with the inode or directory, and the name if there is one.
-type Call struct {
-	Op    string // a method of client.API, or "Write", "Close", "Closed" (after the effect), "Read"
-	Inode eggs.InodeID
-	Name  string
-}
 
 // Version is a snapshot edge of a name.
 type Version struct {
@@ -46,9 +40,7 @@ type store struct {
 	inodes map[eggs.InodeID]*inode
 	next   uint64
 	last   eggs.Time
-	free   int64 // bytes
-	hook   func(Call) error
-	saved  map[string]*writer // by each file's intended name
+	frozen bool // a snapshot, which refuses changes
 }
 
 // Memory is one user of a file system in memory. Its methods are those of client.API.
@@ -56,12 +48,9 @@ type Memory struct{ s *store }
 
 var _ client.API = (*Memory)(nil)
 
-// Capacity is how many bytes an empty Memory holds.
-const Capacity = 1 << 40
-
 // NewMemory returns an empty file system whose root has mode 0755 and belongs to uid 0.
 func NewMemory() *Memory {
-	s := &store{inodes: map[eggs.InodeID]*inode{}, next: 1, free: Capacity}
+	s := &store{inodes: map[eggs.InodeID]*inode{}, next: 1}
 	now := s.now()
 	s.inodes[eggs.Root] = &inode{
 		attr:     client.Attr{ID: eggs.Root, Mode: 0o755, Mtime: now, Atime: now, Ctime: now},
@@ -73,21 +62,6 @@ func NewMemory() *Memory {
 
 // Client returns another user of the same tree.
 func (m *Memory) Client() *Memory { return &Memory{s: m.s} }
-
-// SetHook has f called before every operation, and once more after a Close has taken effect. If f returns an error,
-// the operation fails with it. nil removes the hook.
-func (m *Memory) SetHook(f func(Call) error) {
-	m.s.mu.Lock()
-	defer m.s.mu.Unlock()
-	m.s.hook = f
-}
-
-// SetFreeSpace sets how many bytes are free. A write beyond them fails with Kind NoSpace.
-func (m *Memory) SetFreeSpace(bytes int64) {
-	m.s.mu.Lock()
-	defer m.s.mu.Unlock()
-	m.s.free = bytes
-}
 
 // Versions returns what a name pointed to earlier, oldest first.
 func (m *Memory) Versions(dir eggs.InodeID, name string) []Version {
@@ -113,19 +87,16 @@ func (s *store) id(kind eggs.InodeKind) eggs.InodeID {
 	return eggs.MakeInodeID(kind, s.next)
 }
 
-// begin runs the hook and takes the lock, unless it fails.
+// reads are the operations that a snapshot allows.
+var reads = []string{"Lookup", "Stat", "StatMany", "ReadDir", "Policies", "StatFS", "Open"}
+
+// begin takes the lock, unless it fails.
 func (m *Memory) begin(ctx context.Context, op string, id eggs.InodeID, name string) error {
-	if ctx != nil && ctx.Err() != nil {
-		return &eggs.Error{Op: "fstest." + op, Inode: id, Name: name, Kind: eggs.Canceled}
-	}
-	m.s.mu.Lock()
-	hook := m.s.hook
-	if hook == nil {
-		return nil
-	}
-	m.s.mu.Unlock()
-	if err := hook(Call{op, id, name}); err != nil {
-		return err
+	switch {
+	case ctx.Err() != nil:
+		return fail(op, id, name, eggs.Canceled)
+	case m.s.frozen && !slices.Contains(reads, op):
+		return fail(op, id, name, eggs.ReadOnly)
 	}
 	m.s.mu.Lock()
 	return nil
@@ -209,21 +180,14 @@ func (n *inode) copyAttr() client.Attr {
 	return a
 }
 
-// Policies returns the defaults, which Memory ignores, and whether files are changeable.
+// Policies returns the defaults, which Memory ignores.
 func (m *Memory) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	if err := m.begin(ctx, "Policies", dir, ""); err != nil {
 		return eggs.Policies{}, err
 	}
 	defer m.s.mu.Unlock()
-	d, err := m.s.live("Policies", dir)
-	p := eggs.DefaultPolicies(3, 6)
-	for ; d != nil; d = m.s.inodes[d.attr.Owner] {
-		if own := d.attr.Policies.GetFiles(); own != nil {
-			p.Files.Changeable = own.Changeable
-			break
-		}
-	}
-	return p, err
+	_, err := m.s.live("Policies", dir)
+	return eggs.DefaultPolicies(3, 6), err
 }
 
 // Quotas returns no quotas.
@@ -272,28 +236,14 @@ func (m *Memory) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 	return nil
 }
 
-// StatFS reports Capacity and the free bytes. Both are raw, with 1.5 bytes for each byte of content.
+// StatFS reports constant numbers: a Memory does not count its bytes.
 func (m *Memory) StatFS(ctx context.Context) (client.StatFS, error) {
 	if err := m.begin(ctx, "StatFS", 0, ""); err != nil {
 		return client.StatFS{}, err
 	}
 	defer m.s.mu.Unlock()
-	return client.StatFS{Capacity: Capacity * 3 / 2, Free: m.s.free * 3 / 2, Expansion: 1.5}, nil
+	return client.StatFS{Capacity: 3 << 40, Free: 3 << 39, Expansion: 1.5}, nil
 }
 
 // Close does nothing, since other users still share the tree.
 func (m *Memory) Close() error { return nil }
-
-// Sync does nothing: a Memory has no write-behind.
-func (m *Memory) Sync(context.Context) error { return nil }
-
-// NewCharge returns nil: a Memory has no quotas.
-func (m *Memory) NewCharge() *client.Charge { return nil }
-
-// CachedDir returns 0: a Memory has no leases.
-func (m *Memory) CachedDir(eggs.InodeID, string) eggs.InodeID { return 0 }
-
-// FreshPolicies is Policies, which caches nothing.
-func (m *Memory) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
-	return m.Policies(ctx, dir)
-}

@@ -1,63 +1,32 @@
 package fstest
 
 import (
-	"context"
-
-	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
 // reservation keeps a name for an exclusive create. store.mu guards it.
 type reservation struct {
-	m       *Memory
-	dir     eggs.InodeID
-	name    string
-	writers int // that share it
+	m    *Memory
+	dir  eggs.InodeID
+	name string
 }
-
-var (
-	_ client.Reserver = (*writer)(nil)
-	_ client.Mover    = (*writer)(nil)
-)
 
 func (r *reservation) isFor(dir eggs.InodeID, name string) bool {
 	return r != nil && r.dir == dir && r.name == name
 }
 
-func (r *reservation) inForce() bool {
-	d := r.m.s.inodes[r.dir]
-	return d != nil && d.reserved[r.name] == r
-}
-
-// Reserve moves the writer's reservation to another name.
-func (w *writer) Reserve(ctx context.Context, dir eggs.InodeID, name string) error {
-	if err := w.m.begin(ctx, "Reserve", dir, name); err != nil {
-		return err
-	}
-	defer w.m.s.mu.Unlock()
-	return w.reserve("Reserve", dir, name)
-}
-
-func (w *writer) reserve(op string, dir eggs.InodeID, name string) error {
-	d, err := w.m.s.live(op, dir)
+// reserve keeps the writer's name from other exclusive creates.
+func (w *writer) reserve() error {
+	d, err := w.m.s.live("Create", w.dir)
 	if err != nil {
 		return err
 	}
-	if d.find(name) != nil || d.reserved[name] != nil {
-		return fail(op, dir, name, eggs.Exist)
+	if d.find(w.name) != nil || d.reserved[w.name] != nil {
+		return fail("Create", w.dir, w.name, eggs.Exist)
 	}
-	w.release()
-	w.res = &reservation{m: w.m, dir: dir, name: name, writers: 1}
-	d.reserved[name] = w.res
+	w.res = &reservation{m: w.m, dir: w.dir, name: w.name}
+	d.reserved[w.name] = w.res
 	return nil
-}
-
-// share gives a new writer an earlier one's reservation, if that is for its name.
-func (w *writer) share(r *reservation) {
-	if r.isFor(w.dir, w.name) && r.m == w.m && r.inForce() {
-		w.res = r
-		r.writers++
-	}
 }
 
 // Unreserve releases the reserved name.
@@ -67,28 +36,10 @@ func (w *writer) Unreserve() {
 	w.release()
 }
 
-// Move releases the reserved name. A Memory has no registrations.
-func (w *writer) Move(context.Context, eggs.InodeID, string) error {
-	w.Unreserve()
-	return nil
-}
-
-// Detach releases the reserved name.
-func (w *writer) Detach() { w.Unreserve() }
-
-// release ends the reservation for all writers that share it.
+// release ends the writer's reservation, unless another operation has ended it.
 func (w *writer) release() {
-	if r := w.res; r != nil && r.inForce() {
+	if r := w.res; r != nil && w.m.s.inodes[r.dir].reserved[r.name] == r {
 		delete(w.m.s.inodes[r.dir].reserved, r.name)
 	}
 	w.res = nil
-}
-
-// leaveReservation ends the share of an aborted writer. The last one releases the name.
-func (w *writer) leaveReservation() {
-	if r := w.res; r != nil && r.writers > 1 {
-		r.writers--
-		w.res = nil
-	}
-	w.release()
 }

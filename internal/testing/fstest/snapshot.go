@@ -11,7 +11,7 @@ import (
 func (m *Memory) At(t eggs.Time) client.API {
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()
-	frozen := &store{inodes: map[eggs.InodeID]*inode{}, next: m.s.next, last: m.s.last}
+	frozen := &store{inodes: map[eggs.InodeID]*inode{}, next: m.s.next, last: m.s.last, frozen: true}
 	for id, n := range m.s.inodes {
 		c := &inode{attr: n.copyAttr(), data: n.data, past: map[string][]Version{}}
 		if id.IsDir() {
@@ -20,13 +20,6 @@ func (m *Memory) At(t eggs.Time) client.API {
 			c.attr.Mtime, c.attr.Ctime = min(c.attr.Mtime, t), min(c.attr.Ctime, t)
 		}
 		frozen.inodes[id] = c
-	}
-	frozen.hook = func(c Call) error {
-		switch c.Op {
-		case "Lookup", "Stat", "StatMany", "ReadDir", "Policies", "StatFS", "Open", "Read":
-			return nil
-		}
-		return fail(c.Op, c.Inode, c.Name, eggs.ReadOnly)
 	}
 	return &Memory{frozen}
 }
