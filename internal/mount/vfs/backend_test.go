@@ -6,8 +6,7 @@ import (
 	"eggsfs/client"
 )
 
-// eggsfuse --snapshot mounts what Client.At returns. The in-memory file system cannot stand in for it here, since its
-// snapshots have the same type as the current tree.
+// eggsfuse --snapshot mounts what Client.At returns.
 func TestSnapshotIsBackend(t *testing.T) {
 	b, ok := new(client.Client).At(1).(Backend)
 	if !ok {
