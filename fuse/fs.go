@@ -3,7 +3,6 @@ package fuse
 import (
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -73,25 +72,31 @@ type handle struct {
 
 // handles are the open handles by the number that the kernel knows.
 type handles struct {
-	last atomic.Uint64
-	open sync.Map
+	mu   sync.RWMutex
+	last uint64
+	open map[uint64]handle
 }
 
 func (t *handles) add(h handle) uint64 {
-	fh := t.last.Add(1)
-	t.open.Store(fh, h)
-	return fh
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.last++
+	t.open[t.last] = h
+	return t.last
 }
 
 func (t *handles) get(fh uint64) handle {
-	value, _ := t.open.Load(fh)
-	h, _ := value.(handle)
-	return h
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.open[fh]
 }
 
 func (t *handles) remove(fh uint64) handle {
-	defer t.open.Delete(fh)
-	return t.get(fh)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.open[fh]
+	delete(t.open, fh)
+	return h
 }
 
 func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
@@ -110,6 +115,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 		},
 	}
 	f.requests.active, f.requests.procs = map[*request]struct{}{}, f.procs
+	f.handles.open = map[uint64]handle{}
 	f.releases = make(chan struct{}, maxReleases)
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{

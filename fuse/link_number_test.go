@@ -82,11 +82,11 @@ func (c *interrupted) interrupt() {
 	}
 }
 
-func (c *interrupted) Create(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (
-	client.Writer, error,
+func (c *interrupted) CreateFile(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (
+	client.FileWriter, error,
 ) {
 	c.interrupt()
-	return c.Hooked.Create(ctx, dir, name, o)
+	return c.Hooked.CreateFile(ctx, dir, name, o)
 }
 
 func (c *interrupted) CreateCopy(ctx context.Context, a *client.Attr, dir eggs.InodeID, name string,

@@ -189,11 +189,11 @@ type unreservingWriter struct {
 	record func()
 }
 
-func (u unreserving) Create(
+func (u unreserving) CreateFile(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
-) (client.Writer, error) {
-	w, err := u.Hooked.Create(ctx, dir, name, o)
-	return unreservingWriter{w.(vfs.Writer), func() { u.names.Store(name, true) }}, err
+) (vfs.Writer, error) {
+	w, err := u.Hooked.CreateFile(ctx, dir, name, o)
+	return unreservingWriter{w, func() { u.names.Store(name, true) }}, err
 }
 
 func (w unreservingWriter) Detach() {

@@ -15,13 +15,15 @@ import (
 type traced struct {
 	vfs.Backend
 	vfs.LockBackend
-	vfs.Sharer // nil if the backend is none
+	vfs.Sharer             // nil if the backend is none
+	flusher    vfs.Flusher // likewise
 	log        *slog.Logger
 }
 
 func newTraced(b vfs.Backend, log *slog.Logger) traced {
 	sharer, _ := b.(vfs.Sharer)
-	return traced{b, vfs.LockBackendOf(b), sharer, log}
+	flusher, _ := b.(vfs.Flusher)
+	return traced{b, vfs.LockBackendOf(b), sharer, flusher, log}
 }
 
 func (t traced) SharesSpans() bool { return t.Sharer != nil && t.Sharer.SharesSpans() }
@@ -47,7 +49,12 @@ func (t traced) done(op string, id eggs.InodeID, name string, start time.Time, e
 	t.log.Debug(op, args...)
 }
 
-func (t traced) Flush(ctx context.Context) error { return vfs.Flush(ctx, t.Backend) }
+func (t traced) Flush(ctx context.Context) error {
+	if t.flusher == nil {
+		return t.Sync(ctx)
+	}
+	return t.flusher.Flush(ctx)
+}
 
 func (t traced) Lookup(ctx context.Context, dir eggs.InodeID, name string) (e client.Entry, err error) {
 	defer t.done("lookup", dir, name, time.Now(), &err)
@@ -124,11 +131,11 @@ func (t traced) RemoveXattr(ctx context.Context, id eggs.InodeID, name string) (
 	return t.Backend.RemoveXattr(ctx, id, name)
 }
 
-func (t traced) Create(
+func (t traced) CreateFile(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
-) (w client.Writer, err error) {
+) (w vfs.Writer, err error) {
 	defer t.done("create", dir, name, time.Now(), &err)
-	return t.Backend.Create(ctx, dir, name, o)
+	return t.Backend.CreateFile(ctx, dir, name, o)
 }
 
 func (t traced) Open(ctx context.Context, id eggs.InodeID) (r client.Reader, err error) {

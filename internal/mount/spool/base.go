@@ -1,16 +1,33 @@
 package spool
 
-import "io"
+import (
+	"io"
 
-// SetBase makes an empty file an overlay on size bytes of base. If base is an io.Closer, it is closed on release.
-func (f *File) SetBase(base io.ReaderAt, size int64) {
+	"eggsfs/internal/model/share"
+)
+
+// Base is content that an overlay builds on, and whose spans the next version may share. It is closed on release.
+type Base interface {
+	io.ReaderAt
+	io.Closer
+	share.Provider
+}
+
+// streamBase is what was streamed to a writer, as a Base.
+type streamBase struct{ Writer }
+
+// Close leaves the writer to its owner: see AdoptWriter.
+func (streamBase) Close() error { return nil }
+
+// SetBase makes an empty file an overlay on size bytes of base.
+func (f *File) SetBase(base Base, size int64) {
 	f.size, f.end = size, size
 	f.over = &overlay{lim: f.lim, base: base, baseLen: size}
 }
 
 // Rebase makes base, the published copy of the file, the base for further changes. A file in memory of up to most
 // bytes stays there and ignores base.
-func (f *File) Rebase(base io.ReaderAt, most int64) {
+func (f *File) Rebase(base Base, most int64) {
 	if f.over == nil && f.stream == nil && f.size <= most {
 		return
 	}
@@ -26,7 +43,7 @@ func (f *File) HasBase() bool { return f.over != nil && f.over.base != nil }
 // AdoptWriter takes ownership of w if it is the base, and reports whether it did. The writer is aborted when the base
 // is released.
 func (f *File) AdoptWriter(w Writer) bool {
-	if f.over == nil || f.over.base != w {
+	if f.over == nil || f.over.base != (streamBase{w}) {
 		return false
 	}
 	f.over.adopted = w

@@ -2,17 +2,11 @@ package spool
 
 import "eggsfs/internal/model/erasure"
 
-// sharer is a Writer that can take the first bytes of a file without copying them.
-type sharer interface {
-	// WriteShared is Write of the buffer's bytes, by erasure.Buffer.Share. If it reports false, it has done nothing.
-	WriteShared(b *erasure.Buffer) bool
-}
-
 // sendBuffer writes to w the bytes in memory that it has not received yet. Only one writer at a time shares the buffer,
 // since it puts the padding of its span behind the bytes.
 func (f *File) sendBuffer(w Writer) error {
 	sent := f.sentTo(w)
-	if s, ok := w.(sharer); ok && sent == 0 && f.buf != nil && !f.buf.Shared() && s.WriteShared(f.buf) {
+	if sent == 0 && f.buf != nil && !f.buf.Shared() && w.WriteShared(f.buf) {
 		return nil
 	}
 	return writeAll(w, f.buffered()[sent:f.end])
@@ -46,7 +40,9 @@ func (f *File) resize(n int64) []byte {
 // setBuffer releases the buffer, and accounts for the capacity of the next one, which may be nil.
 func (f *File) setBuffer(next *erasure.Buffer) {
 	before := cap(f.buffered())
-	f.buf.Release()
+	if f.buf != nil {
+		f.buf.Release()
+	}
 	f.buf = next
 	f.lim.memory.Add(int64(cap(f.buffered()) - before))
 }

@@ -210,7 +210,7 @@ func (f *File) ToOverlay() error {
 	}
 	o := &overlay{lim: f.lim}
 	if f.stream != nil {
-		o.base, o.baseLen, o.fragmented = f.stream, f.end, f.Fragmented()
+		o.base, o.baseLen, o.fragmented = streamBase{f.stream}, f.end, f.Fragmented()
 	} else if buf := f.buffered(); len(buf) > 0 {
 		if err := o.write(buf, 0); err != nil {
 			o.close()

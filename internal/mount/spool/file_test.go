@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/require"
@@ -20,14 +19,6 @@ func testLimits(t *testing.T, file int64) *Limits {
 	return &Limits{FileMemory: file, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30}
 }
 
-// withZeros makes a Writer of one that has no holes.
-type withZeros struct{ client.Writer }
-
-func (w withZeros) WriteZeros(n int64) error {
-	_, err := w.Write(make([]byte, n))
-	return err
-}
-
 // After any sequence of operations, a file must read back and be published like a byte slice. The memory limit is small
 // enough to cause every transition between memory, stream and overlay.
 func TestFileMatchesModel(t *testing.T) {
@@ -38,10 +29,7 @@ func TestFileMatchesModel(t *testing.T) {
 			lim := testLimits(t, 16<<10)
 			c := &File{lim: lim}
 			var model []byte
-			open := func() (Writer, error) {
-				w, err := m.Create(t.Context(), eggs.Root, fmt.Sprint("f", seed), client.CreateOptions{})
-				return withZeros{w}, err
-			}
+			open := func() (Writer, error) { return newPlainWriter(t, m, fmt.Sprint("f", seed)) }
 			for step := range 120 {
 				drive(t, r, c, &model, open)
 				if c.size != int64(len(model)) {
@@ -128,7 +116,7 @@ func check(
 	if !bytes.Equal(got, model) {
 		t.Fatalf("published %d wrong bytes, want %d", len(got), len(model))
 	}
-	c.Rebase(f, 1<<62)
+	c.Rebase(plainBase{f}, 1<<62)
 }
 
 // A file must not fill the mount's disk or keep a close busy for hours.

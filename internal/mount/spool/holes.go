@@ -4,16 +4,12 @@ import (
 	"bytes"
 
 	"eggsfs/client"
-	"eggsfs/internal/model/share"
 )
 
 var zeros [64 << 10]byte
 
-// Writer is a client.Writer that accepts a run of zeros as a count. Long runs are neither sent nor stored.
-type Writer interface {
-	client.Writer
-	WriteZeros(n int64) error
-}
+// Writer is where a File is sent. It accepts a run of zeros as a count, a buffer without a copy, and shared spans.
+type Writer = client.FileWriter
 
 // writeZeros appends n zeros to w, if n is positive.
 func writeZeros(w Writer, n int64) error {
@@ -88,7 +84,7 @@ func (s *sender) send(from, to int64) error {
 			err = writeAll(s.w, p)
 		}
 		if err == nil && cut && off < to {
-			err = s.w.(share.Writer).EndSpan()
+			err = s.w.EndSpan()
 		}
 		if err != nil {
 			return err

@@ -3,13 +3,17 @@ package spool
 import (
 	"bytes"
 	"testing"
+
+	"eggsfs/eggs"
 )
 
 // runLog records what a writer receives: the lengths of data runs, and those of zero runs as negative numbers.
 type runLog struct {
-	Writer
+	plainWriter
 	all []int64
 }
+
+func (*runLog) ID() eggs.InodeID { return 0 }
 
 func (r *runLog) add(n int64) {
 	if last := len(r.all) - 1; last >= 0 && (r.all[last] < 0) == (n < 0) {

@@ -20,8 +20,9 @@ const blockSize = 4096
 // creation, so a crash leaves nothing behind.
 type overlay struct {
 	lim     *Limits
-	base    io.ReaderAt // may be nil
+	base    Base // may be nil
 	baseLen int64
+	merged  *merged  // the base, if it is the result of Replay
 	adopted Writer   // the base, if it is a writer that the overlay owns
 	file    *os.File // the spill file, created by the first change
 	bits    []uint64
@@ -71,13 +72,13 @@ func (o *overlay) nextSpilled(from, to int64) int64 {
 func blocksIn(size int64) int64 { return size/blockSize + min(size%blockSize, 1) }
 
 func (o *overlay) closeBase() {
-	if c, ok := o.base.(io.Closer); ok {
-		c.Close()
+	if o.base != nil {
+		o.base.Close()
 	}
 	if o.adopted != nil {
 		o.adopted.Abort()
 	}
-	o.base, o.baseLen, o.adopted, o.punched = nil, 0, nil, nil
+	o.base, o.baseLen, o.merged, o.adopted, o.punched = nil, 0, nil, nil, nil
 }
 
 func (o *overlay) close() {

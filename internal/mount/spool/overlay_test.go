@@ -23,7 +23,7 @@ func TestPunchTakesNoSpace(t *testing.T) {
 	lim := testLimits(t, 16<<10)
 	c := &File{lim: lim}
 	defer c.Release()
-	c.SetBase(ones{}, size)
+	c.SetBase(plainBase{ones{}}, size)
 	must := func(err error) {
 		t.Helper()
 		require.NoError(t, err)

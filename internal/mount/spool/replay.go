@@ -1,17 +1,19 @@
 package spool
 
 import (
-	"io"
 	"slices"
 	"sort"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/model/share"
 )
 
 // Replay makes the file the result of applying its changes to another version: the truncations first, then the writes
 // at their offsets, then the tail at the end. A file that began empty truncates nothing. c then refers to that version.
 //
-// No bytes are copied, so a large file needs no space in a spill file. The file must not be a stream. If version is an
-// io.Closer, it is closed on release.
-func (f *File) Replay(c *Changes, version io.ReaderAt, size int64) {
+// No bytes are copied, so a large file needs no space in a spill file. The file must not be a stream. version is closed
+// on release.
+func (f *File) Replay(c *Changes, version Base, size int64) {
 	if c.BeganEmpty() {
 		c.isCut = false
 	}
@@ -31,6 +33,7 @@ func (f *File) Replay(c *Changes, version io.ReaderAt, size int64) {
 	}
 	*f = New(f.lim)
 	f.SetBase(m, m.size)
+	f.over.merged = m
 	c.base, c.size, c.tail, c.hasContent = size, m.size, m.tailAt, c.hasContent || size > 0
 }
 
@@ -40,7 +43,7 @@ func (f *File) unchangedMerge() *merged {
 	if o == nil || o.file != nil || len(o.punched) > 0 {
 		return nil
 	}
-	if m, ok := o.base.(*merged); ok && m.size == o.baseLen && m.size == f.size {
+	if m := o.merged; m != nil && m.size == o.baseLen && m.size == f.size {
 		return m
 	}
 	return nil
@@ -48,7 +51,7 @@ func (f *File) unchangedMerge() *merged {
 
 // merged is a version with a file's changes on top. Bytes that come from neither are zeros.
 type merged struct {
-	theirs    io.ReaderAt
+	theirs    Base
 	theirSize int64 // after the truncations
 	mine      File
 	written   ranges // of mine, at the same offsets
@@ -88,8 +91,9 @@ func (m *merged) ReadAt(p []byte, off int64) (int, error) {
 // Close releases both sources.
 func (m *merged) Close() error {
 	m.mine.Release()
-	if c, ok := m.theirs.(io.Closer); ok {
-		return c.Close()
-	}
-	return nil
+	return m.theirs.Close()
 }
+
+// ID and Source are those of the version. overlay.unchanged tells which of its ranges apply.
+func (m *merged) ID() eggs.InodeID               { return m.theirs.ID() }
+func (m *merged) Source() (*share.Source, error) { return m.theirs.Source() }

@@ -29,7 +29,7 @@ func TestReplay(t *testing.T) {
 		lim := &Limits{FileMemory: r.Int64N(2) * mib, TotalMemory: mib, SpillDir: t.TempDir(), SpillMax: mib}
 		base, theirs, tail := random(), random(), random()[:r.IntN(2)]
 		f, c, want := New(lim), NewChanges(int64(len(base))), theirs
-		f.SetBase(bytes.NewReader(base), int64(len(base)))
+		f.SetBase(plainBase{bytes.NewReader(base)}, int64(len(base)))
 		err := f.Load(1 << 62)
 		check := func(next error) {
 			if err != nil || next != nil {
@@ -56,9 +56,9 @@ func TestReplay(t *testing.T) {
 		check(f.Write(tail, f.Size(), nil))
 		for range r.IntN(3) {
 			other := random()
-			f.Replay(&c, bytes.NewReader(other), int64(len(other)))
+			f.Replay(&c, plainBase{bytes.NewReader(other)}, int64(len(other)))
 		}
-		f.Replay(&c, bytes.NewReader(theirs), int64(len(theirs)))
+		f.Replay(&c, plainBase{bytes.NewReader(theirs)}, int64(len(theirs)))
 		got := make([]byte, f.Size())
 		for off := 0; off < len(got); {
 			n, err := f.Read(got[off:min(len(got), off+1+r.IntN(blockSize))], int64(off))

@@ -1,7 +1,5 @@
 package spool
 
-import "eggsfs/internal/model/share"
-
 // maxCheckpoints limits the spans that checkpoints may split a file into. Each span costs readers a request, so a file
 // with more is sent again as a whole.
 const maxCheckpoints = 64
@@ -60,8 +58,8 @@ func (f *File) Checkpoint(w Writer) error {
 	if err := f.Send(w); err != nil {
 		return err
 	}
-	if s, ok := w.(share.Writer); ok && f.HasBase() { // w may need the base until then
-		if err := s.Flush(); err != nil {
+	if f.HasBase() { // w may need the base until then
+		if err := w.Flush(); err != nil {
 			return err
 		}
 	}

@@ -1,22 +1,20 @@
 package spool
 
 import (
-	"io"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/model/share"
 )
 
 // origin returns the field with the version or stream whose bytes the overlay has at their own offsets, if unchanged.
-func (o *overlay) origin() *io.ReaderAt {
-	if m, ok := o.base.(*merged); ok {
+func (o *overlay) origin() *Base {
+	if m := o.merged; m != nil {
 		return &m.theirs
 	}
 	return &o.base
 }
 
 // Origin returns the content that an overlay builds on, or nil.
-func (f *File) Origin() io.ReaderAt {
+func (f *File) Origin() Base {
 	if f.over == nil {
 		return nil
 	}
@@ -24,17 +22,15 @@ func (f *File) Origin() io.ReaderAt {
 }
 
 // ReplaceOrigin closes the Origin, and uses a reader of the same content instead.
-func (f *File) ReplaceOrigin(same io.ReaderAt) {
-	if c, ok := f.Origin().(io.Closer); ok {
-		c.Close()
-	}
+func (f *File) ReplaceOrigin(same Base) {
+	f.Origin().Close()
 	*f.over.origin() = same
 }
 
 // provider returns the origin, if a file in dir should share its spans.
 func (o *overlay) provider(dir eggs.InodeID) share.Provider {
-	p, ok := (*o.origin()).(share.Provider)
-	if !ok || o.fragmented || !share.Worthwhile(dir, p.ID(), o.baseLen) {
+	p := *o.origin()
+	if p == nil || o.fragmented || !share.Worthwhile(dir, p.ID(), o.baseLen) {
 		return nil
 	}
 	return p
@@ -52,7 +48,7 @@ func (f *File) Beside(dir eggs.InodeID) eggs.InodeID {
 func (o *overlay) unchanged() (all []share.Range) {
 	var changed ranges
 	end := o.baseLen
-	if m, ok := o.base.(*merged); ok {
+	if m := o.merged; m != nil {
 		changed, end = append(changed, m.written...), min(end, m.theirSize)
 	}
 	blocks := blocksIn(end)
@@ -74,10 +70,6 @@ func (o *overlay) unchanged() (all []share.Range) {
 
 // plan decides what an empty writer shares with the origin.
 func (o *overlay) plan(w Writer, size int64) (*share.Source, share.Plan, error) {
-	s, ok := w.(share.Writer)
-	if !ok {
-		return nil, share.Plan{}, nil
-	}
 	p := o.provider(w.ID())
 	if p == nil || p.ID().Shard() != w.ID().Shard() {
 		return nil, share.Plan{}, nil
@@ -86,7 +78,7 @@ func (o *overlay) plan(w Writer, size int64) (*share.Source, share.Plan, error) 
 	if err != nil {
 		return nil, share.Plan{}, nil // what is still readable of a failed stream is sent
 	}
-	plan, err := share.PlanVersion(s, src, o.unchanged(), size)
+	plan, err := share.PlanVersion(w, src, o.unchanged(), size)
 	if k := eggs.KindOf(err); k == eggs.NotExist || k == eggs.Permission { // its bytes may all be in memory
 		err = nil
 	}
@@ -105,7 +97,7 @@ func (o *overlay) sendVersion(w Writer, size int64) error {
 		if err := out.send(off, x.Offset); err != nil {
 			return err
 		}
-		if err := w.(share.Writer).Share(src, x); err != nil {
+		if err := w.Share(src, x); err != nil {
 			return err
 		}
 		off = x.End()
@@ -127,16 +119,15 @@ func (f *File) Share(w Writer, off int64, src *share.Source, extents []share.Ext
 	if err := f.padTo(off); err != nil {
 		return 0, err
 	}
-	s := w.(share.Writer)
 	for i, x := range extents {
-		if i > 0 && !s.CanShare(x) { // a result of 0 would mean the end of the source
+		if i > 0 && !w.CanShare(x) { // a result of 0 would mean the end of the source
 			break
 		}
-		if err := s.Share(src, x); err != nil {
+		if err := w.Share(src, x); err != nil {
 			return 0, err
 		}
 		f.end += x.Size
 		f.size = max(f.size, f.end)
 	}
-	return f.end - off, s.Flush()
+	return f.end - off, w.Flush()
 }

@@ -10,12 +10,8 @@ import (
 // limitedSharer is a writer that accepts a number of extents.
 type limitedSharer struct {
 	Writer
-	unused
 	left int
 }
-
-// unused embeds its methods one level deeper than Writer, since both have ID.
-type unused struct{ share.Writer }
 
 func (w *limitedSharer) CanShare(share.Extent) bool { return w.left > 0 }
 func (w *limitedSharer) Flush() error               { return nil }

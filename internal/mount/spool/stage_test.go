@@ -10,8 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"eggsfs/client"
-	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
@@ -39,9 +37,9 @@ func exhaustedLimits(t *testing.T) *Limits {
 
 func (f *sequentialFile) writer() (Writer, error) {
 	if f.w == nil || f.WriterStale() {
-		w, err := f.m.Create(f.t.Context(), eggs.Root, "f", client.CreateOptions{})
+		w, err := newPlainWriter(f.t, f.m, "f")
 		require.NoError(f.t, err)
-		f.w = withZeros{w}
+		f.w = w
 		f.SetWriterStale(false)
 	}
 	return f.w, nil

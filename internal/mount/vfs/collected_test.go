@@ -46,7 +46,7 @@ func runCollected(t *testing.T, test func(m *testFS, node eggs.InodeID)) {
 		h.Release()
 		e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "lock")
 		m.ok(err)
-		m.client = collected{m.backend, e.ID}
+		m.setBackend(collected{m.backend, e.ID})
 		test(m, e.ID)
 	})
 }
@@ -89,10 +89,10 @@ func TestCollectedWhileOpen(t *testing.T) {
 	for _, flags := range []uint32{unix.O_RDONLY, unix.O_RDWR} {
 		runCollected(t, func(m *testFS, node eggs.InodeID) {
 			gone := m.client
-			m.client = m.backend
+			m.setBackend(m.backend)
 			h := m.open("lock", flags)
 			defer h.Release()
-			m.client = gone
+			m.setBackend(gone)
 			_, touch := m.SetAttr(Caller{}, node, nil, nil, client.SetAttr{MtimeNow: true})
 			setxattr := m.SetXattr(node, "user.a", nil, false, false)
 			if eggs.KindOf(touch) != eggs.Stale || eggs.KindOf(setxattr) != eggs.Stale {

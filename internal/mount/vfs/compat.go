@@ -35,8 +35,8 @@ const maxResend = 256 << 20
 
 // sharer returns nil unless files can share spans now.
 func (fs *FS) sharer() Sharer {
-	if s, ok := fs.client.(Sharer); ok && s.SharesSpans() {
-		return s
+	if fs.sharing != nil && fs.sharing.SharesSpans() {
+		return fs.sharing
 	}
 	return nil
 }

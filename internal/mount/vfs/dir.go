@@ -48,7 +48,7 @@ func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32, s eggs
 	}
 	o := fs.options(c, dir, mode)
 	o.Exclusive, o.Special = true, s
-	w, err := fs.client.Create(fs.ctx, dir, name, o)
+	w, err := fs.client.CreateFile(fs.ctx, dir, name, o)
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}

@@ -13,13 +13,15 @@ import (
 	"eggsfs/internal/mount/spool"
 )
 
-// Backend is what a mount needs of its client. A *client.Client is one, and so are its snapshots. Its writers must
-// implement Writer, and its readers Reader.
+// Backend is what a mount needs of its client. A *client.Client is one, and so are its snapshots. Its readers must
+// implement Reader.
 type Backend interface {
 	client.API
 	client.Syncer
 	client.Tracker
 	client.Locker
+	// CreateFile is Create with a result that has all methods of a writer. The mount does not call Create.
+	CreateFile(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (Writer, error)
 	// FreshPolicies is Policies without the client's cache.
 	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
 	// CachedDir returns the directory that a name refers to if that is known without a request, and otherwise 0.
@@ -30,16 +32,8 @@ type Backend interface {
 	NewCharge() *client.Charge
 }
 
-// Writer is what Backend.Create returns.
-type Writer interface {
-	spool.Writer
-	client.Archiver
-	client.Deferrer
-	client.Mover
-	client.Pinner
-	client.Reserver
-	client.Successor
-}
+// Writer is what Backend.CreateFile returns.
+type Writer = client.FileWriter
 
 // Reader is what Backend.Open returns.
 type Reader interface {
@@ -109,6 +103,11 @@ type FS struct {
 	config Config
 	log    *slog.Logger
 
+	// The optional interfaces of client and procs, or nil.
+	sharing  Sharer
+	flusher  Flusher
+	mappings MappingLister
+
 	ctx    context.Context
 	cancel context.CancelFunc
 
@@ -130,15 +129,29 @@ type FS struct {
 func New(c Config) *FS {
 	ctx, cancel := context.WithCancel(context.Background())
 	fs := &FS{
-		client: c.Backend, kernel: c.Kernel, procs: c.Processes, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
+		kernel: c.Kernel, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
 		inodes:  newInodeTable(),
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
+	fs.setBackend(c.Backend)
+	fs.setProcesses(c.Processes)
 	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
 	fs.refusals.fs, fs.refusals.byName = fs, map[refusalKey]*refusal{}
 	fs.locks.init(fs)
 	go fs.pollLoop()
 	return fs
+}
+
+// setBackend and setProcesses look for the optional interfaces once, so that no request has to.
+func (fs *FS) setBackend(b Backend) {
+	fs.client = b
+	fs.sharing, _ = b.(Sharer)
+	fs.flusher, _ = b.(Flusher)
+}
+
+func (fs *FS) setProcesses(p Processes) {
+	fs.procs = p
+	fs.mappings, _ = p.(MappingLister)
 }
 
 // Context is canceled by Close, and at the end of Shutdown.
@@ -164,9 +177,5 @@ func (fs *FS) Stats() Stats {
 // create starts a file in the cluster. Its writer outlives a failed Close.
 func (fs *FS) create(ctx context.Context, at dentry, o client.CreateOptions) (Writer, error) {
 	o.KeepOpen = true
-	w, err := fs.client.Create(ctx, at.dir, at.name, o)
-	if err != nil {
-		return nil, err
-	}
-	return w.(Writer), nil
+	return fs.client.CreateFile(ctx, at.dir, at.name, o)
 }

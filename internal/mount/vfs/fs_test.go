@@ -155,7 +155,7 @@ func (lostWriteBehind) Sync(context.Context) error { return eggs.IO }
 func TestFsyncWaitsForWriteBehind(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
-		m.client = lostWriteBehind{m.backend}
+		m.setBackend(lostWriteBehind{m.backend})
 		h := m.open("write-once", toAppend)
 		defer h.Release()
 		m.append(h, "unpublished")

@@ -67,7 +67,8 @@ func TestLockCostIsIndependentOfOtherLocks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runMounts(t, true, func(a, b *lockMount) {
 				var calls atomic.Int64
-				b.client, b.procs = countedClient{b.api, &calls}, countedProcesses{b.processes, &calls}
+				b.setBackend(countedClient{b.api, &calls})
+				b.setProcesses(countedProcesses{b.processes, &calls})
 				var costs [files]int64
 				var held []*Handle
 				for i := range uint32(files) {

@@ -144,18 +144,23 @@ func publishFiles(files []*file) (lost, err error) {
 // sendWriteBehind waits until the changes that write-behind has acknowledged are durable. lost: one never will be. The
 // next fsync(2) reports that as well, and only that lets files be removed again.
 func (t *locks) sendWriteBehind() (lost, err error) {
-	if err = Flush(t.fs.ctx, t.fs.client); eggs.KindOf(err) != eggs.IO {
+	if err = t.fs.flush(); eggs.KindOf(err) != eggs.IO {
 		return nil, err
 	}
 	return err, nil
 }
 
-// Flush calls client.Client.Flush, or Sync for a backend that lacks it and so has no write-behind.
-func Flush(ctx context.Context, b Backend) error {
-	if c, ok := b.(interface{ Flush(context.Context) error }); ok {
-		return c.Flush(ctx)
+// Flusher is a Backend with write-behind. A *client.Client is one, and documents the method.
+type Flusher interface {
+	Flush(ctx context.Context) error
+}
+
+// flush calls Flush, or Sync for a backend that has no write-behind.
+func (fs *FS) flush() error {
+	if fs.flusher == nil {
+		return fs.Sync()
 	}
-	return b.Sync(ctx)
+	return fs.flusher.Flush(fs.ctx)
 }
 
 // hasWriters reports whether the file is open for writing.

@@ -68,11 +68,11 @@ func TestEvictedWhileLocking(t *testing.T) {
 	runMounts(t, true, func(a, b *lockMount) {
 		a.put("db", "old")
 		x, y := a.open("db", unix.O_RDWR), b.open("db", unix.O_RDWR)
-		a.client = stallingLocks{a.api, func() {
+		a.setBackend(stallingLocks{a.api, func() {
 			a.cut(true)
 			b.ok(y.Lock(nil, flock(1, true), true))
 			a.cut(false)
-		}}
+		}})
 		a.tryLock(x, flock(1, true), eggs.Evicted)
 		x.Release()
 		a.noLocksLeft()

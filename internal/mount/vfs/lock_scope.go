@@ -151,8 +151,8 @@ type MappingLister interface {
 // mapped returns the changeable files that programs have mapped for writing. An empty file has no pages.
 func (s lockScope) mapped() []*file {
 	list := s.files(func(f *file) bool { return f.mappable.Load() && f.isChangeable() && !hasNoContent(f) })
-	lister, ok := s.fs.procs.(MappingLister)
-	if !ok || len(list) <= maxMappingSearches {
+	lister := s.fs.mappings
+	if lister == nil || len(list) <= maxMappingSearches {
 		return slices.DeleteFunc(list, func(f *file) bool { return !f.isMapped() })
 	}
 	type mappings struct {

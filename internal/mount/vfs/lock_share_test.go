@@ -239,7 +239,7 @@ func TestUnlockSendsWriteBehind(t *testing.T) {
 // failingCreates is a backend that cannot publish.
 type failingCreates struct{ Backend }
 
-func (failingCreates) Create(context.Context, eggs.InodeID, string, client.CreateOptions) (client.Writer, error) {
+func (failingCreates) CreateFile(context.Context, eggs.InodeID, string, client.CreateOptions) (Writer, error) {
 	return nil, eggs.Timeout
 }
 
@@ -249,10 +249,10 @@ func TestLockOutlastsFailedPublish(t *testing.T) {
 		x, y := a.open("db", unix.O_RDWR), b.open("db", unix.O_RDWR)
 		a.tryLock(x, flock(1, true), nil)
 		a.write(x, "new")
-		a.client = failingCreates{a.api}
+		a.setBackend(failingCreates{a.api})
 		a.fails("unlock", x.Unlock(flock(1, true)), eggs.Timeout)
 		b.tryLock(y, flock(1, true), syscall.EAGAIN)
-		a.client = a.api
+		a.setBackend(a.api)
 		a.Poll()
 		b.tryLock(y, flock(1, true), nil)
 		b.reads(y, "new")

@@ -278,7 +278,7 @@ func TestOpenFileFollowsUnknownOutcome(t *testing.T) {
 			m.ok(err)
 			m.append(h, "new")
 			var apply func() error
-			m.client = lostReplies{m.backend, &apply}
+			m.setBackend(lostReplies{m.backend, &apply})
 			m.kind("the change", c.change(m), eggs.Indeterminate)
 			_, err = m.Lookup(m.ctx, thread, eggs.Root, "f") // before the request arrives
 			m.ok(err)
@@ -327,7 +327,7 @@ func TestUnknownUnlinkSparesLaterFile(t *testing.T) {
 		m.appendLine("g", "second")
 		first := m.open("f", unix.O_RDONLY)
 		defer first.Release()
-		m.client = lostReplies{m.backend, new(func() error)}
+		m.setBackend(lostReplies{m.backend, new(func() error)})
 		m.kind("unlink", m.Unlink(thread, eggs.Root, "f"), eggs.Indeterminate)
 		m.ok(m.other.Rename(m.ctx, eggs.Root, "g", eggs.Root, "f", false))
 		h := m.open("f", toAppend)

@@ -145,7 +145,7 @@ func (f *file) shareExtents(by origin, off int64, src *share.Source, extents []s
 	old := f.writer
 	fits := old != nil && old.ID().Shard() == src.ID.Shard() && f.writerFor.dir == f.info().at.dir
 	switch {
-	case !f.body.SharesAt(off), f.body.Streaming() && (!fits || !old.(share.Writer).CanShare(extents[0])):
+	case !f.body.SharesAt(off), f.body.Streaming() && (!fits || !old.CanShare(extents[0])):
 		return 0, eggs.Unsupported
 	case !f.body.Streaming() && (!fits || old.Size() > 0):
 		if _, err := f.newWriterBeside(src.ID); err != nil {

@@ -40,7 +40,7 @@ func TestShutdownReportsWritebackWithoutLock(t *testing.T) {
 		b.put("f", "old")
 		h := b.open("f", unix.O_RDWR)
 		b.tryLock(h, flock(1, true), nil)
-		b.client = unconfirmedLocks{b.api}
+		b.setBackend(unconfirmedLocks{b.api})
 		err := b.Shutdown(func() <-chan struct{} {
 			b.fails("writeback", h.Write(Caller{}, []byte("new"), 0, unix.O_RDWR, true), eggs.Timeout)
 			return noRequests()

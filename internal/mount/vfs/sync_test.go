@@ -64,11 +64,11 @@ func TestDurableCloseReportsOwnLoss(t *testing.T) {
 		a.ok(h.Fsync())
 		a.put("second", "x") // renews the lease
 		a.cut(true)
-		a.client = overtakenSync{a.client, func() {
+		a.setBackend(overtakenSync{a.client, func() {
 			_, err := b.api.Mkdir(b.ctx, eggs.Root, "f", client.CreateOptions{})
 			b.ok(err)
 			a.cut(false)
-		}}
+		}})
 		defer h.Release()
 		if err := h.Flush(Caller{}, 1); eggs.KindOf(err) != eggs.IO {
 			t.Errorf("close: %v, want EIO", err)

@@ -88,9 +88,9 @@ func (f *file) archiveUnfinished() {
 		if f.err == nil { // otherwise a program or the shutdown has been told
 			f.reportLoss("save", err)
 		}
-		for _, w := range []client.Writer{f.writer, f.body.AdoptedWriter()} {
-			if s, ok := w.(client.Saver); ok && !discard {
-				s.Leave()
+		for _, w := range []Writer{f.writer, f.body.AdoptedWriter()} {
+			if w != nil && !discard {
+				w.Leave()
 			}
 		}
 		f.dropWriter()

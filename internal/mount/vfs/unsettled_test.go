@@ -26,7 +26,7 @@ func (m *testFS) overwrite() *Handle {
 func (m *testFS) unlinkUnanswered() {
 	m.t.Helper()
 	var apply func() error
-	m.client = lostReplies{m.backend, &apply}
+	m.setBackend(lostReplies{m.backend, &apply})
 	m.kind("unlink", m.Unlink(thread, eggs.Root, "f"), eggs.Indeterminate)
 	m.ok(apply())
 	m.once("Lookup", func() error { return eggs.Timeout })
@@ -87,7 +87,7 @@ func TestUnlockAfterUnknownUnlink(t *testing.T) {
 		h := m.overwrite()
 		defer h.Release()
 		m.lockFile(h)
-		m.client = lostReplies{m.backend, new(func() error)}
+		m.setBackend(lostReplies{m.backend, new(func() error)})
 		m.kind("unlink", m.Unlink(thread, eggs.Root, "f"), eggs.Indeterminate)
 		lost, err := m.locks.publish(h.name, 0)
 		m.ok(errors.Join(lost, err))

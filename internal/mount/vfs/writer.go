@@ -106,7 +106,7 @@ func (f *file) unreserve() {
 }
 
 func (f *file) detachAdopted() {
-	if w, ok := f.body.AdoptedWriter().(Writer); ok && w != f.writer {
+	if w := f.body.AdoptedWriter(); w != nil && w != f.writer {
 		w.Detach()
 	}
 }

@@ -23,8 +23,8 @@ var sharingRaces = []Race{
 	{
 		"a source is collected between copy_file_range and close", "fuse", "TestCopyOutlivesSourceBeforeClose",
 		"File.Share sends the extents at once",
-		cut("internal/mount/spool/share.go", "\treturn f.end - off, s.Flush()",
-			"\tif OFF {\n\t\treturn f.end - off, nil\n\t}\n\treturn f.end - off, s.Flush()"),
+		cut("internal/mount/spool/share.go", "\treturn f.end - off, w.Flush()",
+			"\tif OFF {\n\t\treturn f.end - off, nil\n\t}\n\treturn f.end - off, w.Flush()"),
 	},
 	{
 		"a mount ends before the holder of a version's spans is scrapped", "internal/maintenance/gc",

@@ -12,7 +12,7 @@ import (
 type Call struct {
 	// Op is a method of Hooked, or one of a writer or reader: "Write", "Reserve", "Save", "Archive", "Close", "Read".
 	// "Closed" follows a Close that has succeeded. Variants count as the plain method: FreshPolicies as "Policies",
-	// ReadDirFiles as "ReadDir", CreateCopy as "Create".
+	// ReadDirFiles as "ReadDir", CreateFile and CreateCopy as "Create".
 	Op    string
 	Inode eggs.InodeID
 	Name  string

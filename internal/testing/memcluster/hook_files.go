@@ -7,24 +7,9 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/erasure"
-	"eggsfs/internal/model/share"
 )
 
-// clientWriter has all exported methods of a client's writer, which TestHookedHasAllMethods checks.
-type clientWriter interface {
-	client.Archiver
-	client.Deferrer
-	client.Mover
-	client.Pinner
-	client.Reserver
-	client.Successor
-	share.Provider
-	share.Writer
-	WriteZeros(n int64) error
-	WriteShared(b *erasure.Buffer) bool
-}
-
-// clientReader is the same for a reader.
+// clientReader has all exported methods of a client's reader, which TestHookedHasAllMethods checks.
 type clientReader interface {
 	client.Reader
 	client.Viewer
@@ -36,6 +21,13 @@ type clientReader interface {
 func (c *Hooked) Create(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (client.Writer, error) {
+	return c.CreateFile(ctx, dir, name, o)
+}
+
+// CreateFile runs the hook first.
+func (c *Hooked) CreateFile(
+	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
+) (client.FileWriter, error) {
 	return c.create(dir, name, o, func(o client.CreateOptions) (client.Writer, error) {
 		return c.Client.Create(ctx, dir, name, o)
 	})
@@ -52,24 +44,24 @@ func (c *Hooked) CreateCopy(
 
 func (c *Hooked) create(
 	dir eggs.InodeID, name string, o client.CreateOptions, create func(client.CreateOptions) (client.Writer, error),
-) (client.Writer, error) {
+) (client.FileWriter, error) {
 	if err := c.hook.run("Create", dir, name); err != nil {
 		return nil, err
 	}
 	if earlier, ok := o.Continues.(*hookedWriter); ok {
-		o.Continues = earlier.clientWriter // the client recognizes only its own type
+		o.Continues = earlier.FileWriter // the client recognizes only its own type
 	}
 	w, err := create(o)
 	if err != nil {
 		return nil, err
 	}
-	hooked := &hookedWriter{clientWriter: w.(clientWriter), hook: c.hook, dir: dir}
+	hooked := &hookedWriter{FileWriter: w.(client.FileWriter), hook: c.hook, dir: dir}
 	hooked.name.Store(&name)
 	return hooked, nil
 }
 
 type hookedWriter struct {
-	clientWriter
+	client.FileWriter
 	hook *Hook
 	dir  eggs.InodeID
 	name atomic.Pointer[string]
@@ -79,34 +71,34 @@ func (w *hookedWriter) run(op string) error { return w.hook.run(op, w.dir, *w.na
 
 func (w *hookedWriter) Rename(name string) {
 	w.name.Store(&name)
-	w.clientWriter.Rename(name)
+	w.FileWriter.Rename(name)
 }
 
 func (w *hookedWriter) Write(p []byte) (int, error) {
 	if err := w.hook.run("Write", w.ID(), ""); err != nil {
 		return 0, err
 	}
-	return w.clientWriter.Write(p)
+	return w.FileWriter.Write(p)
 }
 
 // WriteShared cannot return an error, so it declines while the hook has a function. The caller then uses Write.
 func (w *hookedWriter) WriteShared(b *erasure.Buffer) bool {
 	f := w.hook.f.Load()
-	return (f == nil || *f == nil) && w.clientWriter.WriteShared(b)
+	return (f == nil || *f == nil) && w.FileWriter.WriteShared(b)
 }
 
 func (w *hookedWriter) Reserve(ctx context.Context, dir eggs.InodeID, name string) error {
 	if err := w.hook.run("Reserve", dir, name); err != nil {
 		return err
 	}
-	return w.clientWriter.Reserve(ctx, dir, name)
+	return w.FileWriter.Reserve(ctx, dir, name)
 }
 
 func (w *hookedWriter) Save(ctx context.Context) error {
 	if err := w.run("Save"); err != nil {
 		return err
 	}
-	return w.clientWriter.Save(ctx)
+	return w.FileWriter.Save(ctx)
 }
 
 // Archive has the client's two steps: the hook sees "Save", and then "Archive". What was saved outlasts an error.
@@ -121,14 +113,14 @@ func (w *hookedWriter) Archive(ctx context.Context) error {
 			return err
 		}
 	}
-	return w.clientWriter.Archive(ctx)
+	return w.FileWriter.Archive(ctx)
 }
 
 func (w *hookedWriter) Close(ctx context.Context) (eggs.InodeID, error) {
 	if err := w.run("Close"); err != nil {
 		return 0, err
 	}
-	replaced, err := w.clientWriter.Close(ctx)
+	replaced, err := w.FileWriter.Close(ctx)
 	if err == nil {
 		err = w.run("Closed")
 	}
