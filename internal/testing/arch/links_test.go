@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // pages calls f for every page of the docs.
@@ -84,15 +86,70 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// TestMap: ARCHITECTURE.md has every package, or the folder that it is in.
+// firstScreen is how many lines of ARCHITECTURE.md a reader sees without scrolling.
+const firstScreen = 45
+
+// diagramLabel matches the names in the left column of the diagram in ARCHITECTURE.md, which lists the folders of internal/.
+var diagramLabel = regexp.MustCompile(`(?m)^    │ (\w+(?:, \w+)*)`)
+
+// TestMap checks that the docs show the structure of the code. The first screen of ARCHITECTURE.md has the folders of
+// internal/, and each subsystem has a design page that lists all its packages.
 func TestMap(t *testing.T) {
-	_, table, _ := strings.Cut(read(t, "ARCHITECTURE.md"), "\n## Packages\n")
-	table, _, _ = strings.Cut(table, "\n## ")
-	for _, name := range Subsystems {
-		if !strings.Contains(table, "`internal/"+name) && name != "metadata" {
-			t.Errorf("%s has no line in the table of ARCHITECTURE.md", name)
+	overview := read(t, "ARCHITECTURE.md")
+	lines := slices.Collect(strings.Lines(overview))
+	var shown []string
+	for _, m := range diagramLabel.FindAllStringSubmatch(strings.Join(lines[:min(firstScreen, len(lines))], ""), -1) {
+		shown = append(shown, strings.Split(m[1], ", ")...)
+	}
+	slices.Sort(shown)
+	entries, err := os.ReadDir(filepath.Join(root(t), "internal"))
+	require.NoError(t, err)
+	var folders []string
+	for _, e := range entries {
+		if e.IsDir() {
+			folders = append(folders, e.Name())
 		}
 	}
+	if !slices.Equal(shown, folders) {
+		t.Errorf("the first %d lines of ARCHITECTURE.md show %v, but internal/ has %v", firstScreen, shown, folders)
+	}
+
+	packages := packagesByLayer(t)
+	for _, name := range Subsystems {
+		page := "docs/internals/" + name + ".md"
+		if !strings.Contains(overview, "]("+page+")") {
+			t.Errorf("ARCHITECTURE.md has no link to %s", page)
+		}
+		if len(packages[name]) == 0 {
+			t.Errorf("subsystem %s has no packages", name)
+		}
+		text := read(t, page)
+		for _, dir := range packages[name] {
+			if !strings.Contains(text, "\n| `"+dir+"`") {
+				t.Errorf("%s has no row for package %s", page, dir)
+			}
+		}
+	}
+}
+
+// packagesByLayer returns the folders of each layer's packages. The package at the root has the module's name.
+func packagesByLayer(t *testing.T) map[string][]string {
+	t.Helper()
+	packages := map[string][]string{}
+	sources(t, func(rel string, _ *token.FileSet, _ *ast.File) {
+		dir := filepath.ToSlash(filepath.Dir(rel))
+		i := layerOf(dir)
+		if i < 0 {
+			return // TestImports reports it
+		}
+		if dir == "." {
+			dir = module
+		}
+		if name := Layers[i].Name; !slices.Contains(packages[name], dir) {
+			packages[name] = append(packages[name], dir)
+		}
+	})
+	return packages
 }
 
 var (
