@@ -89,7 +89,7 @@ func TestLinks(t *testing.T) {
 // firstScreen is how many lines of ARCHITECTURE.md a reader sees without scrolling.
 const firstScreen = 45
 
-// diagramLabel matches the names in the left column of the diagram in ARCHITECTURE.md, which lists the folders of internal/.
+// diagramLabel matches the folders of internal/ in the left column of the diagram in ARCHITECTURE.md.
 var diagramLabel = regexp.MustCompile(`(?m)^    │ (\w+(?:, \w+)*)`)
 
 // TestMap checks that the docs show the structure of the code. The first screen of ARCHITECTURE.md has the folders of
