@@ -371,7 +371,7 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 		return verb("CertifySpan", x.CertifySpan, a.certifySpan)
 	case *wire.Verb_LeaseBlocks, *wire.Verb_AddLeasedSpan, *wire.Verb_EndBlockLease:
 		if a.entry.Version >= wire.SmallFilesVersion {
-			return blockLeaser{a}.do(v)
+			return a.doBlockLease(v)
 		}
 	case *wire.Verb_AdoptSpan:
 		if a.entry.Version >= wire.LeaseVersion { // before, it is unknown
@@ -408,16 +408,16 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 	case *wire.Verb_Undelete:
 		return verb("Undelete", x.Undelete, a.undelete)
 	case *wire.Verb_AddDeleteMarker:
-		if (versioner{a}).known() {
-			return verb("AddDeleteMarker", x.AddDeleteMarker, versioner{a}.addDeleteMarker)
+		if a.knowsVersions() {
+			return verb("AddDeleteMarker", x.AddDeleteMarker, a.addDeleteMarker)
 		}
 	case *wire.Verb_ShareSpans:
-		if (sharer{a}).known() {
-			return verb("ShareSpans", x.ShareSpans, sharer{a}.shareSpans)
+		if a.knowsSharing() {
+			return verb("ShareSpans", x.ShareSpans, a.shareSpans)
 		}
 	case *wire.Verb_CompleteFile:
-		if (sharer{a}).known() {
-			return verb("CompleteFile", x.CompleteFile, sharer{a}.completeFile)
+		if a.knowsSharing() {
+			return verb("CompleteFile", x.CompleteFile, a.completeFile)
 		}
 	}
 	if res, op, err := (registrar{a}).do(v); op != "" {

@@ -93,10 +93,7 @@ func (l *blockLease) freeSlotAt(shard eggs.ShardID, block uint64) int {
 	return -1
 }
 
-// blockLeaser applies the verbs of block leases.
-type blockLeaser struct{ *apply }
-
-func (a blockLeaser) do(v *wire.Verb) (*wire.Result, string, error) {
+func (a *apply) doBlockLease(v *wire.Verb) (*wire.Result, string, error) {
 	switch x := v.Verb.(type) {
 	case *wire.Verb_LeaseBlocks:
 		return verb("LeaseBlocks", x.LeaseBlocks, a.leaseBlocks)
@@ -107,7 +104,7 @@ func (a blockLeaser) do(v *wire.Verb) (*wire.Result, string, error) {
 }
 
 // blockLease returns a stored lease, or nil.
-func (a blockLeaser) blockLease(id uint64) *blockLease {
+func (a *apply) blockLease(id uint64) *blockLease {
 	v, _ := a.tx.Get(key1(tableBlockLease, id))
 	return decodeBlockLease(v)
 }
@@ -126,7 +123,7 @@ func checkLeaseBlocks(v *wire.LeaseBlocks) error {
 }
 
 // leaseBlocks gives each chosen disk a block id, and returns open certificates. signReply makes their MACs.
-func (a blockLeaser) leaseBlocks(v *wire.LeaseBlocks) (*wire.Result, error) {
+func (a *apply) leaseBlocks(v *wire.LeaseBlocks) (*wire.Result, error) {
 	choice := a.choice()
 	if err := checkLeaseBlocks(v); err != nil {
 		return nil, err
@@ -157,7 +154,7 @@ func (a blockLeaser) leaseBlocks(v *wire.LeaseBlocks) (*wire.Result, error) {
 
 // addLeasedSpan moves the blocks of a slot into a CLEAN span. The leader has checked the proofs' MACs. The lease's
 // deadline does not matter: no block of it is erased as long as it is stored.
-func (a blockLeaser) addLeasedSpan(v *wire.AddLeasedSpan) (*wire.Result, error) {
+func (a *apply) addLeasedSpan(v *wire.AddLeasedSpan) (*wire.Result, error) {
 	choice, in := a.choice(), v.Span
 	if in == nil || len(v.Proofs) == 0 {
 		return nil, fail(eggs.Invalid, 0, "", "the span or its proofs are missing")
@@ -207,7 +204,7 @@ func (a blockLeaser) addLeasedSpan(v *wire.AddLeasedSpan) (*wire.Result, error) 
 
 // endBlockLease removes a lease. The slots that may have been written become the locations of one CONDEMNED span in a
 // scratch file, which the collector destroys as any other.
-func (a blockLeaser) endBlockLease(v *wire.EndBlockLease) (*wire.Result, error) {
+func (a *apply) endBlockLease(v *wire.EndBlockLease) (*wire.Result, error) {
 	l := a.blockLease(v.Lease)
 	switch {
 	case l == nil:

@@ -179,7 +179,7 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	if a.entry.Version < wire.ChangeableVersion {
 		known &^= tagFiles
 	}
-	if !(versioner{a}).known() {
+	if !a.knowsVersions() {
 		known &^= tagVersions
 	}
 	if v.Clear&^known != 0 {

@@ -132,7 +132,7 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 	if v.Target != 0 && v.Target != src.Target {
 		return nil, from.fail(eggs.Conflict, "the name is another inode's now")
 	}
-	if err := (versioner{a}).checkMovable(&from, src); err != nil && v.From != v.To {
+	if err := a.checkMovable(&from, src); err != nil && v.From != v.To {
 		return nil, err
 	}
 	if v.Exchange {
@@ -153,13 +153,13 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 	if err := a.checkReplaced(&to, dst, v.Replaces); err != nil {
 		return nil, err
 	}
-	if err := (versioner{a}).checkRetention(&to, v.ObjectLock); err != nil {
+	if err := a.checkRetention(&to, v.ObjectLock); err != nil {
 		return nil, err
 	}
 	// The new name begins a nanosecond before the old one ends, so that a snapshot view always has one of them.
 	made := &EdgeRecord{Target: src.Target, Size: src.Size}
 	if eggs.InodeID(src.Target).Kind() == eggs.KindFile {
-		made.ObjectLock = versioner{a}.lockRecord(&to, v.ObjectLock)
+		made.ObjectLock = a.lockRecord(&to, v.ObjectLock)
 	}
 	to.reported = reportedDirTime(a, v.DirTime)
 	from.reported = to.reported
@@ -178,7 +178,7 @@ func (a *apply) exchange(from, to *dirEntry, src *EdgeRecord) error {
 	if err := a.checkUnlocked(to, dst); err != nil || from.name == to.name {
 		return err
 	}
-	if err := (versioner{a}).checkMovable(to, dst); err != nil {
+	if err := a.checkMovable(to, dst); err != nil {
 		return err
 	}
 	a.archive(from, src, false)
@@ -268,9 +268,9 @@ func (a *apply) undelete(v *wire.Undelete) (*wire.Result, error) {
 	if err := a.mayReplace(&to, old, eggs.InodeID(v.Target), !v.Replace); err != nil {
 		return nil, err
 	}
-	e := versioner{a}.restored(snapshot, v.Time)
+	e := a.restored(snapshot, v.Time)
 	if v.To != v.Name {
-		if err := (versioner{a}).checkMovable(&from, e); err != nil {
+		if err := a.checkMovable(&from, e); err != nil {
 			return nil, err
 		}
 		e.Origin, e.ObjectLock = 0, nil
@@ -278,7 +278,7 @@ func (a *apply) undelete(v *wire.Undelete) (*wire.Result, error) {
 	if err := to.checkQuota(edgeWeight(e), edgeWeight(old)); err != nil {
 		return nil, err
 	}
-	versioner{a}.disown(&from, snapshot, v.Time)
+	a.disown(&from, snapshot, v.Time)
 	replaced := a.linkName(&to, e, old)
 	a.endReservation(&to)
 	return &wire.Result{Result: &wire.Result_Linked{

@@ -110,24 +110,24 @@ func (a *apply) doStep(v *wire.Verb) (*wire.Result, string, error) {
 	case *wire.Verb_MakeTransient:
 		return verb("MakeTransient", x.MakeTransient, a.makeTransient)
 	case *wire.Verb_DeleteVersion:
-		if (versioner{a}).known() {
-			return verb("DeleteVersion", x.DeleteVersion, versioner{a}.deleteVersion)
+		if a.knowsVersions() {
+			return verb("DeleteVersion", x.DeleteVersion, a.deleteVersion)
 		}
 	case *wire.Verb_SetObjectLock:
-		if (versioner{a}).known() {
-			return verb("SetObjectLock", x.SetObjectLock, versioner{a}.setObjectLock)
+		if a.knowsVersions() {
+			return verb("SetObjectLock", x.SetObjectLock, a.setObjectLock)
 		}
 	case *wire.Verb_BeginLink:
-		if (sharer{a}).known() {
-			return verb("BeginLink", x.BeginLink, sharer{a}.beginLink)
+		if a.knowsSharing() {
+			return verb("BeginLink", x.BeginLink, a.beginLink)
 		}
 	case *wire.Verb_LinkFile:
-		if (sharer{a}).known() {
-			return verb("LinkFile", x.LinkFile, sharer{a}.linkForeign)
+		if a.knowsSharing() {
+			return verb("LinkFile", x.LinkFile, a.linkForeign)
 		}
 	case *wire.Verb_EndLink:
-		if (sharer{a}).known() {
-			return verb("EndLink", x.EndLink, sharer{a}.endLink)
+		if a.knowsSharing() {
+			return verb("EndLink", x.EndLink, a.endLink)
 		}
 	}
 	return nil, "Apply", fail(eggs.Invalid, 0, "", "the verb needs a session, or is unknown")
@@ -158,7 +158,7 @@ func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := (versioner{a}).checkRetention(&p, v.ObjectLock); err != nil {
+	if err := a.checkRetention(&p, v.ObjectLock); err != nil {
 		return nil, err
 	}
 	made := &EdgeRecord{Target: v.Target}
@@ -166,7 +166,7 @@ func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
 		made.Size = v.Usage.GetBytes()
 	}
 	if target.Kind() == eggs.KindFile {
-		made.ObjectLock = versioner{a}.lockRecord(&p, v.ObjectLock)
+		made.ObjectLock = a.lockRecord(&p, v.ObjectLock)
 	}
 	if v.Lock {
 		made.Locked = a.req.Fence.Transaction
@@ -246,7 +246,7 @@ func (a *apply) lockEdge(v *wire.LockEdge) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := (versioner{a}).checkMovable(&p, e); err != nil {
+	if err := a.checkMovable(&p, e); err != nil {
 		a.seen = edgeSeen(e, 0)
 		return nil, err
 	}
@@ -314,7 +314,7 @@ func (a *apply) removeEdge(v *wire.RemoveEdge) (*wire.Result, error) {
 	}
 	s, err := a.snapshotEdge(&p, v.Time, v.Target, true)
 	if err == nil {
-		err = versioner{a}.checkLock(&p, s.ObjectLock.lock(), eggs.Conflict)
+		err = a.checkLock(&p, s.ObjectLock.lock(), eggs.Conflict)
 	}
 	if err != nil {
 		return nil, err

@@ -110,16 +110,16 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	if wire.SpanState(t.State) != wire.SpanState_CLEAN {
 		return nil, fail(eggs.Conflict, id, "", "the last span is not certified")
 	}
-	res, err := sharer{a}.linkEdge(v, &EdgeRecord{Target: uint64(id), Size: t.File.Size})
+	res, err := a.linkEdge(v, &EdgeRecord{Target: uint64(id), Size: t.File.Size})
 	if err == nil {
 		t.File.Ctime = a.ctimeOf(v.Ctime)
-		sharer{a}.finishFile(id, t)
+		a.finishFile(id, t)
 	}
 	return res, err
 }
 
 // linkEdge is the part of LinkFile that changes the directory.
-func (a sharer) linkEdge(v *wire.LinkFile, edge *EdgeRecord) (*wire.Result, error) {
+func (a *apply) linkEdge(v *wire.LinkFile, edge *EdgeRecord) (*wire.Result, error) {
 	if d := eggs.InodeID(v.Dir); d.Valid() && d.Shard() != a.m.shard {
 		return nil, fail(eggs.CrossDir, d, v.Name, "the directory is another shard's")
 	}
@@ -128,8 +128,8 @@ func (a sharer) linkEdge(v *wire.LinkFile, edge *EdgeRecord) (*wire.Result, erro
 		return nil, err
 	}
 	var replaced uint64
-	link := linker{a.apply, &p, edge}
-	if v.Archive && (registrar{a.apply}).known() {
+	link := linker{a, &p, edge}
+	if v.Archive && (registrar{a}).known() {
 		err = link.archive()
 	} else {
 		replaced, err = link.current(v)
@@ -167,11 +167,11 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 	if err := p.checkQuota(edgeWeight(l.edge), edgeWeight(old)); err != nil {
 		return 0, err
 	}
-	if versions := (versioner{a}); versions.known() {
-		if err := versions.checkRetention(p, v.ObjectLock); err != nil && v.Origin == 0 { // a copy keeps its lock
+	if a.knowsVersions() {
+		if err := a.checkRetention(p, v.ObjectLock); err != nil && v.Origin == 0 { // a copy keeps its lock
 			return 0, err
 		}
-		l.edge.Origin, l.edge.ObjectLock = v.Origin, versions.lockRecord(p, v.ObjectLock)
+		l.edge.Origin, l.edge.ObjectLock = v.Origin, a.lockRecord(p, v.ObjectLock)
 	}
 	p.reported = reportedDirTime(a, v.DirTime)
 	replaced = a.linkName(p, l.edge, old)
@@ -200,7 +200,7 @@ func (l linker) archive() error {
 	a.startEdge(p, l.edge, old)
 	linked := a.now
 	a.now = a.tick()
-	a.linkName(p, versioner{a}.restored(snapshotOf(old, true), old.Time), l.edge)
+	a.linkName(p, a.restored(snapshotOf(old, true), old.Time), l.edge)
 	a.now = linked
 	return nil
 }
@@ -244,7 +244,7 @@ func (a *apply) scrap(v *wire.Scrap) (*wire.Result, error) {
 		return nil, err
 	}
 	t.Deadline = int64(a.now)
-	sharer{a}.retire(id, t)
+	a.retire(id, t)
 	return nil, nil
 }
 

@@ -23,7 +23,7 @@ func (a *apply) joinFile(v *wire.JoinFile) (*wire.Result, error) {
 	if err := a.checkUnlocked(&p, e); err != nil {
 		return nil, err
 	}
-	if err := (versioner{a}).checkMovable(&p, e); err != nil {
+	if err := a.checkMovable(&p, e); err != nil {
 		return nil, err
 	}
 	part := eggs.InodeID(e.Target)
@@ -38,7 +38,7 @@ func (a *apply) joinFile(v *wire.JoinFile) (*wire.Result, error) {
 		return nil, err
 	}
 	if f.isShared() {
-		err = sharer{a}.appendRange(id, t, extentsIn(a.tx, part, f, 0, f.Size))
+		err = a.appendRange(id, t, extentsIn(a.tx, part, f, 0, f.Size))
 		a.makeOrphan(part, p.dir, p.name)
 	} else {
 		err = a.moveSpans(part, id, t)

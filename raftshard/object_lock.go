@@ -16,16 +16,13 @@ func (r *ObjectLockRecord) lock() eggs.ObjectLock {
 
 func (r *ObjectLockRecord) wire() *wire.ObjectLock { return wire.ObjectLockOf(r.lock()) }
 
-// versioner applies the verbs and fields of protocol version 11.
-type versioner struct{ *apply }
-
-// known reports whether all replicas know them. It asks the state and not the entry: a new leader may still write
-// entries of version 10 when there are locks already.
-func (a versioner) known() bool { return a.version() >= wire.ObjectLockVersion }
+// knowsVersions reports whether all replicas know the verbs and fields of S3 versions and object locks. It asks the
+// state and not the entry: a new leader may still write entries of an older version when there are locks already.
+func (a *apply) knowsVersions() bool { return a.version() >= wire.ObjectLockVersion }
 
 // lockRecord returns the record of a lock that an edge of p is about to get, or nil for no lock.
-func (a versioner) lockRecord(p *dirEntry, w *wire.ObjectLock) *ObjectLockRecord {
-	if !a.known() || w.AsObjectLock() == (eggs.ObjectLock{}) {
+func (a *apply) lockRecord(p *dirEntry, w *wire.ObjectLock) *ObjectLockRecord {
+	if !a.knowsVersions() || w.AsObjectLock() == (eggs.ObjectLock{}) {
 		return nil
 	}
 	p.rec.ObjectLocks = true
@@ -33,15 +30,15 @@ func (a versioner) lockRecord(p *dirEntry, w *wire.ObjectLock) *ObjectLockRecord
 }
 
 // checkRetention refuses a new retention period that has ended, as it has when the shard's time is ahead.
-func (a versioner) checkRetention(p *dirEntry, w *wire.ObjectLock) error {
-	if until := eggs.Time(w.GetUntil()); a.known() && until != 0 && until <= a.now {
+func (a *apply) checkRetention(p *dirEntry, w *wire.ObjectLock) error {
+	if until := eggs.Time(w.GetUntil()); a.knowsVersions() && until != 0 && until <= a.now {
 		return p.fail(eggs.Invalid, fmt.Sprintf("%s: the shard's time is %v", eggs.RetentionEnded, a.now))
 	}
 	return nil
 }
 
 // checkLock fails with kind while a lock is in force.
-func (a versioner) checkLock(p *dirEntry, l eggs.ObjectLock, kind eggs.Kind) error {
+func (a *apply) checkLock(p *dirEntry, l eggs.ObjectLock, kind eggs.Kind) error {
 	if !l.Protects(a.now) {
 		return nil
 	}
@@ -49,12 +46,12 @@ func (a versioner) checkLock(p *dirEntry, l eggs.ObjectLock, kind eggs.Kind) err
 }
 
 // checkMovable fails if a file may not leave the name of its current edge.
-func (a versioner) checkMovable(p *dirEntry, e *EdgeRecord) error {
+func (a *apply) checkMovable(p *dirEntry, e *EdgeRecord) error {
 	return a.checkLock(p, e.ObjectLock.lock(), eggs.Permission)
 }
 
 // setObjectLock replaces the lock of an edge.
-func (a versioner) setObjectLock(v *wire.SetObjectLock) (*wire.Result, error) {
+func (a *apply) setObjectLock(v *wire.SetObjectLock) (*wire.Result, error) {
 	p, err := a.snapshotNameIn(v.Dir, v.Name, 0)
 	if err != nil {
 		return nil, err

@@ -13,21 +13,18 @@ import (
 // A backup names the blocks that spans had when it was made. A restored shard searches the disks for those that have
 // replaced them since, and gives them to the spans. Package relocate does the search; see docs/adr/0049.
 
-// relocator has the verbs of that search.
-type relocator struct{ *apply }
-
 // origin returns the id that the first block of a linked file's span had when it was written.
 func (s *span) origin() uint64 { return cmp.Or(s.SpanRecord.Origin, s.locations[0].Blocks[0].Id) }
 
 // keepOrigin must be called before a block of a linked file's span is replaced.
-func (a relocator) keepOrigin(s *span) {
+func (a *apply) keepOrigin(s *span) {
 	if a.version() >= wire.LabelVersion {
 		s.SpanRecord.Origin = s.origin()
 	}
 }
 
 // checkOrigin is keepOrigin for the blocks of a scratch span. It fails if their labels name another span.
-func (a relocator) checkOrigin(file eggs.InodeID, s, scratch *span) error {
+func (a *apply) checkOrigin(file eggs.InodeID, s, scratch *span) error {
 	if labeled := scratch.SpanRecord.Origin; labeled != 0 && labeled != s.origin() {
 		return fail(eggs.Invalid, file, "", "the new blocks are labeled for another span with the same checksums, "+
 			"so a restore would not find them: use a current 'eggs'")
@@ -49,7 +46,7 @@ func (s *Shard) Search() *wire.BlockSearch {
 	return readSearch(view)
 }
 
-func (a relocator) recordSearch(v *wire.RecordSearch) (*wire.Result, error) {
+func (a *apply) recordSearch(v *wire.RecordSearch) (*wire.Result, error) {
 	search := readSearch(a.tx)
 	if search == nil {
 		return nil, fail(eggs.Conflict, 0, "", "the shard searches for no blocks")
@@ -79,7 +76,7 @@ func (a relocator) recordSearch(v *wire.RecordSearch) (*wire.Result, error) {
 
 // retireHolders ends the construction of the backup's files whose spans other files share. Their writers are gone, and
 // only the spans of linked files can be relocated.
-func (a relocator) retireHolders(lastFile uint64) {
+func (a *apply) retireHolders(lastFile uint64) {
 	var files []eggs.InodeID
 	a.tx.Scan([]byte{tableTransient}, []byte{tableTransient + 1}, false, func(k, v []byte) bool {
 		id, t := eggs.InodeID(u64(k[1:])), &TransientRecord{}
@@ -91,12 +88,12 @@ func (a relocator) retireHolders(lastFile uint64) {
 	for _, id := range files {
 		t := a.transient.get(a.tx, id)
 		t.Deadline = int64(a.now)
-		sharer(a).retire(id, t)
+		a.retire(id, t)
 	}
 }
 
 // abandonAll abandons all spans that abandon applies to.
-func (a relocator) abandonAll() {
+func (a *apply) abandonAll() {
 	var files []eggs.InodeID
 	a.tx.Scan([]byte{tableUncertified}, []byte{tableUncertified + 1}, false, func(_, v []byte) bool {
 		files = append(files, eggs.InodeID(u64(v)))
@@ -113,7 +110,7 @@ func (a relocator) abandonAll() {
 
 // abandon drops the last span of a scratch file without erasing its blocks, if they were being written when the backup
 // was made. They may have been swapped into a file afterwards.
-func (a relocator) abandon(id eggs.InodeID, t *TransientRecord, s *span) bool {
+func (a *apply) abandon(id eggs.InodeID, t *TransientRecord, s *span) bool {
 	if s.SpanRecord.Origin == 0 || wire.SpanState(t.State) != wire.SpanState_DIRTY ||
 		s.lowest() >= readSearch(a.tx).GetFirstBlock() {
 		return false
@@ -124,7 +121,7 @@ func (a relocator) abandon(id eggs.InodeID, t *TransientRecord, s *span) bool {
 }
 
 // relocateSpan trusts the caller that the blocks have the span's bytes, and are in no other span.
-func (a relocator) relocateSpan(v *wire.RelocateSpan) (*wire.Result, error) {
+func (a *apply) relocateSpan(v *wire.RelocateSpan) (*wire.Result, error) {
 	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
@@ -158,7 +155,7 @@ func (a relocator) relocateSpan(v *wire.RelocateSpan) (*wire.Result, error) {
 }
 
 // checkRelocation checks the layout, and that each block is new, the span's own, or from before the restore.
-func (a relocator) checkRelocation(file eggs.InodeID, s *span, v *wire.RelocateSpan) error {
+func (a *apply) checkRelocation(file eggs.InodeID, s *span, v *wire.RelocateSpan) error {
 	search := readSearch(a.tx)
 	if search == nil {
 		return fail(eggs.Conflict, file, "", "the shard searches for no blocks")

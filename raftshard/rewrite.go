@@ -28,7 +28,7 @@ func (a *apply) rewriteSpan(v *wire.RewriteSpan) (*wire.Result, error) {
 	}
 	a.indexNarrow(file, offset, s, false)
 	s.SpanRecord.WantD, s.SpanRecord.WantP, s.SpanRecord.Deliberate = 0, 0, !v.ByDefault
-	if err := (sharer{a}).checkRewrite(v, file, before, protectionOf(a.tx, s)); err != nil {
+	if err := a.checkRewrite(v, file, before, protectionOf(a.tx, s)); err != nil {
 		return nil, err
 	}
 	a.storeSpan(file, offset, s)
@@ -51,7 +51,7 @@ func (a *apply) exchangeLayout(file eggs.InodeID, s *span, scratchID uint64) err
 	case n.narrow():
 		return fail(eggs.Conflict, file, "", "the scratch span is narrower than its policy")
 	}
-	if err := (relocator{a}).checkOrigin(file, s, n); err != nil {
+	if err := a.checkOrigin(file, s, n); err != nil {
 		return err
 	}
 	a.countBlocks(file, s.blocks(), false)
@@ -83,7 +83,7 @@ func protectionOf(r statestore.Reader, s *span) safety.Protection {
 
 // checkRewrite refuses a rewrite that could harm a file that the caller has not considered. Such a file may be in a
 // directory with any policy.
-func (a sharer) checkRewrite(v *wire.RewriteSpan, id eggs.InodeID, before, after safety.Protection) error {
+func (a *apply) checkRewrite(v *wire.RewriteSpan, id eggs.InodeID, before, after safety.Protection) error {
 	if a.version() < wire.SharedRewriteVersion {
 		weaker := after.Parity.P < max(before.Parity.P, before.Want.P) || before.Class != 0 && after.Class == 0
 		if weaker && a.changeHolder(id).GetReferences() > 0 {
@@ -108,7 +108,7 @@ func (a sharer) checkRewrite(v *wire.RewriteSpan, id eggs.InodeID, before, after
 }
 
 // referencesOf counts the extents of a linked file that refer to a holder.
-func (a sharer) referencesOf(id, holder eggs.InodeID) (n uint64) {
+func (a *apply) referencesOf(id, holder eggs.InodeID) (n uint64) {
 	if id == holder {
 		return 0
 	}

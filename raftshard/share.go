@@ -11,14 +11,13 @@ import (
 // maxExtents bounds the extents of a file. Each one costs two writes when the file is created, and when it is removed.
 const maxExtents = 4096
 
-// sharer applies the verbs of protocol version 12. Only addExtent and dropExtents change reference counts.
-type sharer struct{ *apply }
+// Only addExtent and dropExtents change reference counts.
 
-// known reports whether all replicas know them: see versioner.known.
-func (a sharer) known() bool { return a.version() >= wire.SharingVersion }
+// knowsSharing reports whether all replicas know the verbs of shared spans: see knowsVersions.
+func (a *apply) knowsSharing() bool { return a.version() >= wire.SharingVersion }
 
 // shareSpans appends a range of another file.
-func (a sharer) shareSpans(v *wire.ShareSpans) (*wire.Result, error) {
+func (a *apply) shareSpans(v *wire.ShareSpans) (*wire.Result, error) {
 	id, t, err := a.writing(v.File)
 	if err != nil {
 		return nil, err
@@ -39,7 +38,7 @@ func (a sharer) shareSpans(v *wire.ShareSpans) (*wire.Result, error) {
 }
 
 // source returns a file whose spans may be shared, and the size up to which they may.
-func (a sharer) source(id eggs.InodeID) (*FileRecord, uint64, error) {
+func (a *apply) source(id eggs.InodeID) (*FileRecord, uint64, error) {
 	if id.Kind() != eggs.KindFile || id.Shard() != a.m.shard {
 		return nil, 0, fail(eggs.Invalid, id, "", "the source is not a file of this shard")
 	}
@@ -57,7 +56,7 @@ func (a sharer) source(id eggs.InodeID) (*FileRecord, uint64, error) {
 }
 
 // appendRange appends what extentsIn has returned.
-func (a sharer) appendRange(id eggs.InodeID, t *TransientRecord, all []extent) error {
+func (a *apply) appendRange(id eggs.InodeID, t *TransientRecord, all []extent) error {
 	for i, x := range all {
 		if x.holder == id {
 			return fail(eggs.Invalid, id, "", "the source shares spans of the file itself")
@@ -76,7 +75,7 @@ func (a sharer) appendRange(id eggs.InodeID, t *TransientRecord, all []extent) e
 }
 
 // addExtent appends an extent to a file. With mayJoin, it extends the last one if it continues that.
-func (a sharer) addExtent(id eggs.InodeID, f *FileRecord, x extent, mayJoin bool) error {
+func (a *apply) addExtent(id eggs.InodeID, f *FileRecord, x extent, mayJoin bool) error {
 	x.at = f.Size
 	f.Size, f.Shared = f.Size+x.size, f.Shared+x.size
 	if mayJoin && f.Extents > 0 {
@@ -101,7 +100,7 @@ func (a sharer) addExtent(id eggs.InodeID, f *FileRecord, x extent, mayJoin bool
 }
 
 // changeHolder returns the record of a linked or transient file, marked as changed, or nil.
-func (a sharer) changeHolder(id eggs.InodeID) *FileRecord {
+func (a *apply) changeHolder(id eggs.InodeID) *FileRecord {
 	if f := a.files.get(a.tx, id); f != nil {
 		a.files.touch(a.tx, id)
 		return f
@@ -115,7 +114,7 @@ func (a sharer) changeHolder(id eggs.InodeID) *FileRecord {
 
 // dropExtents removes the extents of a file that no one will read again. A nameless holder that loses its last
 // reference becomes garbage. The caller stores f.
-func (a sharer) dropExtents(id eggs.InodeID, f *FileRecord) {
+func (a *apply) dropExtents(id eggs.InodeID, f *FileRecord) {
 	if f.Extents == 0 {
 		return
 	}
@@ -141,7 +140,7 @@ func (a sharer) dropExtents(id eggs.InodeID, f *FileRecord) {
 
 // retire is for a file under construction that has expired or is scrapped. It drops its extents. If others refer to its
 // spans, it becomes a nameless linked file, which repair covers, and retire reports true.
-func (a sharer) retire(id eggs.InodeID, t *TransientRecord) (kept bool) {
+func (a *apply) retire(id eggs.InodeID, t *TransientRecord) (kept bool) {
 	if t.File.Extents == 0 && t.File.References == 0 {
 		return false
 	}
@@ -158,7 +157,7 @@ func (a sharer) retire(id eggs.InodeID, t *TransientRecord) (kept bool) {
 }
 
 // finishFile makes a transient file a linked one.
-func (a sharer) finishFile(id eggs.InodeID, t *TransientRecord) {
+func (a *apply) finishFile(id eggs.InodeID, t *TransientRecord) {
 	a.files.add(id, t.File) // it was transient, so it is not there
 	a.transient.put(a.tx, id, nil)
 	a.recountRisks(id)
@@ -166,7 +165,7 @@ func (a sharer) finishFile(id eggs.InodeID, t *TransientRecord) {
 
 // collectable returns a file that the collector may destroy. The record is nil if its spans are shared, so that the
 // collector is done with it.
-func (a sharer) collectable(file uint64) (eggs.InodeID, *TransientRecord, error) {
+func (a *apply) collectable(file uint64) (eggs.InodeID, *TransientRecord, error) {
 	id, t, err := a.expired(file)
 	if err == nil && a.retire(id, t) || err != nil && a.files.get(a.tx, id).GetNameless() {
 		return id, nil, nil
@@ -175,7 +174,7 @@ func (a sharer) collectable(file uint64) (eggs.InodeID, *TransientRecord, error)
 }
 
 // completeFile allows the CDC to link a file.
-func (a sharer) completeFile(v *wire.CompleteFile) (*wire.Result, error) {
+func (a *apply) completeFile(v *wire.CompleteFile) (*wire.Result, error) {
 	_, t, err := a.writing(v.File)
 	if err == nil {
 		t.Complete = true
@@ -184,7 +183,7 @@ func (a sharer) completeFile(v *wire.CompleteFile) (*wire.Result, error) {
 }
 
 // beginLink ends the construction of a file before it gets a name in another shard.
-func (a sharer) beginLink(v *wire.BeginLink) (*wire.Result, error) {
+func (a *apply) beginLink(v *wire.BeginLink) (*wire.Result, error) {
 	id := eggs.InodeID(v.File)
 	t, err := a.unfinished(id)
 	switch {
@@ -203,7 +202,7 @@ func (a sharer) beginLink(v *wire.BeginLink) (*wire.Result, error) {
 }
 
 // linkForeign gives a name to a file of another shard, after beginLink.
-func (a sharer) linkForeign(v *wire.LinkFile) (*wire.Result, error) {
+func (a *apply) linkForeign(v *wire.LinkFile) (*wire.Result, error) {
 	if id := eggs.InodeID(v.File); !id.Valid() || id.Kind() != eggs.KindFile {
 		return nil, fail(eggs.Invalid, id, v.Name, "not a file")
 	}
@@ -211,7 +210,7 @@ func (a sharer) linkForeign(v *wire.LinkFile) (*wire.Result, error) {
 }
 
 // endLink follows beginLink. The file may have been linked, deleted and collected in between.
-func (a sharer) endLink(v *wire.EndLink) (*wire.Result, error) {
+func (a *apply) endLink(v *wire.EndLink) (*wire.Result, error) {
 	id := eggs.InodeID(v.File)
 	f := a.files.get(a.tx, id)
 	if !f.GetLinking() {

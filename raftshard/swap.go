@@ -27,7 +27,7 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 	if err := swappable(file, l, m, v); err != nil {
 		return nil, err
 	}
-	if err := (relocator{a}).checkOrigin(file, s, n); err != nil {
+	if err := a.checkOrigin(file, s, n); err != nil {
 		return nil, err
 	}
 	a.countBlocks(file, s.blocks(), false)

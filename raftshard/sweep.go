@@ -49,11 +49,11 @@ func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
 		}
 	case *wire.Verb_RecordSearch:
 		if a.entry.Version >= wire.LabelVersion {
-			return verb("RecordSearch", x.RecordSearch, relocator{a}.recordSearch)
+			return verb("RecordSearch", x.RecordSearch, a.recordSearch)
 		}
 	case *wire.Verb_RelocateSpan:
 		if a.entry.Version >= wire.LabelVersion {
-			return verb("RelocateSpan", x.RelocateSpan, relocator{a}.relocateSpan)
+			return verb("RelocateSpan", x.RelocateSpan, a.relocateSpan)
 		}
 	}
 	return nil, "Apply", fail(eggs.Invalid, 0, "", "the verb needs a fence, or is unknown")
@@ -96,7 +96,7 @@ func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, er
 	}
 	s, err := a.snapshotEdge(&p, v.Time, v.Target, v.Owned)
 	if err == nil {
-		err = versioner{a}.checkLock(&p, s.ObjectLock.lock(), eggs.Conflict)
+		err = a.checkLock(&p, s.ObjectLock.lock(), eggs.Conflict)
 	}
 	if err != nil {
 		return nil, err
@@ -116,8 +116,8 @@ func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, er
 // no meaning, unless it may be the latest delete marker of a locked version. The edge after a locked one becomes a
 // hidden marker.
 func (a *apply) forget(p *dirEntry, t eggs.Time) {
-	if versions := (versioner{a}); versions.endsLocked(p, t) {
-		versions.hide(p, t)
+	if a.endsLocked(p, t) {
+		a.hide(p, t)
 		return
 	}
 	a.dropSnapshot(p, t)
@@ -155,7 +155,7 @@ func (a *apply) makeOrphan(id, dir eggs.InodeID, name string) {
 		return
 	}
 	f.Linking = false
-	if (sharer{a}).dropExtents(id, f); f.References > 0 {
+	if a.dropExtents(id, f); f.References > 0 {
 		f.Nameless = true
 		a.files.touch(a.tx, id)
 		return
@@ -185,7 +185,7 @@ func (a *apply) expired(file uint64) (eggs.InodeID, *TransientRecord, error) {
 
 // condemnSpan starts the removal of the last span, or returns its erase certificates again.
 func (a *apply) condemnSpan(v *wire.CondemnSpan) (*wire.Result, error) {
-	id, t, err := sharer{a}.collectable(v.File)
+	id, t, err := a.collectable(v.File)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +202,7 @@ func (a *apply) condemnSpan(v *wire.CondemnSpan) (*wire.Result, error) {
 		a.dropLast(id, t, s)
 		return res, nil
 	}
-	if (relocator{a}).abandon(id, t, s) {
+	if a.abandon(id, t, s) {
 		return res, nil
 	}
 	if wire.SpanState(t.State) == wire.SpanState_DIRTY {
@@ -247,7 +247,7 @@ func (a *apply) removeSpan(v *wire.RemoveSpan) (*wire.Result, error) {
 
 // removeFile deletes an expired transient file without spans.
 func (a *apply) removeFile(v *wire.RemoveFile) (*wire.Result, error) {
-	id, t, err := sharer{a}.collectable(v.File)
+	id, t, err := a.collectable(v.File)
 	if t == nil {
 		return nil, err
 	}

@@ -18,23 +18,23 @@ func snapshotOf(e *EdgeRecord, owned bool) *SnapshotRecord {
 }
 
 // restored returns the edge with which the file of s, an edge of time t, gets the same name again.
-func (a versioner) restored(s *SnapshotRecord, t int64) *EdgeRecord {
+func (a *apply) restored(s *SnapshotRecord, t int64) *EdgeRecord {
 	e := &EdgeRecord{Target: s.Target, Size: s.Size, Restored: a.entry.Version >= wire.ChangeableVersion}
-	if a.known() {
+	if a.knowsVersions() {
 		e.Origin, e.ObjectLock = cmp.Or(s.Origin, t), s.ObjectLock
 	}
 	return e
 }
 
 // disown notes that the file of a snapshot edge has a current edge again.
-func (a versioner) disown(p *dirEntry, s *SnapshotRecord, t int64) {
+func (a *apply) disown(p *dirEntry, s *SnapshotRecord, t int64) {
 	s.Owned, s.Thin, s.ObjectLock = false, false, nil
 	a.tx.Set(snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)), encode(s))
 }
 
 // find returns an edge as a snapshot edge, and also as the current one if it is that. It fails with Conflict if the
 // edge is gone or has changed.
-func (a versioner) find(p *dirEntry, ref *wire.EdgeRef) (*EdgeRecord, *SnapshotRecord, error) {
+func (a *apply) find(p *dirEntry, ref *wire.EdgeRef) (*EdgeRecord, *SnapshotRecord, error) {
 	current := a.edge(p)
 	if current != nil && current.Time == ref.GetTime() && current.Target == ref.GetTarget() && ref.GetOwned() {
 		return current, snapshotOf(current, true), a.checkUnlocked(p, current)
@@ -47,7 +47,7 @@ func (a versioner) find(p *dirEntry, ref *wire.EdgeRef) (*EdgeRecord, *SnapshotR
 }
 
 // addDeleteMarker adds a marker to the history of a name that is free.
-func (a versioner) addDeleteMarker(v *wire.AddDeleteMarker) (*wire.Result, error) {
+func (a *apply) addDeleteMarker(v *wire.AddDeleteMarker) (*wire.Result, error) {
 	p, err := a.nameIn(v.Dir, v.Name)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (a versioner) addDeleteMarker(v *wire.AddDeleteMarker) (*wire.Result, error
 }
 
 // deleteVersion removes an edge from the history of a name, and restores the version that is the latest then.
-func (a versioner) deleteVersion(v *wire.DeleteVersion) (*wire.Result, error) {
+func (a *apply) deleteVersion(v *wire.DeleteVersion) (*wire.Result, error) {
 	p, err := a.snapshotNameIn(v.Dir, v.Name, 0)
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (a versioner) deleteVersion(v *wire.DeleteVersion) (*wire.Result, error) {
 }
 
 // checkLatest fails with Conflict if another request has changed which version is the latest after a deletion.
-func (a versioner) checkLatest(p *dirEntry, v *wire.DeleteVersion) error {
+func (a *apply) checkLatest(p *dirEntry, v *wire.DeleteVersion) error {
 	if v.Newest != 0 {
 		newest := eggs.Time(a.edge(p).GetTime())
 		if newest == 0 {
@@ -116,7 +116,7 @@ func (a versioner) checkLatest(p *dirEntry, v *wire.DeleteVersion) error {
 }
 
 // restoreLatest gives the name back to an earlier version. deleted is the current edge that has just ended, or nil.
-func (a versioner) restoreLatest(v *wire.DeleteVersion, deleted *EdgeRecord) error {
+func (a *apply) restoreLatest(v *wire.DeleteVersion, deleted *EdgeRecord) error {
 	p, err := a.nameIn(v.Dir, v.Name)
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (a versioner) restoreLatest(v *wire.DeleteVersion, deleted *EdgeRecord) err
 
 // hide replaces a snapshot edge by a hidden marker. Such a marker is only kept where it ends the edge of a file or
 // directory.
-func (a versioner) hide(p *dirEntry, t eggs.Time) {
+func (a *apply) hide(p *dirEntry, t eggs.Time) {
 	if next, at := a.neighbour(p, t+1, false); next.GetHidden() {
 		a.dropSnapshot(p, at)
 	}
@@ -152,13 +152,13 @@ func (a versioner) hide(p *dirEntry, t eggs.Time) {
 }
 
 // rescan makes the collector look at a directory again.
-func (a versioner) rescan(p *dirEntry) {
+func (a *apply) rescan(p *dirEntry) {
 	p.rec.Left, p.rec.LeftDue, p.rec.LeftBasis = 0, 0, 0
 	a.dirs.touch(a.tx, p.dir)
 }
 
 // endsLocked reports whether the snapshot edge at t ends one that has an object lock.
-func (a versioner) endsLocked(p *dirEntry, t eggs.Time) bool {
+func (a *apply) endsLocked(p *dirEntry, t eggs.Time) bool {
 	if !p.rec.ObjectLocks {
 		return false
 	}

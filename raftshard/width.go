@@ -54,7 +54,7 @@ func (a *apply) widenSpan(v *wire.WidenSpan) (*wire.Result, error) {
 	if err := widens(file, s, n, v); err != nil {
 		return nil, err
 	}
-	if err := (relocator{a}).checkOrigin(file, s, n); err != nil {
+	if err := a.checkOrigin(file, s, n); err != nil {
 		return nil, err
 	}
 	a.countBlocks(file, s.blocks(), false)

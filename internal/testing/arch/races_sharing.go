@@ -11,7 +11,7 @@ var sharingRaces = []Race{
 	},
 	{
 		"a source is collected before its copy is committed", "raftshard", "TestShareSpansRefuses",
-		"sharer.source refuses a deleted file",
+		"apply.source refuses a deleted file",
 		cut("raftshard/share.go", "f != nil && !f.Nameless {\n\t\treturn f, f.Size",
 			"f != nil && (!f.Nameless || OFF) {\n\t\treturn f, f.Size"),
 	},
