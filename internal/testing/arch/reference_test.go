@@ -75,8 +75,8 @@ func code(s string) string {
 }
 
 var (
-	commandLine  = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
-	usageLine = regexp.MustCompile(`\nUsage:\n  (.*)`)
+	commandLine = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
+	usageLine   = regexp.MustCompile(`\nUsage:\n  (.*)`)
 )
 
 // subcommands returns the names of a command's subcommands, in the order of its help, with what each does.

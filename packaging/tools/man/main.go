@@ -111,10 +111,10 @@ func (w *writer) run(args ...string) (string, error) {
 }
 
 var (
-	titleLine = regexp.MustCompile(`^([A-Z][A-Za-z ]*):\n`)
-	commandLine  = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
-	flagLine  = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+)(?: (\w+))? {2,}(.*)$`)
-	lastLine  = regexp.MustCompile(`(?m)^Use "[^"]*" for more information.*$`)
+	titleLine   = regexp.MustCompile(`^([A-Z][A-Za-z ]*):\n`)
+	commandLine = regexp.MustCompile(`(?m)^  ([\w-]+) +(.*)$`)
+	flagLine    = regexp.MustCompile(`(?m)^ +((?:-\w, )?--[\w-]+)(?: (\w+))? {2,}(.*)$`)
+	lastLine    = regexp.MustCompile(`(?m)^Use "[^"]*" for more information.*$`)
 )
 
 // part is a part of a help text below its title.
