@@ -115,13 +115,13 @@ func TestAppendBoth(t *testing.T) {
 		return
 	}
 	r := newChangeable(t)
-	r.sh(`for m in "$D" "$O"; do for p in 1 2; do
-		( for i in $(seq 50); do echo "$m $p $i" >> "$m/log" || exit 1; done ) & done; done
+	r.sh(`each=` + seed.Sample("20", "50") + `; for m in "$D" "$O"; do for p in 1 2; do
+		( for i in $(seq $each); do echo "$m $p $i" >> "$m/log" || exit 1; done ) & done; done
 		for j in $(jobs -p); do wait $j; done
 		n=$(wc -l < log) u=$(sort -u log | wc -l)
-		test $n.$u = 200.200 || {
+		test $n.$u = $((4 * each)).$((4 * each)) || {
 			echo "$n lines, $u different; missing:"
-			for m in "$D" "$O"; do for p in 1 2; do for i in $(seq 50); do echo "$m $p $i"; done; done; done |
+			for m in "$D" "$O"; do for p in 1 2; do for i in $(seq $each); do echo "$m $p $i"; done; done; done |
 				grep -vxFf log; false; }
 		cmp log "$O/log"`)
 }

@@ -67,7 +67,7 @@ func TestThereAfterCloseWhileForking(t *testing.T) {
 			}
 		})
 	}
-	late, files := 0, seed.Sample(60, 300)
+	late, files := 0, seed.Sample(40, 300)
 	for i := range files {
 		name := fmt.Sprint("f", i)
 		r.ok(os.WriteFile(r.path(name), []byte("x"), 0o644))

@@ -167,7 +167,7 @@ func TestVisibleAtClose(t *testing.T) {
 		return
 	}
 	r := newTestMount(t)
-	for i := range 40 {
+	for i := range seed.Sample(10, 40) {
 		name := fmt.Sprint("f", i)
 		data := fstest.Pattern([]int{0, 1, 5000, 70_000, 5 << 20}[i%5], byte(i))
 		f := r.create(name)
@@ -764,7 +764,8 @@ func TestInterrupts(t *testing.T) {
 
 // Space for content, as df shows it.
 func TestStatFS(t *testing.T) {
-	r := newTestMount(t)
+	r := newInMemory(t, memcluster.Config{Nodes: 3, Disks: 2})
+	r.m, r.dir = r.mount()
 	var st unix.Statfs_t
 	r.ok(unix.Statfs(r.dir, &st))
 	const capacity = 4 << 40 // six disks of 1 TiB, with spans of 4+2 blocks

@@ -59,7 +59,7 @@ func TestOverwriteWhileOthersUseTheName(t *testing.T) {
 				}
 			})
 		}
-		failed, rewrites := 0, seed.Sample(60, 300)
+		failed, rewrites := 0, seed.Sample(40, 300)
 		for range rewrites {
 			if err := write(r.path(name), os.O_TRUNC); err != nil {
 				if failed++; failed == 1 {

@@ -42,8 +42,8 @@ func TestPosix(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			r := newTestMount(t)
-			test(t, r.dir)
+			_, dir := newUnmounted(t).mount()
+			test(t, dir)
 		})
 	}
 	for name := range refused {

@@ -46,7 +46,10 @@ func inOwnProcess(t *testing.T) bool {
 	c := exec.Command(exe, args...)
 	c.Env = append(os.Environ(), variable+"=1")
 	out, err := c.CombinedOutput()
-	t.Logf("%s", out)
+	if c.ProcessState == nil {
+		t.Fatal(err)
+	}
+	t.Logf("%v of processor time\n%s", c.ProcessState.UserTime()+c.ProcessState.SystemTime(), out)
 	switch {
 	case err != nil || !strings.Contains(string(out), "=== RUN   "+t.Name()):
 		t.Errorf("the test's process: %v", err)

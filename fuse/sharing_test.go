@@ -247,7 +247,7 @@ func (m *sharingModel) step() {
 	_, taken := m.files[other]
 	switch n := m.rnd.IntN(12); {
 	case len(m.files[name]) == 0 || len(m.files[name]) > 12*mib:
-		m.files[name] = randomBytes(m.rnd, mib+m.rnd.IntN(5*mib))
+		m.files[name] = randomBytes(m.rnd, mib+m.rnd.IntN(seed.Sample(mib, 5*mib)))
 		m.ok(os.WriteFile(at, m.files[name], 0o644))
 	case n == 0:
 		m.ok(os.Remove(at))

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -45,7 +44,6 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", parallelTests); err != nil {
 		panic(err)
 	}
-	debug.SetGCPercent(400) // the heap is small, and each cluster and mount allocates megabytes of buffers
 	os.Exit(m.Run())
 }
 
@@ -113,7 +111,7 @@ func newTestMount(t *testing.T, change ...func(*Config)) *testMount {
 func newUnmounted(t *testing.T) *testMount {
 	t.Helper()
 	if os.Getenv("EGGS_TEST_CLUSTER") == "" {
-		return newInMemory(t, memcluster.Config{Nodes: 1, Disks: 6})
+		return newInMemory(t, memcluster.Config{Nodes: 1, Disks: 1}) // redundancy is not the mount's matter
 	}
 	r := newFixture(t)
 	r.api = r.connect(client.Options{})

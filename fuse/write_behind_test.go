@@ -19,22 +19,22 @@ func TestWriteBehind(t *testing.T) {
 	}
 	short := []func(*testing.T){
 		TestFinishedFilesDoNotChange, TestByNameBeforeClose, TestUnlinkedBeforeClose, TestExclusive,
-		TestOverwriteIsAtomic, TestKilledWriterLeavesNoName, TestMmap, TestWritesAfterPublish,
-		TestErrorsAreReported, TestRenameBeforeClose, TestTruncateThroughProc, TestReservedNameReplaced,
-		TestPermissions, TestUnmountDoesNotPublish, TestEmptyFilesAreFilled, TestMoveWhileWriting,
-		TestExclusiveNameIsGivenBack, TestChangesReachTheNextVersion, TestTruncateWhatHasNoName,
-		TestOwnChangesAreSeen, TestOwnRewriteIsSeen, TestTruncateBeforeWriting, TestChangesOfDirectoriesAreSeen,
-		TestRequestsOfACreate, TestExchange, TestRemovalRequests, TestExclusiveNameSurvivesFsync,
-		TestRenameNoReplaceOfOpenFiles, TestSyncedBytesSurvive, TestSyncAfterMove,
-		TestSynchronousWriteAfterTruncate, TestAttrOfReplacedFile, TestChangeInPlace, TestRotated,
-		TestRemovedElsewhere, TestRenamedElsewhere, TestMovedElsewhere, TestAttributesElsewhere, TestConflict,
-		TestSyncPublishes, TestShutdownSavesOpenFiles, TestShutdownPublishesAcknowledgedContent,
+		TestOverwriteIsAtomic, TestErrorsAreReported, TestRenameBeforeClose, TestTruncateThroughProc,
+		TestReservedNameReplaced, TestUnmountDoesNotPublish, TestMoveWhileWriting, TestExclusiveNameIsGivenBack,
+		TestChangesReachTheNextVersion, TestTruncateWhatHasNoName, TestOwnChangesAreSeen, TestOwnRewriteIsSeen,
+		TestTruncateBeforeWriting, TestChangesOfDirectoriesAreSeen, TestRequestsOfACreate, TestExchange,
+		TestRemovalRequests, TestExclusiveNameSurvivesFsync, TestRenameNoReplaceOfOpenFiles, TestSyncedBytesSurvive,
+		TestSynchronousWriteAfterTruncate, TestAttrOfReplacedFile, TestRotated, TestRemovedElsewhere,
+		TestRenamedElsewhere, TestMovedElsewhere, TestAttributesElsewhere, TestConflict, TestSyncPublishes,
+		TestShutdownSavesOpenFiles, TestShutdownPublishesAcknowledgedContent,
 	}
 	long := []func(*testing.T){
 		TestShellHabits, TestPosix, TestVisibleAtClose, TestAnyHabitWhileCreating,
 		TestKilledWriterLeavesAnUnfinishedFile, TestOverwriteWhileOthersUseTheName, TestThereAfterCloseWhileForking,
 		TestListedWhilePublished, TestReaddirWhileNamesComeAndGo, TestAppendBoth, TestAppendConflict,
-		TestLocksAreByName, TestRandomFiles, TestRandomChanges,
+		TestLocksAreByName, TestRandomFiles, TestRandomChanges, TestWritesAfterPublish,
+		TestKilledWriterLeavesNoName, TestMmap, TestSyncAfterMove, TestEmptyFilesAreFilled, TestPermissions,
+		TestChangeInPlace,
 	}
 	for _, test := range append(short, seed.Sample(nil, long)...) {
 		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())
