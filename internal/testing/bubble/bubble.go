@@ -56,9 +56,12 @@ func emptyPools() {
 
 // leaked returns the stacks of the other goroutines in the caller's bubble, without those that may be left.
 func leaked(mayLeak []string) (stacks []string) {
-	const maxDumpBytes = 16 << 20 // some ten thousand goroutines
-	dump := make([]byte, maxDumpBytes)
-	all := strings.Split(string(dump[:runtime.Stack(dump, true)]), "\n\n")
+	dump := make([]byte, 64<<10) // it grows on demand: clearing a large buffer costs more than many a test
+	n := runtime.Stack(dump, true)
+	for ; n == len(dump); n = runtime.Stack(dump, true) {
+		dump = make([]byte, 4*len(dump))
+	}
+	all := strings.Split(string(dump[:n]), "\n\n")
 	own := bubbleOf(all[0]) // the caller comes first
 	mayLeak = append([]string{"internal/synctest.Run(", "synctest.testingSynctestTest("}, mayLeak...)
 	for _, stack := range all[1:] {
