@@ -35,8 +35,8 @@ gotest = $(PHASE) $(1) $(TOOL) gotest.tools/gotestsum --format pkgname --format-
 test: needs ## run the linters and every test that gates a change; a skipped test fails when root (5 minutes)
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
-	@$(PHASE) build $(SUBMAKE) build LDFLAGS='$(LDFLAGS)'
-	@EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_TEST_SAMPLE=$(SAMPLE) $(PHASE) all-tests $(SUBMAKE) -j4 phases
+	+@$(PHASE) build $(SUBMAKE) build LDFLAGS='$(LDFLAGS)'
+	+@EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_TEST_SAMPLE=$(SAMPLE) $(PHASE) all-tests $(SUBMAKE) -j4 phases
 	@echo; echo "The slowest tests:"
 	@cat $(RESULTS)/*.json | $(TOOL) gotest.tools/gotestsum tool slowest --num 20 --jsonfile -
 	@echo; cat $(RESULTS)/phases
@@ -45,7 +45,7 @@ phases: phase-programs phase-packages phase-s3 phase-lint
 
 phase-programs:
 	@$(call gotest,programs,-count=1 $(RUN_PROGRAMS))
-	@$(PHASE) faults $(SUBMAKE) -o build jepsen-short
+	+@$(PHASE) faults $(SUBMAKE) -o build jepsen-short
 
 phase-packages:
 	@$(call gotest,packages,-p 4 $(WAITING) $(OTHERS))
@@ -55,11 +55,11 @@ phase-s3:
 	@cd $(S3) && $(call gotest,s3,$$($(GO) list ./... | grep -v /blackbox))
 
 phase-lint:
-	@$(PHASE) vet $(SUBMAKE) vet
-	@$(PHASE) staticcheck $(SUBMAKE) staticcheck
+	+@$(PHASE) vet $(SUBMAKE) vet
+	+@$(PHASE) staticcheck $(SUBMAKE) staticcheck
 
 test-full: ## run make test with all seeds, rounds and crash points, and without cached results
-	@$(SUBMAKE) test SAMPLE=0 TESTFLAGS='$(TESTFLAGS) -count=1'
+	+@$(SUBMAKE) test SAMPLE=0 TESTFLAGS='$(TESTFLAGS) -count=1'
 
 explore: ## run test-full ROUNDS (10) times, each with a new seed and in a new order, until one fails (an hour)
 	@for round in $$(seq $(or $(ROUNDS),10)); do \
