@@ -13,6 +13,7 @@ TAGS      := e2e,grow,guards,measure,mutants,programs,upgrade
 # Go skips the folder in ./... for its underscore.
 PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
 RESULTS   := $(abspath $(BIN))/test
+GOTESTSUM := $(abspath $(BIN))/tools/gotestsum
 PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
 SUBMAKE   := $(MAKE) --no-print-directory
 
@@ -24,21 +25,22 @@ SUBMAKE   := $(MAKE) --no-print-directory
 test lint: export CGO_ENABLED = 0
 test lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false -ldflags=-s
 test: LDFLAGS += -s
-# Compilers, linkers and linters spend much of their time collecting garbage. Tests keep the default: some bound memory.
+# Compilers, linkers and linters spend much of their time collecting garbage.
 build test lint: export GOGC = 400
 
 # $(call gotest,NAME,ARGUMENTS) runs go test and records its results. -vet=off: lint does that.
-gotest = $(PHASE) $(1) $(TOOL) gotest.tools/gotestsum --format pkgname --format-hide-empty-pkg \
-  --jsonfile $(RESULTS)/$(1).json -- -vet=off -exec 'env -u GOGC' $(TESTFLAGS) $(2) && \
+gotest = $(PHASE) $(1) $(GOTESTSUM) --format pkgname --format-hide-empty-pkg \
+  --jsonfile $(RESULTS)/$(1).json -- -vet=off -exec $(CURDIR)/tools/test-env.sh $(TESTFLAGS) $(2) && \
   $(CURDIR)/tools/noskip.sh $(RESULTS)/$(1).json
 
 test: needs ## run the linters and every test that gates a change; a skipped test fails when root (5 minutes)
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
 	+@$(PHASE) build $(SUBMAKE) build LDFLAGS='$(LDFLAGS)'
+	@$(GO) build -modfile=tools/go.mod -o $(GOTESTSUM) gotest.tools/gotestsum
 	+@EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_TEST_SAMPLE=$(SAMPLE) $(PHASE) all-tests $(SUBMAKE) -j4 phases
 	@echo; echo "The slowest tests:"
-	@cat $(RESULTS)/*.json | $(TOOL) gotest.tools/gotestsum tool slowest --num 20 --jsonfile -
+	@cat $(RESULTS)/*.json | $(GOTESTSUM) tool slowest --num 20 --jsonfile -
 	@echo; cat $(RESULTS)/phases
 
 phases: phase-programs phase-packages phase-s3 phase-lint
@@ -48,11 +50,11 @@ phase-programs:
 	+@$(PHASE) faults $(SUBMAKE) -o build jepsen-short
 
 phase-packages:
-	@$(call gotest,packages,-p 4 $(WAITING) $(OTHERS))
+	@$(call gotest,packages,-p 3 $(WAITING) $(OTHERS))
 
 phase-s3:
 	@cd $(S3) && $(call gotest,s3-clients,-count=1 ./blackbox)
-	@cd $(S3) && $(call gotest,s3,$$($(GO) list ./... | grep -v /blackbox))
+	@cd $(S3) && $(call gotest,s3,-p 1 $$($(GO) list ./... | grep -v /blackbox))
 
 phase-lint:
 	+@$(PHASE) vet $(SUBMAKE) vet

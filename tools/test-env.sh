@@ -1,0 +1,26 @@
+#!/bin/bash
+# test-env.sh PROGRAM ARGUMENTS...: runs a test binary for go test -exec, in the folder of its package. Syncs, garbage
+# collection and page faults are a quarter of the tests' processor time, so make test avoids them where they are not the
+# subject. make test-full runs every test on the disk and with the runtime's defaults.
+unset GOGC
+if [ "${EGGS_TEST_SAMPLE:-}" != 1 ]; then
+  exec "$@"
+fi
+export GODEBUG=madvdontneed=0${GODEBUG:+,$GODEBUG}
+
+case $PWD in
+*/jepsen | */blackbox) ;; # the real programs choose their own rate
+*) export GOGC=400 ;;
+esac
+
+memory=/dev/shm need_kib=$((8 << 20))
+case $PWD in
+*/blockd | */blockstore/* | */raftlog | */filecache | */jepsen | */jepsen/*) ;; # these test the use of a file system
+*)
+  free_kib=$(df --output=avail -k $memory 2>/dev/null | tail -1)
+  if [ "${free_kib:-0}" -ge $need_kib ] && ! findmnt -no OPTIONS $memory | grep -qw noexec; then
+    export TMPDIR=$memory
+  fi
+  ;;
+esac
+exec "$@"
