@@ -21,9 +21,13 @@ SUBMAKE   := $(MAKE) --no-print-directory
 .PHONY: phases phase-programs phase-packages phase-s3 phase-lint
 
 # All phases use the same flags, so that each package is compiled once. No package needs C, and the one that would use
-# it takes half a minute to compile. Programs compile and link faster without debug information.
+# it takes half a minute to compile. Programs compile and link faster without debug information, and
+# with one thread a package while others compile too. The large libraries that tests hardly run are not optimized.
+GCFLAGS     := -dwarf=false -c=1
+UNOPTIMIZED := aws nats-io segmentio hashicorp/vault-client-go
 test lint: export CGO_ENABLED = 0
-test lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false -ldflags=-s
+test lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -ldflags=-s '-gcflags=all=$(GCFLAGS)' \
+  $(foreach p,$(UNOPTIMIZED),'-gcflags=github.com/$(p)/...=$(GCFLAGS) -N -l')
 test: LDFLAGS += -s
 # Compilers, linkers and linters spend much of their time collecting garbage.
 build test lint: export GOGC = 400
