@@ -32,9 +32,11 @@ test: LDFLAGS += -s
 # Compilers, linkers and linters spend much of their time collecting garbage.
 build test lint: export GOGC = 400
 
+# Go reuses a result only for the same command. It would miss a variable that only a test's child process reads.
+RUN_TEST = env EGGS_SEED=$(or $(EGGS_SEED),1) EGGS_TEST_SAMPLE=$(SAMPLE) $(CURDIR)/tools/test-env.sh
 # $(call gotest,NAME,ARGUMENTS) runs go test and records its results. -vet=off: lint does that.
 gotest = $(PHASE) $(1) $(GOTESTSUM) --format pkgname --format-hide-empty-pkg \
-  --jsonfile $(RESULTS)/$(1).json -- -vet=off -exec $(CURDIR)/tools/test-env.sh $(TESTFLAGS) $(2) && \
+  --jsonfile $(RESULTS)/$(1).json -- -vet=off -exec '$(RUN_TEST)' $(TESTFLAGS) $(2) && \
   $(CURDIR)/tools/noskip.sh $(RESULTS)/$(1).json
 
 test: needs ## run the linters and every test that gates a change; a skipped test fails when root (5 minutes)
