@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 
@@ -46,28 +47,40 @@ func (n *node) Choose(c raftshard.BlockChoice) ([]eggs.DiskID, error) {
 	return disks, err
 }
 
-// mostIdle is how many spans in a row may leave out a disk that has free space. Each span has a block on at least one
-// disk in three, by random choice alone.
-const mostIdle = 60
+// leastChance is the probability below which a series of spans that leave out a disk is not taken for chance. Thousands
+// of seeds have some 500,000 such series.
+const leastChance = 1e-10
 
-// count records the disks of a new span, and finds disks that are never chosen (47).
+// count records the disks of a new span, and finds disks that are never chosen (47). All disks of a failure domain have
+// the same free space, so each is as likely as the others.
 func (w *World) count(span []eggs.DiskID, seen *wire.Routes) {
+	usable := slices.DeleteFunc(slices.Clone(seen.Disks), func(d *wire.RouteDisk) bool {
+		return !d.Writable || !seen.Nodes[d.Node-2].Alive
+	})
+	disks, chosen := map[string]float64{}, map[string]float64{}
+	for _, d := range usable {
+		disks[d.Domain]++
+		if slices.Contains(span, eggs.DiskID(d.Id)) {
+			chosen[d.Domain]++
+		}
+	}
 	w.mu.Lock()
 	var idle eggs.DiskID
-	for _, d := range seen.Disks {
+	for _, d := range usable {
 		id := eggs.DiskID(d.Id)
-		switch {
-		case slices.Contains(span, id):
-			w.idle[id] = 0
-		case d.Writable && seen.Nodes[d.Node-2].Alive:
-			if w.idle[id]++; w.idle[id] == mostIdle {
-				idle = id
-			}
+		if slices.Contains(span, id) {
+			delete(w.idleChance, id)
+			continue
+		}
+		w.idleChance[id] = cmp.Or(w.idleChance[id], 1) * (1 - chosen[d.Domain]/disks[d.Domain])
+		if w.idleChance[id] < leastChance {
+			idle = id
+			delete(w.idleChance, id)
 		}
 	}
 	w.mu.Unlock()
 	if idle != 0 {
-		w.fault(47, "%d spans in a row were written, and none to disk %v, which has free space", mostIdle, idle)
+		w.fault(47, "disk %v has free space, and was left out of more spans in a row than chance explains", idle)
 	}
 }
 
