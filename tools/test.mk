@@ -1,10 +1,10 @@
 # make test and its phases. docs/internals/testing.md explains them.
 
 # Only a hang may reach the timeout, which is for all tests of a package.
-TESTFLAGS ?= -timeout=30m
+TESTFLAGS ?= -count=1 -timeout=30m
 # 1: the most expensive tests run a sample of their seeds, rounds and crash points (seed.Sample).
 SAMPLE    := 1
-# These tests run programs or scripts of the project. Go does not see those change, so it must not reuse the results.
+# These tests run the project's programs. They have a chain of their own, which ends with the fault harness.
 RUN_PROGRAMS := ./jepsen ./internal/testing/arch ./cmd/eggsnode
 # These tests wait much of the time. They start first, while others can use the processors.
 WAITING   := ./internal/metrics/alerts ./fuse ./client ./internal/raft/raftgroup ./internal/node ./internal/testing/whole
@@ -32,11 +32,9 @@ test: LDFLAGS += -s
 # Compilers, linkers and linters spend much of their time collecting garbage.
 build test lint: export GOGC = 400
 
-# Go reuses a result only for the same command. It would miss a variable that only a test's child process reads.
-RUN_TEST = env EGGS_SEED=$(or $(EGGS_SEED),1) EGGS_TEST_SAMPLE=$(SAMPLE) $(CURDIR)/tools/test-env.sh
 # $(call gotest,NAME,ARGUMENTS) runs go test and records its results. -vet=off: lint does that.
 gotest = $(PHASE) $(1) $(GOTESTSUM) --format pkgname --format-hide-empty-pkg \
-  --jsonfile $(RESULTS)/$(1).json -- -vet=off -exec '$(RUN_TEST)' $(TESTFLAGS) $(2) && \
+  --jsonfile $(RESULTS)/$(1).json -- -vet=off -exec $(CURDIR)/tools/test-env.sh $(TESTFLAGS) $(2) && \
   $(CURDIR)/tools/noskip.sh $(RESULTS)/$(1).json
 
 test: needs ## run the linters and every test that gates a change; a skipped test fails when root (5 minutes)
@@ -52,22 +50,22 @@ test: needs ## run the linters and every test that gates a change; a skipped tes
 phases: phase-programs phase-packages phase-s3 phase-lint
 
 phase-programs:
-	@$(call gotest,programs,-count=1 $(RUN_PROGRAMS))
+	@$(call gotest,programs,$(RUN_PROGRAMS))
 	+@$(PHASE) faults $(SUBMAKE) -o build jepsen-short
 
 phase-packages:
 	@$(call gotest,packages,-p 3 $(WAITING) $(OTHERS))
 
 phase-s3:
-	@cd $(S3) && $(call gotest,s3-clients,-count=1 ./blackbox)
+	@cd $(S3) && $(call gotest,s3-clients,./blackbox)
 	@cd $(S3) && $(call gotest,s3,-p 1 $$($(GO) list ./... | grep -v /blackbox))
 
 phase-lint:
 	+@$(PHASE) vet $(SUBMAKE) vet
 	+@$(PHASE) staticcheck $(SUBMAKE) staticcheck
 
-test-full: ## run make test with all seeds, rounds and crash points, and without cached results
-	+@$(SUBMAKE) test SAMPLE=0 TESTFLAGS='$(TESTFLAGS) -count=1'
+test-full: ## run make test with all seeds, rounds and crash points, instead of a sample
+	+@$(SUBMAKE) test SAMPLE=0
 
 explore: ## run test-full ROUNDS (10) times, each with a new seed and in a new order, until one fails (an hour)
 	@for round in $$(seq $(or $(ROUNDS),10)); do \
@@ -77,8 +75,8 @@ explore: ## run test-full ROUNDS (10) times, each with a new seed and in a new o
 	done
 
 race: needs ## run the tests, or those of PKG, under the race detector (minutes)
-	$(GO) test -race -p 2 -count=1 $(TESTFLAGS) $(or $(PKG),./...)
-	$(if $(PKG),,$(GO) test -C $(S3) -race -count=1 $(TESTFLAGS) ./...)
+	$(GO) test -race -p 2 $(TESTFLAGS) $(or $(PKG),./...)
+	$(if $(PKG),,$(GO) test -C $(S3) -race $(TESTFLAGS) ./...)
 
 lint: vet staticcheck ## run vet, staticcheck and gofumpt; part of make test
 
