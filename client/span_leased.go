@@ -18,40 +18,73 @@ func (c *Client) newBlockLeases() *blocklease.Pool {
 	})
 }
 
-// publishLeased is uploadLeased. The bytes stay in the buffer. Unless done is set, nothing has changed and the caller
-// uploads them as usual. wmu is held.
+// publishLeased is uploadLeased. Unless done is set, nothing has changed and the caller uploads the bytes as usual. wmu
+// is held.
 func (w *writer) publishLeased(ctx context.Context, l erasure.Layout) (replaced eggs.InodeID, done bool, err error) {
+	done, err = w.sendLeased(w.ctx, l, func() (refused bool, err error) {
+		if err := w.charge(ctx, w.content.size(), true); err != nil {
+			return false, err
+		}
+		replaced, err = w.link(ctx)
+		return refusesSlot(err), err
+	})
+	return replaced, done, err
+}
+
+// saveLeased is publishLeased for Save: one commit constructs the file with its first span. wmu is held.
+func (w *writer) saveLeased(ctx context.Context) (done bool, err error) {
+	s, size := &w.content, int64(w.content.fill)
+	if s.start > 0 || s.inline(s.fill) {
+		return false, nil
+	}
+	l, err := erasure.Plan(size, s.class(size).Parity, s.cell())
+	if err != nil || !w.mayLeaseBlocks(l) {
+		return false, nil
+	}
+	putCtx, cancel := context.WithCancel(w.ctx)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	return w.sendLeased(putCtx, l, func() (refused bool, err error) {
+		if err = w.sendContent(ctx); err != nil && !refusesSlot(err) {
+			return false, w.setError(err) // the shard may or may not have the span
+		}
+		return err != nil, err
+	})
+}
+
+// sendLeased writes the buffer to the blocks of a slot, and calls commit, whose request adds them to the file. The bytes
+// stay in the buffer until that has succeeded. done is false if there is no slot, or if it fails or is refused.
+func (w *writer) sendLeased(ctx context.Context, l erasure.Layout, commit func() (refused bool, err error)) (
+	done bool, err error,
+) {
 	s, size := &w.spans, int64(w.content.fill)
 	if w.charge(w.ctx, size, false) != nil {
-		return 0, false, nil
+		return false, nil
 	}
 	u := &spanUpload{file: &w.transientFile, size: size, class: s.class(size)}
 	kind := blocklease.Kind{Shard: w.shard, Parity: l.Parity, Class: u.class.Class, ByDefault: s.byDefault}
 	slot := w.c.blockLeases.Take(kind, l.BlockSize(), w.c.blocks.Unwritable())
 	if slot == nil {
-		return 0, false, nil
+		return false, nil
 	}
 	defer func() { slot.Done(done && err == nil) }()
 	if u.enc, err = erasure.Encode(l, s.buffered()); err != nil {
-		return 0, false, nil
+		return false, nil
 	}
 	defer u.enc.Release()
 	for i, cert := range slot.Certificates {
 		cert.Size, cert.Crc = l.BlockSize(), u.enc.BlockCRCs[i]
 	}
-	proofs, failures := u.putBlocks(w.ctx, slot.Certificates)
+	proofs, failures := u.putBlocks(ctx, slot.Certificates)
 	if failures.err != nil {
 		w.c.replaced.Add(1)
 		w.c.log.Debug("leased blocks failed, others are chosen", "file", w.ID(), "err", failures.err)
-		return 0, false, nil
-	}
-	if err := w.charge(ctx, size, true); err != nil {
-		return 0, true, err
+		return false, nil
 	}
 	s.setLeased(&wire.AddLeasedSpan{Span: u.describe(), Lease: slot.Lease, Proofs: proofs})
 	defer s.setLeased(nil)
-	replaced, err = w.link(ctx)
-	return replaced, !refusesSlot(err), err
+	refused, err := commit()
+	return !refused, err
 }
 
 // refusesSlot reports whether a disk or a shard has certainly refused a request, perhaps only because of its lease.

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ type series struct {
 	w     *memcluster.World
 	c     *client.Client
 	files []eggs.InodeID
+	saves bool // each file is saved before its last byte is written
 }
 
 const seriesFileSize = 20_000
@@ -39,7 +41,16 @@ func (s *series) write(n int) int {
 	before := s.w.Count(wire.MethodShard)
 	for range n {
 		i := len(s.files)
-		s.files = append(s.files, put(s.t, s.c, eggs.Root, fmt.Sprint(i), content(seriesFileSize+i)))
+		f, err := s.c.Create(bg, eggs.Root, fmt.Sprint(i), client.CreateOptions{})
+		must(s.t, err)
+		data := content(seriesFileSize + i)
+		mustWrite(s.t, f, data[:len(data)-1])
+		if s.saves {
+			must(s.t, f.(client.Saver).Save(bg))
+		}
+		mustWrite(s.t, f, data[len(data)-1:])
+		mustClose(s.t, f)
+		s.files = append(s.files, f.ID())
 		time.Sleep(50 * time.Millisecond) // of the bubble's clock: requests in the background end
 	}
 	return s.w.Count(wire.MethodShard) - before
@@ -96,6 +107,57 @@ func TestOneCommitPerFile(t *testing.T) {
 	})
 }
 
+// TestSaveUsesLeasedBlocks: Save takes one commit, also with write-behind, and Close another. What Save has stored
+// outlives the client.
+func TestSaveUsesLeasedBlocks(t *testing.T) {
+	for _, behind := range []bool{false, true} {
+		bubble.Run(t, func(t *testing.T) {
+			s := &series{t: t, w: memcluster.New(t, memcluster.Config{Network: inMemory(t)}), saves: true}
+			s.c = s.w.ClientWith(client.Options{WriteBehind: behind})
+			s.write(blocklease.FirstAfter)
+			if n := s.write(64); n > 2*64+6 {
+				t.Errorf("write-behind %v: 64 files took %d commits", behind, n)
+			}
+			f, err := s.c.Create(bg, eggs.Root, "unfinished", client.CreateOptions{})
+			must(t, err)
+			data := content(seriesFileSize + len(s.files))
+			mustWrite(t, f, data)
+			must(t, f.(client.Archiver).Archive(bg))
+			s.files = append(s.files, f.ID())
+			must(t, s.c.Close())
+			wantContent(t, s.w.Client(), f.ID(), data)
+		})
+	}
+}
+
+// TestConcurrentClosesShareSyncs: the slots of a lease have the same disks, so the writers of one directory share
+// requests without write-behind, too.
+func TestConcurrentClosesShareSyncs(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const writers, each = 16, 20
+		w, c := newCluster(t, memcluster.Config{Nodes: 3, Disks: 30, Network: inMemory(t)})
+		for _, d := range w.Disks() {
+			d.Slow(2 * time.Millisecond)
+		}
+		var wg sync.WaitGroup
+		for i := range writers {
+			wg.Go(func() {
+				for j := range each {
+					put(t, c, eggs.Root, fmt.Sprint(i, "-", j), content(seriesFileSize))
+				}
+			})
+		}
+		wg.Wait()
+		syncs := 0
+		for _, d := range w.Disks() {
+			syncs += d.Syncs()
+		}
+		if t.Log(syncs); w.Blocks() != 3*writers*each || syncs > w.Blocks()/2 {
+			t.Errorf("%d blocks took %d syncs", w.Blocks(), syncs)
+		}
+	})
+}
+
 // TestLeasedBlocksFail: whatever happens to a lease or its disks, the file is written, and no block is leaked.
 func TestLeasedBlocksFail(t *testing.T) {
 	for name, fault := range map[string]func(*series){
@@ -113,17 +175,20 @@ func TestLeasedBlocksFail(t *testing.T) {
 		"a disk hangs":      func(s *series) { s.w.Disks()[0].Stall(true) },
 		"the reply is lost": func(s *series) { s.w.Lose(wire.MethodShard, 1) },
 	} {
-		t.Run(name, func(t *testing.T) {
-			bubble.Run(t, func(t *testing.T) {
-				s := newSeries(t)
-				fault(s)
-				s.write(2)
-				s.w.Disks()[0].Fail(nil)
-				s.w.Disks()[0].Stall(false)
-				must(t, s.c.Close())
-				s.check()
+		for _, saves := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", saved ", saves), func(t *testing.T) {
+				bubble.Run(t, func(t *testing.T) {
+					s := newSeries(t)
+					s.saves = saves
+					fault(s)
+					s.write(2)
+					s.w.Disks()[0].Fail(nil)
+					s.w.Disks()[0].Stall(false)
+					must(t, s.c.Close())
+					s.check()
+				})
 			})
-		})
+		}
 	}
 }
 

@@ -21,7 +21,7 @@ type fileContent struct {
 	buf    *erasure.Buffer     // may be nil if fill is 0
 	start  int64               // offset of buf in the file
 	fill   int                 // bytes in buf
-	leased *wire.AddLeasedSpan // the blocks that hold the buffered bytes, during publishLeased
+	leased *wire.AddLeasedSpan // the blocks that hold the buffered bytes, during sendLeased
 
 	holes   []Hole // in order
 	counted bool   // in Client.streams

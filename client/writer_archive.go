@@ -29,6 +29,9 @@ func (w *writer) save(ctx context.Context) error {
 	if err := w.usable(); err != nil {
 		return err
 	}
+	if done, err := w.saveLeased(ctx); done {
+		return err
+	}
 	if err := w.spans.sendTail(); err != nil {
 		return err
 	}

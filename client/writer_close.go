@@ -92,7 +92,7 @@ func (w *writer) chooseUpload() (uploadPath, erasure.Layout) {
 	l, err := erasure.Plan(size, s.class(size).Parity, s.cell())
 	switch {
 	case err != nil: // sendSpan reports it
-	case w.c.writeBehind != nil: // it leases no blocks, since a deferred link could not fall back
+	case w.c.writeBehind != nil: // it uses no leased blocks, since a deferred link could not fall back
 		if w.mayDeferUpload() {
 			return uploadDeferred, l
 		}

@@ -21,8 +21,9 @@ func (p *preparation) chooseSlots(v *wire.LeaseBlocks) *wire.Choice {
 		c.Blacklist = append(c.Blacklist, eggs.DiskID(d))
 	}
 	choice := &wire.Choice{}
+	var shared sharedDisks // concurrent writers get consecutive slots
 	for range v.Count {
-		disks, err := p.blocks.Choose(c)
+		disks, err := shared.choose(p.blocks, c)
 		if err != nil {
 			return &wire.Choice{Error: wire.ErrorOf(err)}
 		}

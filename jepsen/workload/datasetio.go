@@ -88,6 +88,9 @@ func (q *request) writeIn(root *os.Root) error {
 			break
 		}
 	}
+	if err == nil && q.Sync {
+		err = f.Sync()
+	}
 	return errors.Join(err, f.Close())
 }
 

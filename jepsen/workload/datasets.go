@@ -166,7 +166,8 @@ func (t *team) do(writer int, ev history.Event, q request) bool {
 // create does a write or a rename that results in the file f.
 func (t *team) create(writer int, ev history.Event, f datasetFile, flags int) bool {
 	ev.Size, ev.Sum = int64(f.size), crc64.Checksum(bytesOf(f.content, f.size), table)
-	if !t.do(writer, ev, request{Name: f.content, Size: f.size, Flags: flags}) {
+	synced := !t.behind && f.size%4 == 0 // with write-behind, only the sync that ends a run may report a loss
+	if !t.do(writer, ev, request{Name: f.content, Size: f.size, Flags: flags, Sync: synced}) {
 		return false
 	}
 	t.runMu.Lock()

@@ -31,7 +31,7 @@ type request struct {
 	Name string `json:"name"`
 	Size int    `json:"size"`
 	Dup  bool   `json:"dup"`  // begin: close a duplicate, as a shell does
-	Sync bool   `json:"sync"` // close: fsync(2) before
+	Sync bool   `json:"sync"` // close, write: fsync(2) before the close
 
 	To string `json:"to,omitempty"` // symlink: its target; rename: the new name
 

@@ -65,7 +65,10 @@ func (m *model) upload(dir eggs.InodeID, name string, source version, keep int, 
 		return 0, err
 	}
 	defer w.Abort()
-	if _, err = w.Write(more); err == nil {
+	if _, err = w.Write(more); err == nil && len(more)%3 == 0 { // as fsync(2) does
+		err = w.(client.Saver).Save(m.ctx)
+	}
+	if err == nil {
 		_, err = w.Close(m.ctx)
 	}
 	return w.ID(), err
