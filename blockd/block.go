@@ -85,15 +85,15 @@ func idOf(name string) (eggs.BlockID, bool) {
 }
 
 // openBlock opens a block's file and reads its header and the checksums of
-// pages [first, end) into table.
+// pages [first, end) into table. With ahead it starts to read these pages into the page cache.
 func openBlock(
-	f *disk.Dir, id eggs.BlockID, size uint32, first, end uint32, table []byte,
+	f *disk.Dir, id eggs.BlockID, size uint32, first, end uint32, table []byte, ahead bool,
 ) (*os.File, header, error) {
 	file, err := f.OpenFile(nameOf(id), os.O_RDONLY)
 	if err != nil {
 		return nil, header{}, err
 	}
-	if n := int64(end-first) * pageSize; n >= aheadBytes { // while the header is read and checked
+	if n := int64(end-first) * pageSize; ahead && n >= aheadBytes { // while the header is read and checked
 		disk.Ahead(file, int64(first)*pageSize, n)
 	}
 	h, err := readHeader(f, file, id, size, first, end, table)

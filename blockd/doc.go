@@ -147,7 +147,7 @@
 //	B2  no block is renamed into place or enqueued below its shard's mark, or with a tombstone
 //	B3  a proof of erasure is given after the journal holds it and the block is hidden
 //	B4  nothing is sent that has another id, disk or size than was asked for
-//	B5  memory is bounded: Config.MaxRequests × (transferBytes + table), maxHuge huge pages, and the
+//	B5  memory is bounded: Config.MaxRequests × (transferBytes + table), maxHuge + maxDirectReads huge pages, the
 //	    buffers of Config.MaxConns connections, and one segment.Cache. A disk that rebuilds its index adds 64 MB
 //	    of waiting erasures, or as many as its journal has, and up to 256 MiB if it can't write the index. A disk
 //	    that is too full for a checkpoint adds about 100 bytes for each erasure until one succeeds

@@ -50,12 +50,16 @@ func (c *conn) get(req *wire.GetBlock) error {
 	defer c.end(s)
 	first := req.Offset / pageSize
 	end := (req.Offset + req.Length + pageSize - 1) / pageSize
-	if done, err := c.getRecord(s, cert, first, end); done {
+	direct := s.directBuffer(cert.Block, first, end)
+	if direct != nil {
+		defer readPages.give(direct)
+	}
+	if done, err := c.getRecord(s, cert, first, end, direct); done {
 		return err
 	}
 	sums := table(int(end-first) * crcBytes)
 	defer tables.Put(sums)
-	file, _, err := openBlock(s.diskDir, cert.Block, cert.Size, first, end, *sums)
+	file, _, err := openBlock(s.diskDir, cert.Block, cert.Size, first, end, *sums, direct == nil)
 	if err != nil {
 		return c.fail(s.readError(cert.Block, err), 0)
 	}
@@ -77,12 +81,18 @@ func (c *conn) get(req *wire.GetBlock) error {
 		}
 		size = 0
 	}
+	read := direct != nil && s.readDirect(file, direct[:size], off)
 	c.progress()
 	if err := c.writeHead(*head, size > 0); err != nil {
 		return errHangUp
 	}
 	s.stats.out.Add(uint64(end-first) * pageSize)
-	if size == 0 {
+	if read {
+		if _, err := c.nc.Write(direct[:size]); err != nil {
+			return errHangUp
+		}
+	}
+	if read || size == 0 {
 		return nil
 	}
 	return c.send(s, cert.Block, file, off, int64(size))

@@ -39,7 +39,7 @@ func (s *service) readLabel(id eggs.BlockID, size uint32) (label [16]byte, crc u
 			return b.Label, b.CRC, err
 		}
 	}
-	file, h, err := openBlock(s.diskDir, id, size, 0, 0, nil)
+	file, h, err := openBlock(s.diskDir, id, size, 0, 0, nil, false)
 	if err != nil {
 		return label, 0, err
 	}

@@ -120,7 +120,7 @@ func (s *service) recordCRC(cert auth.BlockCert) (uint32, error) {
 }
 
 func (s *service) fileCRC(cert auth.BlockCert) (uint32, error) {
-	file, h, err := openBlock(s.diskDir, cert.Block, cert.Size, 0, 0, nil)
+	file, h, err := openBlock(s.diskDir, cert.Block, cert.Size, 0, 0, nil, false)
 	if err == nil {
 		file.Close()
 	}

@@ -64,14 +64,18 @@ func (s *service) isElsewhere(id eggs.BlockID, err error) bool {
 }
 
 // getRecord answers a get of pages [first, end) from a segment, with one read and one write. It reports false if the
-// block is not there.
-func (c *conn) getRecord(s *service, cert auth.BlockCert, first, end uint32) (bool, error) {
+// block is not there. direct is the result of directBuffer.
+func (c *conn) getRecord(s *service, cert auth.BlockCert, first, end uint32, direct []byte) (bool, error) {
 	if cert.Size > segment.MaxBlock {
 		return false, nil
 	}
-	buf := transfers.Get().(*[transferBytes]byte)
-	defer transfers.Put(buf)
-	b, err := s.segments.Read(cert.Block, cert.Size, first*pageSize, end*pageSize, buf[:])
+	buf, read := direct, s.segments.ReadDirect
+	if direct == nil {
+		b := transfers.Get().(*[transferBytes]byte)
+		defer transfers.Put(b)
+		buf, read = b[:], s.segments.Read
+	}
+	b, err := read(cert.Block, cert.Size, first*pageSize, end*pageSize, buf)
 	if s.isElsewhere(cert.Block, err) {
 		return false, nil
 	}

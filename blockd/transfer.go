@@ -17,23 +17,25 @@ const (
 	idleHuge = 8
 )
 
-// hugePages are buffers through which large blocks are received. A disk takes a write from such
+// hugePages are buffers through which large blocks pass with direct I/O. A disk transfers such
 // a page in one piece, while small pages are a list of pieces. Without the page cache (see directBytes)
 // that is nearly twice as fast and costs half the CPU time; from small pages nothing is gained
 // over the page cache.
 type hugePages struct {
+	limit, keep int // pages in use, and idle
+
 	mu   sync.Mutex
 	idle [][]byte
 	out  int
 }
 
-var huge hugePages
+var huge = hugePages{limit: maxHuge, keep: idleHuge}
 
 // take returns a huge page, or nil when there are enough in use or the system has none.
 func (h *hugePages) take() []byte {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.out == maxHuge {
+	if h.out == h.limit {
 		return nil
 	}
 	if n := len(h.idle); n > 0 {
@@ -54,7 +56,7 @@ func (h *hugePages) give(p []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.out--
-	if len(h.idle) < idleHuge {
+	if len(h.idle) < h.keep {
 		h.idle = append(h.idle, p)
 		return
 	}

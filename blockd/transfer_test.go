@@ -8,7 +8,7 @@ import (
 // TestHugePages: huge pages are aligned, whole and never shared, and bounded in number:
 // a block for which there is none is received through a small buffer.
 func TestHugePages(t *testing.T) {
-	var h hugePages
+	h := hugePages{limit: maxHuge, keep: idleHuge}
 	var pages [][]byte
 	for i := range maxHuge {
 		p := h.take()

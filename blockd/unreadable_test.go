@@ -32,6 +32,7 @@ func TestUnreadableBlock(t *testing.T) {
 		{"check", "read", unix.EIO, pageSize, false, check},
 		{"its inode", "open", unix.EBADMSG, pageSize, false, check},
 		{"get of a small one", "read", unix.ENODATA, pageSize, false, get},
+		{"a direct read of a record", "read", unix.EIO, minDirectRead, false, get},
 		{"the middle of a large one", "send", unix.EIO, large, false, get},
 		{"the middle of a large one, over TLS", "send", unix.EIO, large, true, get},
 	} {

@@ -32,6 +32,11 @@ func (s *Store) Read(id eggs.BlockID, size, from, to uint32, buf []byte) (Block,
 	return s.read(id, size, from, to, buf, s.readCached)
 }
 
+// ReadDirect is Read without filling the page cache, if the file system allows that. buf is page-aligned.
+func (s *Store) ReadDirect(id eggs.BlockID, size, from, to uint32, buf []byte) (Block, error) {
+	return s.read(id, size, from, to, buf, s.readDirect)
+}
+
 // ReadFresh is Read for a whole block, from the disk and not from the page cache.
 func (s *Store) ReadFresh(id eggs.BlockID, size uint32, buf []byte) (Block, error) {
 	return s.read(id, size, 0, size, buf, s.readFresh)
@@ -148,6 +153,21 @@ func (s *Store) readFresh(g *segment, b []byte, off int64) error {
 	}
 	defer file.Close()
 	s.dir.UncacheRange(file, off, int64(len(b)))
+	return s.readFileDirect(file, b, off)
+}
+
+// readDirect is called without mu.
+func (s *Store) readDirect(g *segment, b []byte, off int64) error {
+	file, err := s.dir.OpenFile(g.name(), os.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return s.readFileDirect(file, b, off)
+}
+
+// readFileDirect uses the page cache only if the file system refuses direct I/O.
+func (s *Store) readFileDirect(file *os.File, b []byte, off int64) (err error) {
 	if s.dir.Direct(file, true) {
 		if _, err = s.dir.ReadAt(file, b, off); !errors.Is(err, unix.EINVAL) {
 			return err
