@@ -66,6 +66,10 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	return reader{r}, nil
 }
 
+// Anticipate announces that Open will probably follow for a finished file. If the client's recent files had up to 4 MiB
+// and were read to their ends, it starts to fetch this one, and returns a function to call if Open does not follow.
+func (c *Client) Anticipate(id eggs.InodeID) (unread func()) { return c.reads.Anticipate(id) }
+
 // View is the result of a zero-copy read. It must be released after use.
 type View struct {
 	Slices [][]byte // in file order

@@ -223,6 +223,43 @@ func TestPrefetchInOrder(t *testing.T) {
 	})
 }
 
+// TestAnticipate: while files are read whole, an announced file is fetched at once, and only once. One that is not read
+// ends that, and frees its memory.
+func TestAnticipate(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c, data := w.ClientWith(client.Options{Lease: true}), content(512<<10) // four data blocks
+		var ids []eggs.InodeID
+		for i := range 5 {
+			ids = append(ids, put(t, c, eggs.Root, fmt.Sprint(i), data))
+		}
+		budget := client.Budget(c)
+		var unread func()
+		wantGets := func(want int, step string, i int) {
+			t.Helper()
+			before := totalGets(w)
+			if step == "read" {
+				wantContent(t, c, ids[i], data)
+			} else {
+				unread = c.Anticipate(ids[i])
+			}
+			if finishBackground(); totalGets(w)-before != want {
+				t.Fatalf("%s of file %d took %d block reads, want %d", step, i, totalGets(w)-before, want)
+			}
+		}
+		wantGets(0, "open", 0)
+		wantGets(4, "read", 0)
+		wantGets(4, "read", 1)
+		wantGets(4, "open", 2)
+		wantGets(0, "read", 2)
+		wantGets(4, "open", 3)
+		unread()
+		if wantGets(0, "open", 4); client.Budget(c) != budget {
+			t.Error("a file that was not read is kept")
+		}
+	})
+}
+
 // TestFailedPrefetch: a file whose prefetch has failed is read as if there had been none.
 func TestFailedPrefetch(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {

@@ -28,6 +28,13 @@ func newTraced(b vfs.Backend, log *slog.Logger) traced {
 
 func (t traced) SharesSpans() bool { return t.Sharer != nil && t.Sharer.SharesSpans() }
 
+func (t traced) Anticipate(id eggs.InodeID) (unread func()) {
+	if a, ok := t.Backend.(vfs.Anticipator); ok {
+		return a.Anticipate(id)
+	}
+	return nil
+}
+
 func (t traced) ReadDirFiles(
 	ctx context.Context, dir eggs.InodeID, after uint64, limit int,
 ) (list []client.Entry, owner eggs.InodeID, end bool, err error) {

@@ -211,6 +211,20 @@ func (c *Client) prefetch(id eggs.InodeID) bool {
 	return true
 }
 
+// Anticipate starts to fetch a file that a program has opened and not read yet, if files are being read whole. Unless
+// the result is nil, the caller calls it if the program closes the file without a read.
+func (c *Client) Anticipate(id eggs.InodeID) (unread func()) {
+	if c.spans == nil || c.wholeReads.Load() < wholeAfter || !c.prefetch(id) {
+		return nil
+	}
+	return func() {
+		c.wholeReads.Store(0)
+		if p := c.takePrefetched(id); p != nil {
+			p.r.Close()
+		}
+	}
+}
+
 func (c *Client) takePrefetched(id eggs.InodeID) *prefetched {
 	c.mu.Lock()
 	defer c.mu.Unlock()

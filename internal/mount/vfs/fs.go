@@ -104,10 +104,11 @@ type FS struct {
 	log    *slog.Logger
 
 	// The optional interfaces of client and procs, or nil.
-	sharing  Sharer
-	linker   client.Linker
-	flusher  Flusher
-	mappings MappingLister
+	sharing     Sharer
+	linker      client.Linker
+	flusher     Flusher
+	anticipator Anticipator
+	mappings    MappingLister
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -150,6 +151,7 @@ func (fs *FS) setBackend(b Backend) {
 	fs.sharing, _ = b.(Sharer)
 	fs.linker, _ = b.(client.Linker)
 	fs.flusher, _ = b.(Flusher)
+	fs.anticipator, _ = b.(Anticipator)
 }
 
 func (fs *FS) setProcesses(p Processes) {

@@ -146,6 +146,47 @@ func TestListedAttributesExpire(t *testing.T) {
 	})
 }
 
+// anticipating counts the files that were announced to it, and not read.
+type anticipating struct {
+	Backend
+	announced, unread int
+}
+
+func (a *anticipating) Anticipate(eggs.InodeID) func() {
+	a.announced++
+	return func() { a.unread++ }
+}
+
+// TestAnticipateOnlyUncachedFiles: a file whose pages the kernel may have is not fetched at open(2), since no READ may
+// follow.
+func TestAnticipateOnlyUncachedFiles(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		a := &anticipating{Backend: m.backend}
+		m.setBackend(a)
+		node := m.appendLine("f", "text")
+		want := func(when string, announced, unread int) {
+			m.t.Helper()
+			if a.announced != announced || a.unread != unread {
+				m.t.Errorf("%s: %d files announced, %d unread", when, a.announced, a.unread)
+			}
+		}
+		m.open("f", 0).Release()
+		want("after it was written", 0, 0)
+		m.Forget(node, 100)
+		h := m.open("f", 0)
+		_, view, err := h.Read(make([]byte, 4), 0)
+		m.ok(err)
+		view.Release()
+		h.Release()
+		m.open("f", 0).Release()
+		want("after it was forgotten, and opened twice", 1, 0)
+		m.Forget(node, 100)
+		m.open("f", 0).Release()
+		want("after an open without a read", 2, 1)
+	})
+}
+
 // lostWriteBehind is a backend that has lost a change which it had acknowledged.
 type lostWriteBehind struct{ Backend }
 

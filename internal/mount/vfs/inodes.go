@@ -16,6 +16,7 @@ type inodeTable struct {
 	mu           sync.RWMutex
 	byNode       map[eggs.InodeID]*inode
 	lookups      map[eggs.InodeID]uint64       // of each file's node that the kernel has not forgotten
+	opened       map[eggs.InodeID]struct{}     // nodes that have had a handle, and so may have pages
 	assigned     map[eggs.InodeID]eggs.InodeID // by first version: the node of a file, if it is not that id
 	files        map[dentry][]*file            // names.go
 	openNames    map[dentry]*openName          // open_names.go
@@ -43,6 +44,7 @@ func newInodeTable() *inodeTable {
 		pendingOpens: map[pendingKey]*pendingOpen{}, open: map[*file]struct{}{},
 		lookups: map[eggs.InodeID]uint64{}, assigned: map[eggs.InodeID]eggs.InodeID{},
 		lookedUp: map[*file]*time.Timer{}, pendingVias: map[pendingKey]*pendingOpen{},
+		opened: map[eggs.InodeID]struct{}{},
 	}
 }
 
@@ -100,6 +102,9 @@ func (t *inodeTable) record(node eggs.InodeID) *inode {
 func (t *inodeTable) prune(n *inode) {
 	if n.file != nil || n.handles > 0 || t.byNode[n.id] != n {
 		return
+	}
+	if t.lookups[n.id] == 0 {
+		delete(t.opened, n.id)
 	}
 	if t.lookups[n.id] == 0 || n.version == 0 && n.pages.valid() {
 		t.unassign(n)
@@ -250,6 +255,14 @@ func (t *inodeTable) countLookup(f *file) {
 	}
 }
 
+// mayHavePages reports whether a node has been opened since the kernel last forgot it.
+func (t *inodeTable) mayHavePages(node eggs.InodeID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	_, is := t.opened[node]
+	return is
+}
+
 // forget subtracts lookups. After the last one the kernel has neither the node nor its pages.
 func (t *inodeTable) forget(node eggs.InodeID, lookups uint64) {
 	t.mu.Lock()
@@ -259,6 +272,7 @@ func (t *inodeTable) forget(node eggs.InodeID, lookups uint64) {
 		return
 	}
 	delete(t.lookups, node)
+	delete(t.opened, node)
 	if n := t.byNode[node]; n != nil {
 		t.prune(n)
 	}

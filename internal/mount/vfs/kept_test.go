@@ -54,7 +54,7 @@ func TestReaderKeepsVersion(t *testing.T) {
 		for _, h := range []*Handle{first, second, third} {
 			m.Forget(h.node, 100)
 		}
-		if t := m.inodes; len(t.byNode)+len(t.assigned)+len(t.lookups) != 0 {
+		if t := m.inodes; len(t.byNode)+len(t.assigned)+len(t.lookups)+len(t.opened) != 0 {
 			m.t.Errorf("after FORGET there are records: %v, %v, %v", t.byNode, t.assigned, t.lookups)
 		}
 	})

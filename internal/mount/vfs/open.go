@@ -188,7 +188,9 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 	if Mutates(h.flags) {
 		return fs.openToWrite(ctx, by, id)
 	}
-	h.reader = fs.openReader(id)
+	if h.reader = fs.openReader(id); n == nil && !fs.inodes.mayHavePages(node) {
+		h.reader.anticipate()
+	}
 	if h.direct.Store(direct); !direct {
 		h.version = version
 	}

@@ -38,6 +38,7 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.record(node)
+	t.opened[node] = struct{}{}
 	if n.handles++; n.handles == 1 {
 		n.name = &openName{at: at, first: n.file}
 		if old := t.openNames[at]; named && old != nil && !old.isOther(n.file) {

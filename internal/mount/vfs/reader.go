@@ -15,8 +15,9 @@ type lazyReader struct {
 	id   eggs.InodeID
 	copy *filecache.File // the file in Config.Cache; may be nil
 
-	mu ioMutex
-	r  Reader
+	mu     ioMutex
+	r      Reader
+	unread func() // see anticipate; may be nil
 }
 
 // openReader returns a reader that uses the cache, if the mount has one.
@@ -26,6 +27,19 @@ func (fs *FS) openReader(id eggs.InodeID) *lazyReader {
 		r.copy = fs.config.Cache.Open(filecache.Key(id))
 	}
 	return r
+}
+
+// Anticipator is a Backend that can fetch a file before its first read.
+type Anticipator interface {
+	Anticipate(id eggs.InodeID) (unread func())
+}
+
+// anticipate lets the client fetch the file while the kernel completes open(2) and allocates pages for the first read.
+// It is called before the handle is in use, and only if the kernel has none of the file's pages.
+func (l *lazyReader) anticipate() {
+	if a := l.fs.anticipator; a != nil && l.copy == nil {
+		l.unread = a.Anticipate(l.id)
+	}
 }
 
 func (l *lazyReader) open() (Reader, error) {
@@ -38,7 +52,7 @@ func (l *lazyReader) open() (Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.r = r.(Reader)
+	l.r, l.unread = r.(Reader), nil
 	if p, ok := r.(prefetcher); ok {
 		if at, named := l.fs.names.get(l.id); named {
 			p.OpenedAs(at.dir, at.name)
@@ -115,6 +129,10 @@ func (l *lazyReader) Close() error {
 	if l.r != nil {
 		l.r.Close()
 		l.r = nil
+	}
+	if l.unread != nil {
+		l.unread()
+		l.unread = nil
 	}
 	return nil
 }
