@@ -22,6 +22,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/fuse"
 	"eggsfs/internal/display"
+	"eggsfs/internal/timerslack"
 )
 
 // Exit codes, as the help says them.
@@ -49,6 +50,9 @@ func run(args []string) int {
 	signal.Ignore(syscall.SIGPIPE)
 	if args[0] == watchdogName {
 		return runWatchdog()
+	}
+	if report == nil { // the process in the background inherits the slack, and exec would close its pipe
+		timerslack.Set()
 	}
 	rest, helper, fake := called(args)
 	if fake {

@@ -22,6 +22,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
+	"eggsfs/internal/timerslack"
 )
 
 // The test binary is eggsfuse on a cluster in its own memory, when EGGS_TEST_AS says so.
@@ -171,6 +172,10 @@ func TestBackground(t *testing.T) {
 		pids := daemons(t, dir)
 		if len(pids) != 1 {
 			t.Fatalf("daemons %v", pids)
+		}
+		slack, err := os.ReadFile(fmt.Sprintf("/proc/%d/timerslack_ns", pids[0]))
+		if want := fmt.Sprintln(timerslack.Slack.Nanoseconds()); err != nil || string(slack) != want {
+			t.Errorf("the daemon has timer slack %s, %v; want %s", slack, err, want)
 		}
 		if code, out := eggsfuse(t, "memory", "eggsfuse", dir); code != exitFailure || !strings.Contains(out, "already") {
 			t.Fatalf("a second mount: %d %q", code, out)

@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/timerslack"
 )
 
 var update = flag.Bool("update", false, "rewrite packaging/eggsnode.yaml")
@@ -105,7 +106,7 @@ func TestUnit(t *testing.T) {
 	unit, err := os.ReadFile(unitFile)
 	require.NoError(t, err)
 	for _, want := range []string{
-		fmt.Sprintf("\nTimerSlackNSec=%dus\n", timerSlack.Microseconds()),
+		fmt.Sprintf("\nTimerSlackNSec=%dus\n", timerslack.Slack.Microseconds()),
 		fmt.Sprintf("\nRestartPreventExitStatus=%d %d\n", exitUsage, exitRemoved),
 	} {
 		if !strings.Contains(string(unit), want) {

@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/coredump"
 	"eggsfs/internal/display"
 	"eggsfs/internal/node"
+	"eggsfs/internal/timerslack"
 )
 
 // Exit codes.
@@ -42,7 +43,7 @@ const gcPercent = 300
 func main() {
 	// A node continues when the reader of its log ends, as journald does when it crashes.
 	signal.Ignore(syscall.SIGPIPE)
-	setTimerSlack()
+	timerslack.Set()
 	code := 0
 	cmd := &cobra.Command{
 		Use:           "eggsnode --data DIR [--join ADDR[,ADDR…]]",

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/timerslack"
 )
 
 // asNode is the variable that makes the test binary run as eggsnode.
@@ -99,7 +100,7 @@ func TestTimerSlack(t *testing.T) {
 	defer serve(t, cmd)()
 	got, err := os.ReadFile(fmt.Sprintf("/proc/%d/timerslack_ns", cmd.Process.Pid))
 	require.NoError(t, err)
-	if want := fmt.Sprintln(timerSlack.Nanoseconds()); string(got) != want {
+	if want := fmt.Sprintln(timerslack.Slack.Nanoseconds()); string(got) != want {
 		t.Fatalf("a node has timer slack %s, want %s", got, want)
 	}
 }

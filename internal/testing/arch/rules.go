@@ -81,6 +81,7 @@ var Layers = []Layer{
 		"libraries",
 		[]string{
 			"internal/backoff", "internal/coredump", "internal/display", "internal/metrics/...", "internal/procs",
+			"internal/timerslack",
 			"internal/spill",
 		},
 		[]string{"eggs"},
