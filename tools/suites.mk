@@ -126,7 +126,7 @@ bench-standard: build #- run the benchmarks against their targets; prints a tabl
 bench-large: build #- 100,000 and 1,000,000 files against 10,000: create and stat rates, memory of the servers (15 minutes)
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --million
 
-bench-peers: build #- compare a mount with go-fuse loopback, SeaweedFS and JuiceFS (25 minutes; needs weed, juicefs, redis-server)
+bench-peers: build #- compare a mount with go-fuse loopback, SeaweedFS, JuiceFS and CephFS (35 minutes; needs weed, juicefs, redis-server, Ceph)
 	@tools/needs.sh fusermount3 git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --peers
 

@@ -20,9 +20,15 @@ import (
 type fileSet struct {
 	key, label  string
 	size, count int
+	synced      bool // each file is synced before it is closed; reading is not measured
 }
 
-var fileSets = []fileSet{{"20k", "20 KB", 20_000, 800}, {"110k", "110 KB", 110_000, 800}, {"1m", "1 MiB", 1 << 20, 240}}
+var fileSets = []fileSet{
+	{"20k", "20 KB", 20_000, 800, false},
+	{"110k", "110 KB", 110_000, 800, false},
+	{"fsync", "110 KB with fsync(2)", 110_000, 400, true},
+	{"1m", "1 MiB", 1 << 20, 240, false},
+}
 
 // item is one file of a data set.
 type item struct {
@@ -93,11 +99,13 @@ func (e *env) datasetFiles(ctx context.Context, part string, s system, set fileS
 		if err != nil {
 			return err
 		}
-		put, err := measure(ctx, s, lists, writeItem, func() error { return syncDir(top) })
+		put, err := measure(ctx, s, lists, set.write, func() error { return syncDir(top) })
 		if err != nil {
 			return err
 		}
-		puts = append(puts, put)
+		if puts = append(puts, put); set.synced {
+			return nil
+		}
 		if err := evict(); err != nil {
 			return err
 		}
@@ -121,8 +129,9 @@ func (e *env) datasetFiles(ctx context.Context, part string, s system, set fileS
 	if err != nil {
 		puts, gets = nil, nil
 	}
-	e.row(s, j, "put", puts, err)
-	e.row(s, j, "get", gets, err)
+	if e.row(s, j, "put", puts, err); !set.synced {
+		e.row(s, j, "get", gets, err)
+	}
 }
 
 // items makes a directory for each caller, and returns the files that each is to write there.
@@ -185,12 +194,14 @@ func openFile(path string, flags int) (*os.File, error) {
 	}
 }
 
-func writeItem(s item, _ []byte) error {
+func (set fileSet) write(s item, _ []byte) error {
 	f, err := openFile(s.path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(s.content)
+	if _, err = f.Write(s.content); err == nil && set.synced {
+		err = f.Sync()
+	}
 	return errors.Join(err, f.Close())
 }
 

@@ -47,12 +47,13 @@ func (e *env) hosts() []host {
 		{"plain", "plain folder", "", few, e.plain},
 		{"seaweedfs", "SeaweedFS", "two copies, nothing synced", all, e.seaweed},
 		{"juicefs", "JuiceFS", "one copy, Redis synced each second", all, e.juice},
+		{"cephfs", "CephFS", "three synced replicas, ceph-fuse", all, e.ceph},
 	}
 }
 
 // compares reports whether a part is measured on a system. Unless systems were chosen, dataset includes the peers.
 func (e *env) compares(part, system string) bool {
-	peer := system == "seaweedfs" || system == "juicefs"
+	peer := system == "seaweedfs" || system == "juicefs" || system == "cephfs"
 	return slices.Contains(e.systems, system) || part == "dataset" && peer && !e.chosen
 }
 

@@ -27,12 +27,13 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,list,jobs,dataset,large,slow,failover,
                  and on request s3, whose systems are eggss3, versitygw and seaweeds3
   --systems LIST the file systems that mount, list, jobs, dataset and large compare (BENCH_SYSTEMS):
-                 library,mount,behind,loopback,plain, and seaweedfs,juicefs (by default only for dataset)
-  --peers        the same as --parts mount,list,jobs,dataset,large --systems mount,behind,loopback,seaweedfs,juicefs
+                 library,mount,behind,loopback,plain, and seaweedfs,juicefs,cephfs (by default only for dataset)
+  --peers        the same as --parts mount,list,jobs,dataset,large
+                 --systems mount,behind,loopback,seaweedfs,juicefs,cephfs
   --million      instead: 1,000,000 files (BENCH_FILES) against 10,000
 
-weed, juicefs, redis-server and versitygw are taken from PATH, or from BENCH_WEED, BENCH_JUICEFS, BENCH_REDIS_SERVER
-and BENCH_VERSITYGW. If one is missing, its row says so.
+weed, juicefs, redis-server, versitygw, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH, or from
+variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
 
 Exit codes: 0 measured (targets may be missed), 1 could not run, or interrupted, 2 usage.
 `
@@ -122,7 +123,7 @@ func (e *env) choose(parts, systems string, peers bool) error {
 	e.parts, e.systems = slices.Clone(all), []string{"library", "mount", "behind", "loopback", "plain"}
 	if peers {
 		e.parts = []string{"mount", "list", "jobs", "dataset", "large"}
-		e.systems = []string{"mount", "behind", "loopback", "seaweedfs", "juicefs"}
+		e.systems = []string{"mount", "behind", "loopback", "seaweedfs", "juicefs", "cephfs"}
 	}
 	if parts != "" {
 		e.parts = strings.Split(parts, ",")

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	cephOSDs = 3
+	cephID   = "5e0e9c1a-7b0f-4d2e-9a55-3c1f0b6d8e42" // of the cluster; any UUID serves
+)
+
+// cephConfig has the directory, the monitor's address and the cluster's id as arguments. Everything stays in the
+// directory and on loopback. Each OSD is a sparse file, and holds one of three replicas.
+const cephConfig = `[global]
+fsid = %[3]s
+mon host = [v2:%[2]s]
+public addr = 127.0.0.1
+cluster addr = 127.0.0.1
+ms bind msgr1 = false
+auth cluster required = none
+auth service required = none
+auth client required = none
+keyring = /dev/null
+run dir = %[1]s
+crash dir = %[1]s
+admin socket =
+log to file = false
+mon cluster log to file = false
+mon data = %[1]s/mon
+mon data avail crit = 1
+mds data = %[1]s
+osd data = %[1]s/osd$id
+osd crush chooseleaf type = 0
+osd pool default size = 3
+bluestore block create = true
+bluestore block size = 30G
+`
+
+// cephCluster is the servers of CephFS.
+type cephCluster struct {
+	*group
+	config string // the path of ceph.conf
+}
+
+// ceph starts a monitor, three OSDs and a metadata server. It starts no manager, which serves no file.
+func (e *env) ceph(ctx context.Context) (r *running, err error) {
+	mounter, err := e.program(ctx, "ceph-fuse", "--version")
+	if err != nil {
+		return nil, err
+	}
+	ports, err := freePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	g, err := e.group("cephfs", "CephFS:")
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			g.end()
+		}
+	}()
+	c, addr := cephCluster{g, filepath.Join(g.dir, "ceph.conf")}, fmt.Sprintf("127.0.0.1:%d", ports[0])
+	if err := os.WriteFile(c.config, fmt.Appendf(nil, cephConfig, g.dir, addr, cephID), 0o644); err != nil {
+		return nil, err
+	}
+	if err := c.startServers(ctx, addr); err != nil {
+		return nil, err
+	}
+	return &running{end: g.end, mount: func() (system, func(), error) {
+		return g.mount(mounter, func(dir, _ string) []string { return []string{"--conf", c.config, "-f", dir} })
+	}}, nil
+}
+
+func (c cephCluster) startServers(ctx context.Context, addr string) (err error) {
+	run := func(program string, args ...string) {
+		if err == nil {
+			_, err = c.run(ctx, program, args...)
+		}
+	}
+	start := func(program, id string, args ...string) {
+		if err == nil {
+			err = c.start(addr, program, append(args, "-f", "-i", id)...)
+		}
+	}
+	run("ceph-mon", "--mkfs", "-i", "a", "--public-addr", "v2:"+addr)
+	start("ceph-mon", "a", "--public-addr", "v2:"+addr)
+	for i := range cephOSDs {
+		id, uuid := strconv.Itoa(i), cephID[:len(cephID)-2]+fmt.Sprintf("%02d", i)
+		if err == nil {
+			err = os.Mkdir(filepath.Join(c.dir, "osd"+id), 0o755)
+		}
+		run("ceph", "osd", "new", uuid, id)
+		run("ceph-osd", "--mkfs", "-i", id, "--osd-uuid", uuid)
+		start("ceph-osd", id)
+	}
+	run("ceph", "osd", "pool", "create", "metadata", "16")
+	run("ceph", "osd", "pool", "create", "data", "32")
+	run("ceph", "fs", "new", "bench", "metadata", "data")
+	start("ceph-mds", "a")
+	for end, state := time.Now().Add(2*startLimit), ""; err == nil && !strings.Contains(state, "up:active"); {
+		if time.Now().After(end) {
+			return fmt.Errorf("ceph-mds is not active after %s: %s", 2*startLimit, state)
+		}
+		time.Sleep(time.Second)
+		state, err = c.run(ctx, "ceph", "mds", "stat")
+	}
+	return err
+}
+
+// run runs one of Ceph's programs to its end, and returns its output.
+func (c cephCluster) run(ctx context.Context, program string, args ...string) (string, error) {
+	path, err := findProgram(program)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, path, append([]string{"--conf", c.config}, args...)...).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, last(string(out), 300))
+	}
+	return string(out), nil
+}
+
+// start starts a daemon, and waits until the monitor at addr listens.
+func (c cephCluster) start(addr, program string, args ...string) error {
+	path, err := findProgram(program)
+	if err != nil {
+		return err
+	}
+	return c.serve(addr, path, append([]string{"--conf", c.config}, args...)...)
+}
