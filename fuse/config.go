@@ -62,6 +62,10 @@ type Config struct {
 
 	NoLinks bool // link(2) fails with EPERM
 
+	// CacheDescriptors has close(2) skip the descriptors that a process has kept open during its last files. If the
+	// process has moved a duplicate of the file to one of those numbers, the file is published before its last close.
+	CacheDescriptors bool
+
 	CacheDir  string         // caches files that are read repeatedly; default none
 	CacheSize int64          // bytes of all cached files; default 16 GiB
 	Cluster   eggs.ClusterID // whose files they are: several clusters may share the directory

@@ -114,6 +114,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 			FileMemory: c.FileMemory, TotalMemory: c.TotalMemory, SpillDir: c.SpillDir, SpillMax: c.SpillMax,
 		},
 	}
+	f.procs.CacheDescriptors = c.CacheDescriptors
 	f.requests.active, f.requests.procs = map[*request]struct{}{}, f.procs
 	f.handles.open = map[uint64]handle{}
 	f.releases = make(chan struct{}, maxReleases)

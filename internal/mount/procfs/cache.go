@@ -3,13 +3,14 @@ package procfs
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // maxProcs is the number of processes in a procCache, at two descriptors each. It is rare for more processes than that
 // to write many small files at once.
-const maxProcs = 8
+const maxProcs = 32
 
 // procCache speeds up the inspection of processes that close many files in a row. It keeps their files in /proc/PID
 // open, because opening and closing them costs more than reading them. An open file never refers to a later process
@@ -21,20 +22,18 @@ type procCache struct {
 
 var sharedCache procCache // for all mounts of this process
 
-// CachedAccessOf is a fast path of AccessOf for a process that is inspected repeatedly. ok is false if the process is
-// exiting, is inside execve(2), or cannot be inspected.
-func CachedAccessOf(pid uint32, f File) (a Access, ok bool) { return sharedCache.accessOf(pid, f) }
-
 // procFiles are descriptors of /proc/PID/statm and /proc/PID/fd, or -1.
 type procFiles struct {
 	pid       uint32
 	statm, fd int
+	stable    stableDescriptors
 }
 
-// accessOf implements CachedAccessOf.
-func (c *procCache) accessOf(pid uint32, f File) (a Access, ok bool) {
+// accessOf is a fast path of AccessOf for a process that is inspected repeatedly. With skipStable it relies on
+// stableDescriptors. ok is false if the process is exiting, is inside execve(2), or cannot be inspected.
+func (c *procCache) accessOf(pid uint32, f File, skipStable bool) (a Access, ok bool) {
 	p := c.take(pid)
-	if a, ok = p.accessOf(f); ok {
+	if a, ok = p.accessOf(f, skipStable); ok {
 		c.put(p)
 	} else {
 		p.close()
@@ -48,7 +47,7 @@ func (c *procCache) take(pid uint32) procFiles {
 	defer c.mu.Unlock()
 	i := slices.IndexFunc(c.list, func(p procFiles) bool { return p.pid == pid })
 	if i < 0 {
-		return procFiles{pid, -1, -1}
+		return procFiles{pid: pid, statm: -1, fd: -1}
 	}
 	p := c.list[i]
 	c.list = slices.Delete(c.list, i, i+1)
@@ -65,7 +64,7 @@ func (c *procCache) put(p procFiles) {
 	c.list = append(c.list, p)
 }
 
-func (p *procFiles) accessOf(f File) (a Access, ok bool) {
+func (p *procFiles) accessOf(f File, skipStable bool) (a Access, ok bool) {
 	var err error
 	if p.statm < 0 {
 		if p.statm, err = openStatm(p.pid); err != nil {
@@ -83,7 +82,11 @@ func (p *procFiles) accessOf(f File) (a Access, ok bool) {
 	if err != nil {
 		return NoAccess, false
 	}
-	a, err = accessIn(p.fd, p.pid, f)
+	if !skipStable {
+		a, err = accessIn(p.fd, p.pid, f, nil)
+	} else if now := time.Now(); !p.stable.lacks(p.fd, f, now) {
+		a, err = p.stable.search(p.fd, p.pid, f, now)
+	}
 	return a, err == nil
 }
 

@@ -56,7 +56,7 @@ type CloseInfo struct {
 // The kernel closes close-on-exec descriptors with the process's /proc entry locked. A search that looks at such a
 // process waits for the answer to that very close, and is abandoned. So it may still read c after Inspect has returned.
 func (in *Inspector) Inspect(c Close) CloseInfo {
-	s := search{c, File{in.Major, in.Minor, c.Ino, c.Writes}, c.PID == 0 || in.Blind}
+	s := search{c, File{in.Major, in.Minor, c.Ino, c.Writes}, c.PID == 0 || in.Blind, in.CacheDescriptors}
 	info := s.inspect(in.forks)
 	if d := in.departed.find(c.PID); d != nil { // afterwards, since the thread may exit during the search
 		return d.inspect(s)
@@ -83,6 +83,7 @@ type search struct {
 	Close
 	file  File
 	blind bool // descriptors cannot be inspected
+	cache bool // see Inspector.CacheDescriptors
 }
 
 func (s search) isCloser(pid uint32) bool { return SameProcess(pid, s.PID) }
@@ -96,7 +97,7 @@ func (s search) fast(forks *ForkCounter) (info CloseInfo, ok bool) {
 		slices.ContainsFunc(s.Writers, func(p uint32) bool { return !s.isCloser(p) }) {
 		return CloseInfo{}, false
 	}
-	access, ok := CachedAccessOf(s.PID, s.file)
+	access, ok := sharedCache.accessOf(s.PID, s.file, s.cache && !s.Empty)
 	if access != NoAccess {
 		return CloseInfo{By: ByWriter, Held: Itself}, ok
 	}

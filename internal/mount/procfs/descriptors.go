@@ -18,6 +18,14 @@ type File struct {
 	Writes       bool // the file is open for writing; if false, no descriptor matches
 }
 
+// inodeID identifies an inode of any file system.
+type inodeID struct {
+	major, minor uint32
+	ino          uint64
+}
+
+func (f File) id() inodeID { return inodeID{f.Major, f.Minor, f.Ino} }
+
 var errUnreadable = errors.New("the process cannot be inspected")
 
 // Access describes how a process has a file open for writing.
@@ -38,15 +46,16 @@ func AccessOf(pid uint32, f File) (Access, error) {
 		return NoAccess, procError(err)
 	}
 	defer unix.Close(dir)
-	return accessIn(dir, pid, f)
+	return accessIn(dir, pid, f, nil)
 }
 
 func openDescriptors(pid uint32) (dir int, err error) {
 	return unix.Open(procPath(pid, "/fd"), unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 }
 
-// accessIn implements AccessOf. dir is a descriptor of /proc/PID/fd at offset 0.
-func accessIn(dir int, pid uint32, f File) (Access, error) {
+// accessIn implements AccessOf. dir is a descriptor of /proc/PID/fd at offset 0. Unless visit is nil, it is called for
+// each descriptor up to the first that gives AcrossExec.
+func accessIn(dir int, pid uint32, f File, visit func(name []byte, id inodeID)) (Access, error) {
 	var buf [4096]byte
 	strongest := NoAccess
 	for seen := 0; seen < maxDescriptors; {
@@ -64,7 +73,11 @@ func accessIn(dir int, pid uint32, f File) (Access, error) {
 				continue
 			}
 			seen++
-			if !isInode(dir, name, f) {
+			id, open := inodeOf(dir, name)
+			if open && visit != nil {
+				visit(name, id)
+			}
+			if !open || id != f.id() {
 				continue
 			}
 			if strongest = max(strongest, descriptorAccess(pid, name, f.Writes)); strongest == AcrossExec {
@@ -85,15 +98,15 @@ func procError(err error) error {
 	return errUnreadable
 }
 
-// isInode reports whether a descriptor refers to f. It does not query the descriptor's file system, which may be the
+// inodeOf returns what a descriptor refers to. It does not query the descriptor's file system, which may be the
 // calling mount. It runs for every descriptor on every close, so it takes the NUL-terminated name from getdents64(2)
 // without copying it.
-func isInode(dir int, name []byte, f File) bool {
+func inodeOf(dir int, name []byte) (id inodeID, open bool) {
 	var st unix.Statx_t
 	const flags, mask = unix.AT_STATX_DONT_SYNC | unix.AT_NO_AUTOMOUNT, unix.STATX_INO
 	_, _, e := unix.Syscall6(unix.SYS_STATX, uintptr(dir), uintptr(unsafe.Pointer(&name[0])),
 		flags, mask, uintptr(unsafe.Pointer(&st)), 0)
-	return e == 0 && st.Dev_major == f.Major && st.Dev_minor == f.Minor && st.Ino == f.Ino
+	return inodeID{st.Dev_major, st.Dev_minor, st.Ino}, e == 0
 }
 
 // descriptorAccess returns the access that one descriptor gives, or NoAccess if writes is false.

@@ -68,7 +68,7 @@ func TestProcCache(t *testing.T) {
 	var c procCache
 	check := func(when string, pid int, want Access, wantOK bool) {
 		t.Helper()
-		if got, ok := c.accessOf(uint32(pid), file); got != want || ok != wantOK {
+		if got, ok := c.accessOf(uint32(pid), file, false); got != want || ok != wantOK {
 			t.Errorf("%s: access is %d, %v; want %d, %v", when, got, ok, want, wantOK)
 		}
 	}
