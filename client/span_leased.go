@@ -52,8 +52,8 @@ func (w *writer) saveLeased(ctx context.Context) (done bool, err error) {
 	})
 }
 
-// sendLeased writes the buffer to the blocks of a slot, and calls commit, whose request adds them to the file. The bytes
-// stay in the buffer until that has succeeded. done is false if there is no slot, or if it fails or is refused.
+// sendLeased writes the buffer to the blocks of a slot, and calls commit, whose request adds them to the file. The
+// bytes stay in the buffer until that has succeeded. done is false if there is no slot, or if it fails or is refused.
 func (w *writer) sendLeased(ctx context.Context, l erasure.Layout, commit func() (refused bool, err error)) (
 	done bool, err error,
 ) {

@@ -11,9 +11,9 @@ import (
 )
 
 // Slack is how much later than asked the kernel may wake a sleeping thread. The default of 50 µs costs a seventh of a
-// node's CPU time: Go's runtime has a thread that polls every 20 µs for others that hang in a system call. In a node one
-// always does, because it syncs its log, and in a mount because it reads requests. Half a millisecond is less than one
-// sync.
+// node's CPU time: Go's runtime has a thread that polls every 20 µs for others that hang in a system call. In a node
+// one always does, because it syncs its log, and in a mount because it reads requests. Half a millisecond is less than
+// one sync.
 const Slack = 500 * time.Microsecond
 
 // restartedVariable is in the environment of a process that Set has started again.

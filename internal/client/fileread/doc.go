@@ -26,8 +26,9 @@
 // # Prefetching
 //
 // When a program reads the files of a directory in the order of its listing or of their names, the next eight are
-// fetched in the background (prefetch.go). Only a listing that is in the lease cache is used. While files are being read
-// to their ends, in any order, a mount also has each fetched when it is opened, ahead of its first read (Anticipate).
+// fetched in the background (prefetch.go). Only a listing that is in the lease cache is used. While files are being
+// read to their ends, in any order, a mount also has each fetched when it is opened, ahead of its first read
+// (Anticipate).
 //
 // Errors name their operation "client.…", since callers see them as errors of that package.
 package fileread

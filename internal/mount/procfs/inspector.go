@@ -14,8 +14,8 @@ type Inspector struct {
 	Major, Minor uint32 // the mount's device
 	Blind        bool   // the device is unknown, so descriptors cannot be searched
 
-	// CacheDescriptors makes the close of a small file independent of the number of descriptors that its process has. It
-	// can miss a duplicate: see stableDescriptors.
+	// CacheDescriptors makes the close of a small file independent of the number of descriptors that its process has.
+	// It can miss a duplicate: see stableDescriptors.
 	CacheDescriptors bool
 
 	forks    *ForkCounter

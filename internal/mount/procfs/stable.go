@@ -24,8 +24,8 @@ const (
 // a close need not inspect them.
 //
 // Linux has no exact way to do that: nothing tells of a dup2(2), or how many descriptors an open file has. A duplicate
-// is missed if it takes the number of a stable descriptor. All others change the count of descriptors, or are inspected.
-// Once a process is found with a duplicate, none of its descriptors counts as stable.
+// is missed if it takes the number of a stable descriptor. All others change the count of descriptors, or are
+// inspected. Once a process is found with a duplicate, none of its descriptors counts as stable.
 type stableDescriptors struct {
 	searched   time.Time
 	known      map[int]knownDescriptor // all that the last search has seen
