@@ -3,6 +3,7 @@ package blockio
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -53,7 +54,13 @@ func (c *Client) putAlone(p *blockPut, tried func()) (proof *wire.Proof, err err
 
 // putQueued sends a small block when it is its turn. If a shared request fails for the sake of another put, it goes
 // back into the queue.
-func (c *Client) putQueued(p *blockPut) (*wire.Proof, error) {
+func (c *Client) putQueued(p *blockPut) (_ *wire.Proof, err error) {
+	var busy error // of an earlier request: as in onDisk, a put that gives up reports it
+	defer func() {
+		if err != nil && busy != nil && p.ctx.Err() != nil {
+			err = &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(p.ctx.Err(), busy)}
+		}
+	}()
 	disk := diskOf(p.cert)
 	wrap := func(kind eggs.Kind, err error) error {
 		return &eggs.Error{Op: "client.PutBlock", Kind: kind, Disks: []eggs.DiskID{disk}, Err: err}
@@ -86,8 +93,10 @@ func (c *Client) putQueued(p *blockPut) (*wire.Proof, error) {
 			return proof, nil
 		case kind == eggs.Permission || kind == eggs.Invalid || kind == eggs.Unsupported:
 			p.alone = true
-		case kind != eggs.Canceled || p.ctx.Err() != nil:
+		case !r.canceled || p.ctx.Err() != nil:
 			return nil, r.err
+		case IsBusy(r.err):
+			busy = r.err
 		}
 	}
 }
@@ -116,6 +125,7 @@ func (c *Client) sendJoined(r *putRequest, release func()) {
 		}
 		return err == nil, err
 	})
+	r.canceled = r.ctx.Err() != nil
 	if eggs.KindOf(r.err) == eggs.Unsupported {
 		c.puts.stopJoining(disk)
 	}

@@ -42,8 +42,9 @@ type putRequest struct {
 	done   chan struct{}
 
 	// Set before done is closed, if it has several puts.
-	replies []*wire.BlockReply
-	err     error
+	replies  []*wire.BlockReply
+	err      error
+	canceled bool // by one of its puts; err may have any Kind, and says nothing about the others
 }
 
 // putQueues has the puts of small blocks that wait for a request to their disk.

@@ -25,6 +25,7 @@ type putRig struct {
 	c      *Client
 	refuse func(blocks []uint64) error // the error of a whole request; may be nil
 	stale  uint64                      // a block that is refused by itself
+	dial   time.Duration               // how long a new connection takes
 
 	wg       sync.WaitGroup
 	mu       sync.Mutex
@@ -43,7 +44,14 @@ func runPuts(t *testing.T, protocol uint32, test func(r *putRig)) {
 		r.c = New(Config{
 			RPC: rpc.New(rpc.Config{Router: router, Random: rand.Uint64}), Logger: slog.New(slog.DiscardHandler),
 			TLS: "on", Timeout: time.Minute, Random: rand.Uint64,
-			Dial: func(context.Context, string, string) (net.Conn, error) {
+			Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				if r.dial > 0 {
+					select {
+					case <-time.After(r.dial):
+					case <-ctx.Done():
+						return nil, ctx.Err()
+					}
+				}
 				here, there := net.Pipe()
 				go r.serve(there)
 				return here, nil
@@ -190,6 +198,23 @@ func TestCanceledPut(t *testing.T) {
 	}
 }
 
+// TestPutCanceledWhileConnecting: the other puts of its request are sent again. They used to fail with Unavailable, so
+// that their callers avoided a healthy disk.
+func TestPutCanceledWhileConnecting(t *testing.T) {
+	runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+		r.dial = requestTime
+		all := r.c.Gather(r.Context(), 2)
+		ctx, cancel := context.WithTimeout(all, r.dial/2)
+		defer cancel()
+		r.start(all, 1, 1, 1)
+		r.start(ctx, 2, 2, 1)
+		r.wg.Wait()
+		if r.errs[1] != nil || r.errs[2] == nil {
+			r.Errorf("the errors are %v; want one for block 2 only", r.errs)
+		}
+	})
+}
+
 // TestRefusedJoinedPuts: an error of the disk is that of all blocks. One that may concern a single block is not.
 func TestRefusedJoinedPuts(t *testing.T) {
 	for kind, x := range map[eggs.Kind]struct {
@@ -226,6 +251,26 @@ func TestBusyDiskHoldsUpNoPut(t *testing.T) {
 		for block, err := range r.errs {
 			if !IsBusy(err) {
 				r.Errorf("block %d: %v, want a busy disk", block, err)
+			}
+		}
+	})
+}
+
+// TestPutRemembersBusyDisk: the stall timers of a batch fire one after the other. The first ends the shared request,
+// and the other puts used to forget that the disk was busy when they were sent again.
+func TestPutRemembersBusyDisk(t *testing.T) {
+	runPuts(t, wire.JoinedPutsVersion, func(r *putRig) {
+		r.refuse = func([]uint64) error { return eggs.E("test", eggs.Busy, "") }
+		all := r.c.Gather(r.Context(), 3)
+		for block := range uint64(3) {
+			ctx, cancel := context.WithTimeout(all, time.Second+time.Duration(block)*requestTime/4)
+			defer cancel()
+			r.start(ctx, block+1, block+1, 1)
+		}
+		r.wg.Wait()
+		for block, err := range r.errs {
+			if !IsBusy(err) || eggs.KindOf(err) != eggs.Canceled {
+				r.Errorf("block %d: %v, want a canceled put to a busy disk", block, err)
 			}
 		}
 	})
