@@ -24,12 +24,14 @@ const (
 // a close need not inspect them.
 //
 // Linux has no exact way to do that: nothing tells of a dup2(2), or how many descriptors an open file has. A duplicate
-// is missed if it takes the number of a stable descriptor. All others change the count of descriptors, or are
-// inspected. Once a process is found with a duplicate, none of its descriptors counts as stable.
+// is missed if it takes the number of a stable descriptor, or a high number while a stable one is closed. All others
+// change the count of descriptors, or are inspected. Once a process is found with a duplicate, none of its descriptors
+// counts as stable.
 type stableDescriptors struct {
 	searched   time.Time
 	known      map[int]knownDescriptor // all that the last search has seen
 	stable     int                     // how many of them are
+	inodes     map[inodeID]bool        // of the stable ones
 	probes     [][]byte                // NUL-terminated numbers of the others, and of the lowest unused ones
 	duplicates bool
 }
@@ -42,7 +44,7 @@ type knownDescriptor struct {
 // lacks reports whether f is in no descriptor, provided that the stable ones have not changed. dir is a descriptor of
 // /proc/PID/fd. False means that a search is needed.
 func (s *stableDescriptors) lacks(dir int, f File, now time.Time) bool {
-	if s.stable == 0 || now.Sub(s.searched) > stableFor {
+	if s.stable == 0 || s.inodes[f.id()] || now.Sub(s.searched) > stableFor {
 		return false
 	}
 	count := s.stable
@@ -78,9 +80,11 @@ func (s *stableDescriptors) search(dir int, pid uint32, f File, now time.Time) (
 		return access, err
 	}
 	probe := func(fd int) { s.probes = append(s.probes, append(strconv.AppendInt(nil, int64(fd), 10), 0)) }
+	s.inodes = map[inodeID]bool{}
 	for fd, d := range s.known {
 		if fd >= firstStable && d.searches >= stableAfter {
 			s.stable++
+			s.inodes[d.id] = true
 		} else {
 			probe(fd)
 		}

@@ -114,3 +114,21 @@ func TestStableDescriptorsFindDuplicates(t *testing.T) {
 		})
 	}
 }
+
+// A file that the process has kept open is found when another of its descriptors is closed. Its own stable descriptor
+// used to be skipped, so that closing a duplicate of a log file published it.
+func TestStableDescriptorOfTheFile(t *testing.T) {
+	p := newBusyProcess(t)
+	p.duplicateTo(p.idle[100])
+	kept := p.file
+	p.file.Ino = 0 // other files are closed
+	for range stableAfter {
+		p.search()
+	}
+	if !p.lacks() {
+		t.Fatal("no descriptor has become stable")
+	}
+	if p.file = kept; p.lacks() || p.search() != UntilExec {
+		t.Error("the file is not found")
+	}
+}
