@@ -32,9 +32,12 @@ func (w *writer) publishLeased(ctx context.Context, l erasure.Layout) (replaced 
 }
 
 // saveLeased is publishLeased for Save: one commit constructs the file with its first span. wmu is held.
+//
+// A caller with a deadline gets an upload in the background instead, after which it can try again. A commit that times
+// out fails the writer.
 func (w *writer) saveLeased(ctx context.Context) (done bool, err error) {
 	s, size := &w.content, int64(w.content.fill)
-	if s.start > 0 || s.inline(s.fill) {
+	if _, limited := ctx.Deadline(); limited || s.start > 0 || s.inline(s.fill) {
 		return false, nil
 	}
 	l, err := erasure.Plan(size, s.class(size).Parity, s.cell())

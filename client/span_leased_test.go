@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"testing"
@@ -128,6 +129,25 @@ func TestSaveUsesLeasedBlocks(t *testing.T) {
 			wantContent(t, s.w.Client(), f.ID(), data)
 		})
 	}
+}
+
+// TestSaveAfterDeadline: a Save that has timed out leaves the writer usable, also in a series with leased blocks.
+func TestSaveAfterDeadline(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := newSeries(t)
+		f, err := s.c.Create(bg, eggs.Root, "late", client.CreateOptions{})
+		must(t, err)
+		mustWrite(t, f, content(seriesFileSize+len(s.files)))
+		ctx, cancel := context.WithTimeout(bg, 100*time.Millisecond)
+		defer cancel()
+		s.w.Refuse(wire.MethodShard, 1<<30, eggs.Unavailable)
+		wantKind(t, f.(client.Saver).Save(ctx), eggs.Timeout)
+		s.w.Calm()
+		mustClose(t, f)
+		s.files = append(s.files, f.ID())
+		must(t, s.c.Close())
+		s.check()
+	})
 }
 
 // TestConcurrentClosesShareSyncs: the slots of a lease have the same disks, so the writers of one directory share
