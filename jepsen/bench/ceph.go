@@ -39,6 +39,7 @@ mds data = %[1]s
 osd data = %[1]s/osd$id
 osd crush chooseleaf type = 0
 osd pool default size = 3
+osd pool default min size = 3
 bluestore block create = true
 bluestore block size = 30G
 `
@@ -106,14 +107,26 @@ func (c cephCluster) startServers(ctx context.Context, addr string) (err error) 
 	run("ceph", "osd", "pool", "create", "data", "32")
 	run("ceph", "fs", "new", "bench", "metadata", "data")
 	start("ceph-mds", "a")
-	for end, state := time.Now().Add(2*startLimit), ""; err == nil && !strings.Contains(state, "up:active"); {
-		if time.Now().After(end) {
-			return fmt.Errorf("ceph-mds is not active after %s: %s", 2*startLimit, state)
-		}
-		time.Sleep(time.Second)
-		state, err = c.run(ctx, "ceph", "mds", "stat")
+	if err == nil {
+		err = c.await(ctx, "osd", fmt.Sprintf(": %d up", cephOSDs))
+	}
+	if err == nil {
+		err = c.await(ctx, "mds", "up:active")
 	}
 	return err
+}
+
+// await waits until the state of a kind of daemon contains a text.
+func (c cephCluster) await(ctx context.Context, kind, want string) error {
+	for end := time.Now().Add(startLimit); ; time.Sleep(time.Second) {
+		state, err := c.run(ctx, "ceph", kind, "stat")
+		switch {
+		case err != nil || strings.Contains(state, want):
+			return err
+		case time.Now().After(end):
+			return fmt.Errorf("ceph-%s is not ready after %s: %s", kind, startLimit, state)
+		}
+	}
 }
 
 // run runs one of Ceph's programs to its end, and returns its output.
