@@ -63,7 +63,7 @@ type Config struct {
 	NoLinks bool // link(2) fails with EPERM
 
 	// CacheDescriptors has close(2) skip the descriptors that a process has kept open during its last files. If the
-	// process has moved a duplicate of the file to one of those numbers, the file is published before its last close.
+	// process duplicates the file, and closes or replaces one of those, the file may be published too early.
 	CacheDescriptors bool
 
 	CacheDir  string         // caches files that are read repeatedly; default none

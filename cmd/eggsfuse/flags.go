@@ -117,7 +117,7 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.Var(size(new(int64), 256<<20), "change-max", "ignored: changeable files have no size limit")
 	f.BoolVar(&m.NoLinks, "no-links", false, "make link(2) fail with EPERM")
 	f.BoolVar(&m.CacheDescriptors, "cache-descriptors", false,
-		"close(2) skips a program's long-lived descriptors; a dup2(2) onto one may publish early")
+		"close(2) skips a program's long-lived descriptors; with dup(2) it may publish early")
 	f.StringVar(&m.CacheDir, "cache-dir", "",
 		"local directory for caching files that are read repeatedly (default: none)")
 	f.Var(size(&m.CacheSize, 16<<30), "cache-size", "size limit of the cache")
