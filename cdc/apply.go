@@ -89,10 +89,10 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	}
 	a.expire()
 	if open, ok := r.Op.(*wire.CdcRequest_OpenSession); ok {
-		id := sessions.Open(a.tx, a.now, open.OpenSession.GetClient())
+		id := sessions.Of(r.Confinement.GetVolume()).Open(a.tx, a.now, open.OpenSession.GetClient())
 		return applied{reply: &wire.CdcReply{Session: id}}
 	}
-	answer, state := sessions.Begin(a.tx, r.Session, r.Sequence, r.Lowest, a.now)
+	answer, state := sessions.Of(r.Confinement.GetVolume()).Begin(a.tx, r.Session, r.Sequence, r.Lowest, a.now)
 	switch state {
 	case statestore.SessionAnswered:
 		reply := &wire.CdcReply{}
@@ -138,13 +138,17 @@ func (a *applier) beginTransaction(r *wire.CdcRequest) applied {
 		// Nothing was done, so the same request may be tried again. That is why no answer is kept.
 		return applied{reply: &wire.CdcReply{Error: e}}
 	}
-	if dir := unknownDir(a.tx, r); dir != 0 {
+	if dir := a.unknownDir(r); dir != 0 {
 		reply := refused("cdc.Do", eggs.NotExist, dir, "", "")
 		sessions.Answer(a.tx, r.Session, r.Sequence, encode(reply))
 		return applied{reply: reply}
 	}
 	rec := &wire.CdcTransaction{Request: r, Begun: int64(a.now)}
-	if e := a.reserveParent(r, rec); e != nil {
+	e := a.checkVolumes(r, rec)
+	if e == nil {
+		e = a.reserveParent(r, rec)
+	}
+	if e != nil {
 		reply := &wire.CdcReply{Error: e}
 		if eggs.Kind(e.Kind) != eggs.Busy {
 			sessions.Answer(a.tx, r.Session, r.Sequence, encode(reply))
@@ -227,13 +231,13 @@ func (a *applier) checkLimits() *wire.Error {
 	return nil
 }
 
-// unknownDir returns a directory that the request works in and that certainly does not exist, or 0.
-func unknownDir(r statestore.Reader, req *wire.CdcRequest) uint64 {
+// unknownDir returns a directory that the request works in and that certainly does not exist for it, or 0.
+func (a *applier) unknownDir(req *wire.CdcRequest) uint64 {
 	if req.GetHardUnlink() != nil || req.GetDeleteVersion() != nil || req.GetSetObjectLock() != nil {
 		return 0 // these also work in a removed directory, which only the shard knows
 	}
 	for _, t := range resources(req, 0) {
-		if t.name != "" && !known(r, t.dir) {
+		if t.name != "" && (!known(a.tx, t.dir) || a.hides(req, t.dir)) {
 			return t.dir
 		}
 	}

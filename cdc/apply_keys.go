@@ -33,7 +33,10 @@ func (a *applier) putKey(op *wire.PutKey) *wire.Error {
 		if slices.ContainsFunc(list, func(k *wire.KeyFact) bool { return k.Name == op.Key.Name && k.Revoked == 0 }) {
 			return refusal(verb, eggs.Exist, 0, op.Key.Name, "another key has this name: revoke that first")
 		}
-		if len(list) >= maxKeys {
+		if e := a.checkKeyVolume(op.Key); e != nil {
+			return e
+		}
+		if len(list) >= a.keyLimit() {
 			oldest := slices.MinFunc(list, func(x, y *wire.KeyFact) int { return compareRevoked(x, y) })
 			if oldest.Revoked == 0 {
 				return refusal(verb, eggs.TooLarge, 0, op.Key.Name, "there are too many keys: revoke some")
@@ -42,12 +45,20 @@ func (a *applier) putKey(op *wire.PutKey) *wire.Error {
 			list = slices.DeleteFunc(list, func(k *wire.KeyFact) bool { return k.Id == oldest.Id })
 		}
 		have = &wire.KeyFact{Id: op.Key.Id, Name: op.Key.Name, Role: op.Key.Role, Made: int64(a.now), Signer: signer}
+		have.Volume = op.Key.Volume
 	}
 	store(a.tx, keyKey(have.Id), have)
 	list = insert(list, have)
 	a.m.keys.Store(&list)
 	a.m.publish(a.m.Facts()) // which wakes the waiters for changes
 	return nil
+}
+
+func (a *applier) keyLimit() int {
+	if a.version < wire.VolumesVersion {
+		return maxKeysBeforeVolumes
+	}
+	return maxKeys
 }
 
 // compareRevoked orders keys by when they were revoked; good ones come last.

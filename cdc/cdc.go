@@ -148,14 +148,15 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 		return nil, err
 	}
 	version := c.machine.Facts().GetProtocol()
-	if err := cmp.Or(checkRegistrationVersion(r, version), checkLinkVersion(r, version)); err != nil {
+	err = cmp.Or(checkRegistrationVersion(r, version), checkLinkVersion(r, version), checkVolumesVersion(r, version))
+	if err != nil {
 		return nil, err
 	}
-	if r.Holder != 0 {
+	if r = c.withVolume(r); r.Holder != 0 {
 		r = e.noteHolder(r)
 		defer e.holders.Delete(requestKey{r.Session, r.Sequence})
 	}
-	t := c.machine.find(requestKey{r.Session, r.Sequence})
+	t := c.findOwn(r)
 	if t == nil {
 		if no, err := c.checkVersionsPolicy(ctx, r); err != nil {
 			return nil, err

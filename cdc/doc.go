@@ -233,6 +233,13 @@
 // The same answer is given when a directory is to be moved or resurrected while an unfinished transaction moves it or
 // may remove it. So each directory has one move at a time, and its last done decides its parent.
 //
+// # Volumes
+//
+// Since version 15 the CDC knows the volume of each directory in the parent map (volumes.go, docs/adr/0051). A
+// transaction begins only if all its directories are in one volume, so a directory's volume never changes. For a
+// confined request the directories of other volumes don't exist. Its steps are confined too, so the shards decide about
+// files and removed directories.
+//
 // # Facts
 //
 // The facts are the nodes, the disks with their flags, the replicas of each group, the cluster's name and its
@@ -266,6 +273,8 @@
 //	07 group(2)                 PutReplicas
 //	08 directory(8)             the parent(8) that an unfinished move gives it
 //	09 key(8)                   KeyFact
+//	0a directory(8)             its volume(8), if it has one and is in the map. This and the next since version 15
+//	0b directory(8)             nothing: it is the root of a volume
 //	10 …                        sessions, see statestore.Sessions
 //
 // An entry of the log is a CdcEntry: the requests that came while the last one was committed, and preallocated inodes

@@ -27,6 +27,7 @@ func (s *steps) addLink(op *wire.AddLink) (*wire.CdcReply, bool) {
 func (s *steps) withStub(home uint64, begin *wire.MakeStub, dir uint64, name func(*wire.Stub) *wire.Verb) (
 	*wire.CdcReply, bool,
 ) {
+	begin.Volume = s.t.rec.Volume
 	made, no, ok := s.do(stageFirst, home, &wire.Verb{Verb: &wire.Verb_MakeStub{MakeStub: begin}})
 	if !ok || no != nil {
 		return &wire.CdcReply{Error: no}, ok

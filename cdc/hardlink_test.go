@@ -236,7 +236,7 @@ func TestHardLinkValidation(t *testing.T) {
 func TestRealignSkipsAnchors(t *testing.T) {
 	state := newMemory()
 	dir := uint64(eggs.MakeInodeID(eggs.KindDirectory, 500))
-	Realign(state, map[uint64]uint64{dir: root, uint64(eggs.MakeAnchorID(900)): 0}, 1)
+	Realign(state, map[uint64]uint64{dir: root, uint64(eggs.MakeAnchorID(900)): 0}, nil, 1)
 	if s := loadState(state); s.NextDirectory != 501 || s.Directories != 1 {
 		t.Errorf("the state is %v", s)
 	}

@@ -8,7 +8,7 @@ func (e *engine) noteHolder(r *wire.CdcRequest) *wire.CdcRequest {
 	e.holders.Store(requestKey{r.Session, r.Sequence}, r.Holder)
 	return &wire.CdcRequest{
 		Session: r.Session, Sequence: r.Sequence, Lowest: r.Lowest, Op: r.Op, IfVersion: r.IfVersion,
-		Client: r.Client, Registrations: r.Registrations,
+		Client: r.Client, Registrations: r.Registrations, Confinement: r.Confinement,
 	}
 }
 

@@ -19,6 +19,8 @@ const (
 	prefixGroup       = 0x07
 	prefixMoving      = 0x08
 	prefixKey         = 0x09
+	prefixVolumeOf    = 0x0a
+	prefixVolume      = 0x0b
 	prefixSession     = 0x10
 )
 
@@ -35,6 +37,8 @@ func key8(prefix byte, n uint64) []byte {
 func keyTransaction(id uint64) []byte { return key8(prefixTransaction, id) }
 func keyParent(dir uint64) []byte     { return key8(prefixParent, dir) }
 func keyMoving(dir uint64) []byte     { return key8(prefixMoving, dir) }
+func keyVolumeOf(dir uint64) []byte   { return key8(prefixVolumeOf, dir) }
+func keyVolume(id uint64) []byte      { return key8(prefixVolume, id) }
 func keyNode(id uint64) []byte        { return key8(prefixNode, id) }
 func keyDisk(id uint64) []byte        { return key8(prefixDisk, id) }
 func keyKey(id uint64) []byte         { return key8(prefixKey, id) }

@@ -32,8 +32,9 @@ const (
 	maxVoters = 9
 	// maxFactText bytes of an address or a failure domain: facts are in memory everywhere.
 	maxFactText = 255
-	// maxKeys restricted keys: some 100 bytes each, in memory everywhere.
-	maxKeys = 1000
+	// maxKeys restricted keys: some 100 bytes each, in memory everywhere. That is two for each of wire.MaxVolumes.
+	maxKeys              = 10_000
+	maxKeysBeforeVolumes = 1000
 	// maxAbove directories are visited on the way from a directory's future parent to the root. Each takes some
 	// microseconds, in apply, while the log's next entries wait.
 	maxAbove = 1 << 16

@@ -9,7 +9,7 @@ import (
 
 // linkFile gives a complete file a name in a directory of another shard. See "link" in doc.go.
 func (s *steps) linkFile(op *wire.LinkFile) (*wire.CdcReply, bool) {
-	begin := &wire.BeginLink{File: op.File, Size: op.Size}
+	begin := &wire.BeginLink{File: op.File, Size: op.Size, Volume: s.t.rec.Volume}
 	_, no, ok := s.do(stageFirst, op.File, &wire.Verb{Verb: &wire.Verb_BeginLink{BeginLink: begin}})
 	if !ok || no != nil {
 		return &wire.CdcReply{Error: no}, ok

@@ -30,7 +30,11 @@ func (s *steps) mkdir(op *wire.Mkdir) (*wire.CdcReply, bool) {
 }
 
 func (s *steps) createInode(id uint64, op *wire.Mkdir) (no *wire.Error, ok bool) {
-	made, no, ok := s.mustResult(stageFirst, id, createDirectory(id, op))
+	do := s.mustResult
+	if op.NewVolume != nil { // the shard checks its policies
+		do = s.do
+	}
+	made, no, ok := do(stageFirst, id, createDirectory(id, op))
 	s.delegated = made.GetRegistered().GetDelegated()
 	return no, ok
 }
@@ -38,6 +42,7 @@ func (s *steps) createInode(id uint64, op *wire.Mkdir) (no *wire.Error, ok bool)
 func createDirectory(id uint64, op *wire.Mkdir) *wire.Verb {
 	return &wire.Verb{Verb: &wire.Verb_CreateDirectory{CreateDirectory: &wire.CreateDirectory{
 		Id: id, Owner: op.Dir, Mode: op.Mode, Uid: op.Uid, Gid: op.Gid, Delegate: op.Delegate,
+		Volume: volumeOfNew(id, op), Policies: op.NewVolume,
 	}}}
 }
 

@@ -20,7 +20,7 @@ func (s *steps) mkdirInOneStep(op *wire.Mkdir) (*wire.CdcReply, bool) {
 func (s *steps) rmdirInOneStep(op *wire.Rmdir) (*wire.CdcReply, bool) {
 	_, no, ok := s.doAll(stageFirst, op.Dir,
 		lockEdge(op.Dir, op.Name, op.Target),
-		removeOwner(&wire.EdgeSeen{Target: op.Target}, op.Plain), // without a time: that of the locked edge
+		removeOwner(&wire.EdgeSeen{Target: op.Target}, op), // without a time: that of the locked edge
 		unlockEdge(op.Dir, op.Name, op.Target, true))
 	if !ok || no != nil {
 		return &wire.CdcReply{Error: no}, ok

@@ -38,7 +38,7 @@ func (m *namespace) verbs(r *wire.ShardRequest) (results []*wire.Result, no *wir
 			}
 		}
 		if o := v.GetRemoveOwner(); o != nil && o.Time == 0 {
-			v = removeOwner(locked, o.Plain)
+			v = removeOwner(locked, &wire.Rmdir{Plain: o.Plain})
 		}
 		result, no := m.verb(&wire.ShardRequest{Shard: r.Shard, Verbs: []*wire.Verb{v}}, r.Fence.Transaction)
 		if no != nil {

@@ -15,22 +15,22 @@ func (a *applier) reserveParent(r *wire.CdcRequest, rec *wire.CdcTransaction) *w
 	switch op := r.Op.(type) {
 	case *wire.CdcRequest_Mkdir:
 		a.claim(a.preallocated, rec)
-		a.setParent(rec.Id, op.Mkdir.Dir)
+		a.setParent(rec.Id, op.Mkdir.Dir, volumeOfNew(rec.Id, op.Mkdir))
 	case *wire.CdcRequest_RenameDirectory:
-		return a.reserveMoved(op.RenameDirectory)
+		return a.reserveMoved(op.RenameDirectory, a.hides(r, op.RenameDirectory.Target))
 	case *wire.CdcRequest_ResurrectDirectory:
-		return a.reserveResurrected(op.ResurrectDirectory)
+		return a.reserveResurrected(op.ResurrectDirectory, rec)
 	}
 	return nil
 }
 
 // reserveMoved writes the parent that a directory will have beside the one that it has.
-func (a *applier) reserveMoved(op *wire.RenameDirectory) *wire.Error {
+func (a *applier) reserveMoved(op *wire.RenameDirectory, hidden bool) *wire.Error {
 	const verb = "cdc.RenameDirectory"
 	parent, there := parentOf(a.tx, op.Target)
 	_, moving := a.tx.Get(keyMoving(op.Target))
 	switch {
-	case !there: // something else may have its name by now
+	case !there || hidden: // something else may have its name by now
 		return refusal(verb, eggs.Conflict, op.Target, "", "the directory is gone")
 	case moving:
 		return refusal(verb, eggs.Busy, op.Target, "", "the directory is being moved")
@@ -47,7 +47,7 @@ func (a *applier) reserveMoved(op *wire.RenameDirectory) *wire.Error {
 }
 
 // reserveResurrected adds a removed directory to the map, as mkdir does with a new one.
-func (a *applier) reserveResurrected(op *wire.ResurrectDirectory) *wire.Error {
+func (a *applier) reserveResurrected(op *wire.ResurrectDirectory, rec *wire.CdcTransaction) *wire.Error {
 	const verb = "cdc.ResurrectDirectory"
 	if eggs.InodeID(op.Target).Number() >= a.state.NextDirectory || a.m.isUnclaimed(op.Target) {
 		return refusal(verb, eggs.NotExist, op.Target, "", "")
@@ -57,13 +57,15 @@ func (a *applier) reserveResurrected(op *wire.ResurrectDirectory) *wire.Error {
 	switch {
 	case moving || there && a.m.mayRemove(op.Target, parent):
 		return refusal(verb, eggs.Busy, op.Target, "", "another transaction works on the directory")
+	case there && a.hides(rec.Request, op.Target):
+		return refusal(verb, eggs.NotExist, op.Target, "", "")
 	case there:
 		return refusal(verb, eggs.Conflict, op.Target, "", "the directory is not removed")
 	}
 	if e := a.loop(verb, op.Dir, op.Target); e != nil {
 		return e
 	}
-	a.setParent(op.Target, op.Dir)
+	a.setParent(op.Target, op.Dir, rec.Volume)
 	return nil
 }
 
@@ -140,13 +142,15 @@ func (a *applier) loop(verb string, dir, target uint64) *wire.Error {
 	return nil
 }
 
-func (a *applier) setParent(dir, parent uint64) {
+func (a *applier) setParent(dir, parent, volume uint64) {
+	setVolume(a.tx, a.state, dir, volume)
 	a.tx.Set(keyParent(dir), encodeNumber(parent))
 	a.state.Directories++
 }
 
 func (a *applier) dropParent(dir uint64) {
 	if _, ok := parentOf(a.tx, dir); ok {
+		a.dropVolume(dir)
 		a.tx.Delete(keyParent(dir))
 		a.state.Directories--
 	}

@@ -54,7 +54,7 @@ func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 	var early []int // of claimed, those that are created now
 	mkdirs := 0
 	for i, r := range entry.Begin {
-		if r.GetMkdir() == nil {
+		if op := r.GetMkdir(); op == nil || op.NewVolume != nil { // the inode of a volume's root may be refused
 			continue
 		}
 		mkdirs++

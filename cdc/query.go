@@ -26,6 +26,8 @@ func (c *CDC) Query(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, err
 		return &wire.CdcAnswer{Stat: c.stat(view)}, nil
 	case *wire.CdcQuery_Check:
 		return &wire.CdcAnswer{Check: &wire.Faults{Faults: Check(view)}}, nil
+	case *wire.CdcQuery_ListVolumes:
+		return &wire.CdcAnswer{Volumes: listVolumes(view)}, nil
 	case *wire.CdcQuery_ListKeys:
 		return &wire.CdcAnswer{Keys: c.machine.Keys()}, nil
 	}

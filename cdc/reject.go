@@ -14,7 +14,7 @@ func (c *CDC) Reject(ctx context.Context, r *wire.CdcRequest, cause error) (*wir
 	if err != nil {
 		return nil, err
 	}
-	if t := c.machine.find(requestKey{r.Session, r.Sequence}); t != nil {
+	if t := c.findOwn(r); t != nil {
 		return t.wait(ctx, e)
 	}
 	view, err := c.group.Read(ctx) // after find, so it has the answer of a transaction that has just ended
@@ -22,7 +22,7 @@ func (c *CDC) Reject(ctx context.Context, r *wire.CdcRequest, cause error) (*wir
 		return nil, err
 	}
 	defer view.Close()
-	answer, ok := sessions.Lookup(view, r.Session, r.Sequence)
+	answer, ok := sessions.Of(r.Confinement.GetVolume()).Lookup(view, r.Session, r.Sequence)
 	if !ok {
 		return nil, cause
 	}

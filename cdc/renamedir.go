@@ -70,7 +70,7 @@ func (s *steps) replaceDirectory(edge *wire.CreateEdge, there uint64) (*wire.Res
 	case no != nil: // such as Conflict: something else has the name now
 		return nil, no, true
 	}
-	_, no, ok = s.do(stageEmpty, there, removeOwner(old.GetEdgeSeen(), false))
+	_, no, ok = s.do(stageEmpty, there, removeOwner(old.GetEdgeSeen(), nil))
 	switch {
 	case !ok:
 		return nil, nil, false

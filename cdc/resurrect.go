@@ -1,13 +1,19 @@
 package cdc
 
-import "eggsfs/wire"
+import (
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
 
 // resurrectDirectory locks the removed directory against the collector, makes its new edge, and sets its owner, which
 // makes it live again. See "resurrect" in doc.go.
 func (s *steps) resurrectDirectory(op *wire.ResurrectDirectory) (*wire.CdcReply, bool) {
 	_, no, ok := s.do(stageFirst, op.Target, &wire.Verb{Verb: &wire.Verb_LockDirectory{
-		LockDirectory: &wire.LockDirectory{Dir: op.Target},
+		LockDirectory: &wire.LockDirectory{Dir: op.Target, Volume: s.t.rec.Volume},
 	}})
+	if eggs.Kind(no.GetKind()) == eggs.NotExist && s.confinement() != nil { // as for a live one of another volume
+		no = refusal("cdc.ResurrectDirectory", eggs.NotExist, op.Target, "", "")
+	}
 	if !ok || no != nil {
 		return &wire.CdcReply{Error: no}, ok
 	}

@@ -20,7 +20,7 @@ func (s *steps) rmdir(op *wire.Rmdir) (*wire.CdcReply, bool) {
 		no := refusal("cdc.Rmdir", eggs.NotDir, op.Dir, op.Name, "")
 		return s.unlock(op.Dir, op.Name, target, no)
 	}
-	_, no, ok = s.do(stageSecond, target, removeOwner(seen, op.Plain))
+	_, no, ok = s.do(stageSecond, target, removeOwner(seen, op))
 	switch {
 	case !ok:
 		return nil, false
@@ -31,10 +31,13 @@ func (s *steps) rmdir(op *wire.Rmdir) (*wire.CdcReply, bool) {
 	return &wire.CdcReply{Error: no, Id: target, Time: s.time}, ok
 }
 
-// removeOwner removes the directory that a locked edge points to. The directory remembers that edge.
-func removeOwner(e *wire.EdgeSeen, plain bool) *wire.Verb {
+// removeOwner removes the directory that a locked edge points to. The directory remembers that edge. op is nil for
+// a rename.
+func removeOwner(e *wire.EdgeSeen, op *wire.Rmdir) *wire.Verb {
 	return &wire.Verb{Verb: &wire.Verb_RemoveOwner{
-		RemoveOwner: &wire.RemoveOwner{Dir: e.GetTarget(), Time: e.GetTime(), Plain: plain},
+		RemoveOwner: &wire.RemoveOwner{
+			Dir: e.GetTarget(), Time: e.GetTime(), Plain: op.GetPlain(), Volume: op.GetVolume(),
+		},
 	}}
 }
 

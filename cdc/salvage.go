@@ -39,10 +39,11 @@ func (c *CDC) Drain(ctx context.Context) error {
 	return nil
 }
 
-// Realign replaces the parent map by the owners that the shards have, and moves the counters past all ids that the
-// shards have seen. A transaction with a used id would get the remembered answers of another one, and have no effect.
+// Realign replaces the parent map by the owners and volumes that the shards have, and moves the counters past all
+// ids that the shards have seen.
+// A transaction with a used id would get the remembered answers of another one, and have no effect.
 // No transaction may be unfinished.
-func Realign(tx statestore.Tx, owners map[uint64]uint64, lastTransaction uint64) {
+func Realign(tx statestore.Tx, owners, volumes map[uint64]uint64, lastTransaction uint64) {
 	var obsolete [][]byte
 	each(tx, prefixMoving, func(k, _ []byte) { obsolete = append(obsolete, slices.Clone(k)) })
 	each(tx, prefixParent, func(k, _ []byte) {
@@ -68,6 +69,23 @@ func Realign(tx statestore.Tx, owners map[uint64]uint64, lastTransaction uint64)
 			tx.Set(keyParent(dir), encodeNumber(owner))
 		}
 	}
+	realignVolumes(tx, state, owners, volumes)
 	state.NextTransaction = max(state.NextTransaction, lastTransaction+1)
 	store(tx, keyState, state)
+}
+
+func realignVolumes(tx statestore.Tx, state *wire.CdcState, owners, volumes map[uint64]uint64) {
+	var old [][]byte
+	for _, prefix := range []byte{prefixVolumeOf, prefixVolume} {
+		each(tx, prefix, func(k, _ []byte) { old = append(old, slices.Clone(k)) })
+	}
+	for _, k := range old {
+		tx.Delete(k)
+	}
+	state.Volumes = 0
+	for dir, volume := range volumes {
+		if owners[dir] != 0 {
+			setVolume(tx, state, dir, volume)
+		}
+	}
 }

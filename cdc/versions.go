@@ -52,8 +52,8 @@ func (c *CDC) checkVersionsPolicy(ctx context.Context, r *wire.CdcRequest) (*wir
 		return nil, nil
 	}
 	var p eggs.Policies
-	var err error
-	if c.policies != nil {
+	err := c.checkInVolume(ctx, r, dir)
+	if err == nil && c.policies != nil {
 		p, err = c.policies(ctx, eggs.InodeID(dir))
 	}
 	switch {

@@ -29,6 +29,7 @@ func (a *apply) anchorEntry(anchor uint64) (dirEntry, *EdgeRecord, error) {
 		return dirEntry{}, nil, err
 	}
 	p := entryOfAnchor(id, d)
+	p.confinement = a.req.Confinement
 	e := a.edge(&p)
 	if e == nil {
 		return p, nil, fail(eggs.NotExist, id, "", "the file has no name left")
@@ -83,7 +84,7 @@ func (a *apply) makeAnchor(file uint64, policies *wire.Policies) (eggs.InodeID, 
 	own := &wire.Policies{}
 	mergePolicies(own, policies, tagsOf(policies))
 	anchor, t := a.nextAnchorID(), int64(a.now)
-	d := &DirectoryRecord{Ctime: t, Mtime: t, Atime: t, Policies: encode(own)}
+	d := &DirectoryRecord{Ctime: t, Mtime: t, Atime: t, Policies: encode(own), Volume: f.Volume}
 	a.dirs.add(anchor, d)
 	p, e := entryOfAnchor(anchor, d), &EdgeRecord{Target: file, Size: f.Size, Time: firstVersionTime}
 	a.putEdge(&p, e, nil)

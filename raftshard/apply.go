@@ -190,9 +190,9 @@ func (a *apply) run() *wire.ShardReply {
 func (a *apply) start() {
 	a.constructed, a.counted, a.riskless, a.choices, a.purged, a.risks = 0, 0, 0, 0, nil, nil
 	a.endedLinks = nil
-	a.dirs.reset(tableDirectory)
-	a.files.reset(tableFile)
-	a.transient.reset(tableTransient)
+	a.dirs.reset(tableDirectory, a.confinedTo())
+	a.files.reset(tableFile, a.confinedTo())
+	a.transient.reset(tableTransient, a.confinedTo())
 	a.due, a.gap = a.m.due, a.m.gap
 	if a.m.cached == nil {
 		v, ok := a.tx.Get([]byte{tableState})
@@ -282,7 +282,7 @@ func (a *apply) known() (*wire.ShardReply, func(*wire.ShardReply)) {
 	case r.Session == 0:
 		return nil, nil // verbs allows OpenSession only
 	}
-	answer, st := sessions.Begin(a.tx, r.Session, r.Sequence, r.Lowest, a.first)
+	answer, st := sessions.Of(a.confinedTo()).Begin(a.tx, r.Session, r.Sequence, r.Lowest, a.first)
 	switch st {
 	case statestore.SessionAnswered:
 		return a.remembered(answer), nil
@@ -360,6 +360,9 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 	}
 	if a.req.Session == 0 {
 		return nil, "Apply", fail(eggs.BadSession, 0, "", "only OpenSession needs none")
+	}
+	if err := a.checkStored(v); err != nil {
+		return nil, "Apply", err
 	}
 	switch x := v.Verb.(type) {
 	case *wire.Verb_LeaseIds:
@@ -442,7 +445,7 @@ func verb[V any](op string, v *V, f func(*V) (*wire.Result, error)) (*wire.Resul
 }
 
 func (a *apply) openSession(v *wire.OpenSession) *wire.Result {
-	id := sessions.Open(a.tx, a.now, v.GetClient())
+	id := sessions.Of(a.confinedTo()).Open(a.tx, a.now, v.GetClient())
 	return &wire.Result{Result: &wire.Result_SessionOpened{
 		SessionOpened: &wire.SessionOpened{Session: id},
 	}}

@@ -33,6 +33,7 @@ type records[T any, R interface {
 	message
 }] struct {
 	table byte
+	only  uint64 // the volume whose records get returns; 0: all
 	slots []slot[T]
 }
 
@@ -42,6 +43,7 @@ type slot[T any] struct {
 	stored bool // there was one before the entry
 	dirty  bool
 	was    indexed // of a directory, before the entry
+	charge charge  // before the entry
 }
 
 // indexed is what the indexes of directories depend on.
@@ -59,10 +61,22 @@ func indexedAs(id eggs.InodeID, d *DirectoryRecord) indexed {
 	}
 }
 
-func (r *records[T, R]) reset(table byte) { r.table, r.slots = table, r.slots[:0] }
+func (r *records[T, R]) reset(table byte, only uint64) {
+	r.table, r.only, r.slots = table, only, r.slots[:0]
+}
 
-// get returns the record of id, or nil. The caller may change it after touch.
-func (r *records[T, R]) get(tx statestore.Reader, id eggs.InodeID) *T { return r.slot(tx, id).rec }
+// get returns the record of id, or nil if there is none for the request. The caller may change it after touch.
+func (r *records[T, R]) get(tx statestore.Reader, id eggs.InodeID) *T {
+	if rec := r.slot(tx, id).rec; r.only == 0 || chargeOf(rec).volume == r.only {
+		return rec
+	}
+	return nil
+}
+
+// getInAnyVolume is get for an id that the request has not chosen, and that may be that of a holder of shared spans.
+func (r *records[T, R]) getInAnyVolume(tx statestore.Reader, id eggs.InodeID) *T {
+	return r.slot(tx, id).rec
+}
 
 // put makes rec the record of id; nil removes it.
 func (r *records[T, R]) put(tx statestore.Reader, id eggs.InodeID, rec *T) {
@@ -93,7 +107,7 @@ func (r *records[T, R]) slot(tx statestore.Reader, id eggs.InodeID) *slot[T] {
 	}
 	s := slot[T]{id: id}
 	if rec, ok := load[T, R](tx, key1(r.table, id)); ok {
-		s.rec, s.stored = rec, true
+		s.rec, s.stored, s.charge = rec, true, chargeOf(rec)
 		if d, ok := any(rec).(*DirectoryRecord); ok {
 			s.was = indexedAs(id, d)
 		}
@@ -119,13 +133,14 @@ func load[T any, R interface {
 	return rec, true
 }
 
-// write stores the changed records and updates their count.
-func (r *records[T, R]) write(tx statestore.Tx, count *uint64) {
+// write stores the changed records and updates their count, and notes what that means for their volumes.
+func (r *records[T, R]) write(tx statestore.Tx, count *uint64, stored *storedChanges) {
 	for i := range r.slots {
 		s := &r.slots[i]
 		if !s.dirty {
 			continue
 		}
+		stored.replace(s.charge, chargeOf(s.rec))
 		switch {
 		case s.rec != nil:
 			tx.Set(key1(r.table, s.id), encode(R(s.rec)))
@@ -145,9 +160,11 @@ func (a *apply) flush() {
 	for i := range a.dirs.slots {
 		a.noteChange(&a.dirs.slots[i])
 	}
-	a.dirs.write(a.tx, &a.state.directories)
-	a.files.write(a.tx, &a.state.files)
-	a.transient.write(a.tx, &a.state.transient)
+	var stored storedChanges
+	a.dirs.write(a.tx, &a.state.directories, &stored)
+	a.files.write(a.tx, &a.state.files, &stored)
+	a.transient.write(a.tx, &a.state.transient, &stored)
+	a.writeStored(stored)
 	for i := range a.dirs.slots {
 		s := &a.dirs.slots[i]
 		if s.id.IsAnchor() { // they are counted separately
@@ -236,6 +253,8 @@ type dirEntry struct {
 	hash uint64
 
 	reported int64 // the directory's times after this change, if write-behind has reported them: see reportedDirTime
+
+	confinement *wire.Confinement // of the request
 }
 
 func (a *apply) nameIn(dir uint64, name string) (dirEntry, error) {
@@ -246,7 +265,7 @@ func (a *apply) nameIn(dir uint64, name string) (dirEntry, error) {
 	if err := eggs.CheckName(name); err != nil {
 		return dirEntry{}, fail(eggs.KindOf(err), id, name, "")
 	}
-	return dirEntry{dir: id, rec: rec, name: name, hash: eggs.NameHash(name)}, nil
+	return dirEntry{dir: id, rec: rec, name: name, hash: eggs.NameHash(name), confinement: a.req.Confinement}, nil
 }
 
 func (p *dirEntry) fail(kind eggs.Kind, text string) error { return fail(kind, p.dir, p.name, text) }

@@ -68,7 +68,8 @@ func (g registrar) existing(id *wire.RegistrationId) (*registration, *eggs.Error
 		return nil, err
 	}
 	r := loadRegistration(g.a.tx, eggs.InodeID(id.Dir), id.Client)
-	if r == nil || r.rec.Number != id.Number {
+	hidden := g.a.confinedTo() != 0 && g.a.dirs.get(g.a.tx, eggs.InodeID(id.Dir)) == nil
+	if r == nil || r.rec.Number != id.Number || hidden {
 		err := eggs.E("", eggs.Evicted, "the client's registration in the directory has ended")
 		err.Inode = eggs.InodeID(id.Dir)
 		return nil, err
@@ -153,14 +154,27 @@ func (g registrar) create(dir eggs.InodeID, client, number uint64, p *wire.Proce
 		return nil, fail(eggs.TooLarge, dir, "", fmt.Sprintf(
 			"the description of the process has %d bytes; the limit is %d", n, maxProcessBytes))
 	}
-	if n := len(registeredDirs(g.a.tx, client)); n >= wire.MaxRegistrations {
+	if n := g.count(client); n >= wire.MaxRegistrations {
 		return nil, fail(eggs.TooLarge, dir, "", fmt.Sprintf(
 			"the client writes or locks in %d directories of this shard; the limit is %d", n, wire.MaxRegistrations))
 	}
 	g.a.tx.Set(key2(tableRegisteredBy, client, dir), nil)
 	g.a.m.noteRegistration()
-	rec := &RegistrationRecord{Number: number, Process: encode(p), Since: int64(g.a.now)}
+	rec := &RegistrationRecord{Number: number, Process: encode(p), Since: int64(g.a.now), Volume: g.a.confinedTo()}
 	return &registration{dir: dir, client: client, rec: rec}, nil
+}
+
+// count returns how many registrations of a client count towards its limit. Those of another volume's keys don't: they
+// could use this client's id to exhaust that.
+func (g registrar) count(client uint64) int {
+	dirs := registeredDirs(g.a.tx, client)
+	if len(dirs) >= wire.MaxRegistrations {
+		dirs = slices.DeleteFunc(dirs, func(dir eggs.InodeID) bool {
+			r := loadRegistration(g.a.tx, dir, client)
+			return r != nil && r.rec.Volume != g.a.confinedTo()
+		})
+	}
+	return len(dirs)
 }
 
 // store writes a registration, unless it has too many names.

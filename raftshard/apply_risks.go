@@ -86,7 +86,7 @@ func (a *apply) flushRisks() {
 	for _, f := range a.risks {
 		f.rec.Counted = 0
 		if f.rec.union() != 0 {
-			f.rec.Counted = a.files.get(a.tx, f.id).GetSize()
+			f.rec.Counted = a.files.getInAnyVolume(a.tx, f.id).GetSize()
 			a.tx.Set(key1(tableRisks, f.id), encode(f.rec))
 		} else if f.stored {
 			a.tx.Delete(key1(tableRisks, f.id))

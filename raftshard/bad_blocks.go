@@ -59,7 +59,7 @@ func (a *query) reportBad(v *wire.ReportBad) error {
 	var here []*wire.BadBlock
 	for _, b := range v.GetBlocks() {
 		id := eggs.InodeID(b.GetFile())
-		if _, ok := a.r.Get(key1(tableFile, id)); ok {
+		if f, ok := load[FileRecord](a.r, key1(tableFile, id)); ok && a.sees(f.Volume) {
 			here = append(here, b)
 		}
 	}

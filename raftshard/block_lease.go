@@ -103,10 +103,13 @@ func (a *apply) doBlockLease(v *wire.Verb) (*wire.Result, string, error) {
 	return verb("EndBlockLease", v.GetEndBlockLease(), a.endBlockLease)
 }
 
-// blockLease returns a stored lease, or nil.
+// blockLease returns a stored lease, or nil. A confined request knows only those of its session.
 func (a *apply) blockLease(id uint64) *blockLease {
 	v, _ := a.tx.Get(key1(tableBlockLease, id))
-	return decodeBlockLease(v)
+	if l := decodeBlockLease(v); l != nil && (a.confinedTo() == 0 || l.session == a.req.Session) {
+		return l
+	}
+	return nil
 }
 
 // checkLeaseBlocks refuses leases that are invalid in any state.
@@ -226,6 +229,7 @@ func (a *apply) endBlockLease(v *wire.EndBlockLease) (*wire.Result, error) {
 		now := int64(a.now)
 		id := a.nextID(eggs.KindFile)
 		r := &TransientRecord{File: &FileRecord{Ctime: now, Mtime: now, Atime: now}, Deadline: now}
+		r.File.Volume = a.confinedTo()
 		a.appendSpan(id, r, s)
 		r.State = uint32(wire.SpanState_CONDEMNED)
 		a.transient.add(id, r)

@@ -34,10 +34,16 @@ func (a *apply) createDirectory(v *wire.CreateDirectory) (*wire.Result, error) {
 		return nil, fail(eggs.Exist, id, "", "")
 	}
 	t := int64(a.now)
-	a.dirs.put(a.tx, id, &DirectoryRecord{
+	d := &DirectoryRecord{
 		Owner: v.Owner, Mode: v.Mode & 0o7777, Uid: v.Uid, Gid: v.Gid,
-		Ctime: t, Mtime: t, Atime: t,
-	})
+		Ctime: t, Mtime: t, Atime: t, Volume: v.Volume,
+	}
+	if isVolumeRoot(id, d) {
+		if err := initVolume(id, d, v.Policies); err != nil {
+			return nil, err
+		}
+	}
+	a.dirs.put(a.tx, id, d)
 	return registrar{a}.delegateNew(id, v.Delegate), nil
 }
 
@@ -67,6 +73,9 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 	}
 	if id == eggs.Root {
 		return nil, fail(eggs.Invalid, id, "", "the root cannot be removed")
+	}
+	if isVolumeRoot(id, d) && !v.Volume {
+		return nil, fail(eggs.Permission, id, "", "the directory is the root of a volume: use 'eggs volume remove'")
 	}
 	if a.hasKeys(tableEdge, id) {
 		return nil, fail(eggs.NotEmpty, id, "", "")
@@ -118,6 +127,12 @@ func (a *apply) lockDirectory(v *wire.LockDirectory) (*wire.Result, error) {
 	id, d, err := a.removedDir(v.Dir)
 	if err != nil {
 		return nil, err
+	}
+	switch {
+	case isVolumeRoot(id, d):
+		return nil, fail(eggs.CrossDir, id, "", "a removed volume cannot be restored")
+	case d.Volume != v.Volume:
+		return nil, fail(eggs.CrossDir, id, "", "a directory cannot be restored in another volume")
 	}
 	d.Locked = a.req.Fence.Transaction
 	a.dirs.touch(a.tx, id)
@@ -187,6 +202,9 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	if v.Clear&^known != 0 {
 		return nil, fail(eggs.Invalid, id, "", "unknown policy tags")
 	}
+	if err := a.checkVolumePolicy(id, d, v); err != nil {
+		return nil, err
+	}
 	check := checkPolicies
 	if id.IsAnchor() {
 		check = checkAnchorPolicies
@@ -202,6 +220,9 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	mergePolicies(own, v.Policies, tagsOf(v.Policies)&known)
 	if q := v.Policies.GetQuota(); q != nil { // it is not inherited, so it is not among the policies
 		d.MaxBytes, d.MaxFiles = q.MaxBytes, q.MaxFiles
+	}
+	if s := v.Policies.GetStored(); s != nil && isVolumeRoot(id, d) {
+		d.MaxStored = s.MaxBytes
 	}
 	d.Policies, d.Left = encode(own), 0
 	d.setCtime(a.now)

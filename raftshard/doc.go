@@ -98,6 +98,18 @@
 // freezes its stub into an ordinary file, which shares the spans of the current version. So the directory retains and
 // restores a removed link like any file. Queries of a past time return the version of that time (query_links.go).
 //
+// # Volumes
+//
+// Since version 15 every inode names its volume, or none (volume.go, docs/adr/0051). A directory gets it from the CDC,
+// and a file from the key that constructs it or else from the directory that links it. It never changes afterwards.
+//
+// For a request with a Confinement the inodes of other volumes don't exist: records.get hides them from apply, and
+// query.sees from queries. Only the holders of shared spans are exempt. The leader recalls and grants no lease on them
+// (confine.go), and the request can use only sessions that its volume has opened.
+//
+// Each shard keeps the exact sum of what each volume stores in it. It does not know a volume's total, so the
+// Confinement says which limits are exceeded.
+//
 // # Names in order
 //
 // Names are kept by their hash, which spreads them and is what listings page by. Whoever needs them in byte order, page

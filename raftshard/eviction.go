@@ -109,12 +109,17 @@ func (s *Shard) logEvictions(req *wire.ShardRequest, reply *wire.ShardReply) {
 }
 
 // evictObstacles evicts those of the obstacles that are overdue, and returns the others.
-func (s *Shard) evictObstacles(ctx context.Context, t *leaseTable, find func(*obstacles)) ([]obstacle, error) {
+func (s *Shard) evictObstacles(ctx context.Context, t *leaseTable, in scope, find func(*obstacles)) (
+	[]obstacle, error,
+) {
 	view := s.group.Local()
 	found := &obstacles{r: view}
 	find(found)
 	var overdue []*registration
 	left := slices.DeleteFunc(found.all, func(o obstacle) bool {
+		if in.excludes(uint64(o.dir)) {
+			return true
+		}
 		condemned := t.liveness.condemn(view, o.registration)
 		if condemned {
 			overdue = append(overdue, o.registration)
@@ -137,7 +142,7 @@ func (s *Shard) clearWay(ctx context.Context, t *leaseTable, req *wire.ShardRequ
 	if !t.liveness.anyOverdue.Load() {
 		return nil
 	}
-	_, err := s.evictObstacles(ctx, t, func(o *obstacles) { o.ofRequest(req) })
+	_, err := s.evictObstacles(ctx, t, s.scopeOf(req.Confinement), func(o *obstacles) { o.ofRequest(req) })
 	return err
 }
 
@@ -146,7 +151,8 @@ func (s *Shard) recallObstacles(ctx context.Context, t *leaseTable, req *wire.Sh
 	if eggs.Kind(reply.GetError().GetKind()) != eggs.Locked {
 		return
 	}
-	left, _ := s.evictObstacles(ctx, t, func(o *obstacles) { // a failed eviction is repeated anyway
+	// A failed eviction is repeated anyway.
+	left, _ := s.evictObstacles(ctx, t, s.scopeOf(req.Confinement), func(o *obstacles) {
 		o.refusedIn = eggs.InodeID(reply.Error.Inode)
 		o.ofRequest(req)
 	})
@@ -166,9 +172,9 @@ func (s *Shard) recall(t *leaseTable, all []obstacle) {
 }
 
 // heartbeat notes that a client is alive, and returns its registrations.
-func (s *Shard) heartbeat(ctx context.Context, client uint64) ([]*wire.RegistrationState, error) {
+func (s *Shard) heartbeat(ctx context.Context, client uint64, in scope) ([]*wire.RegistrationState, error) {
 	t, err := s.leaseTable(ctx)
-	if err != nil {
+	if err != nil || in.registeredByOthers(client) {
 		return nil, err
 	}
 	heard := t.liveness.hear(client)
@@ -197,7 +203,7 @@ func Heartbeat(ctx context.Context, q *wire.Heartbeat, shard func(eggs.ShardID) 
 		a.asked = true
 		if s := shard(eggs.ShardID(id)); s != nil {
 			all.Go(func() { // concurrent reads share their round trips
-				states, err := s.heartbeat(ctx, q.Client)
+				states, err := s.heartbeat(ctx, q.Client, s.scopeOf(q.Confinement))
 				a.states, a.read = states, err == nil
 			})
 		}

@@ -104,7 +104,7 @@ func TestHeartbeatAgainstEviction(t *testing.T) {
 		holdLock(a, b)
 		time.Sleep(40*time.Second + time.Second/2)
 		x.setMajority(false)
-		err := x.s.prepareLockTest(context.Background(), &wire.TestLock{Dir: x.dir, Locks: flock("f", true)})
+		err := x.s.prepareLockTest(context.Background(), &wire.TestLock{Dir: x.dir, Locks: flock("f", true)}, scope{})
 		if eggs.KindOf(err) != eggs.Unavailable {
 			t.Fatal(err)
 		}

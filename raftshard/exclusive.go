@@ -2,6 +2,7 @@ package raftshard
 
 import (
 	"context"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/lease"
@@ -54,7 +55,7 @@ func (s *Shard) beginQuery(ctx context.Context, q *wire.ShardQuery) (*leaseQuery
 	if !s.machine.leased.Load() {
 		return nil, nil
 	}
-	dirs := queriedDirs(q, s.clock())
+	dirs := slices.DeleteFunc(queriedDirs(q, s.clock()), s.scopeOf(q.Confinement).excludes)
 	if len(dirs) == 0 {
 		return nil, nil
 	}
@@ -106,7 +107,7 @@ func (s *Shard) beginUnknown(ctx context.Context, q *wire.ShardQuery, before *le
 	if err != nil {
 		return nil, err
 	}
-	dirs := t.Exclusives(queryHolder(q))
+	dirs := slices.DeleteFunc(t.Exclusives(queryHolder(q)), s.scopeOf(q.Confinement).excludes)
 	if len(dirs) == 0 && t == before {
 		return nil, nil
 	}

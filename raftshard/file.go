@@ -39,7 +39,7 @@ func (a *apply) construct(v *wire.Construct) (*wire.Result, error) {
 	r := &TransientRecord{
 		File: &FileRecord{
 			Mode: v.Mode & 0o7777, Uid: v.Uid, Gid: v.Gid,
-			Mtime: mtime, Atime: atime, Ctime: int64(a.now),
+			Mtime: mtime, Atime: atime, Ctime: int64(a.now), Volume: a.confinedTo(),
 		},
 		Dir: v.Dir, Name: v.Name, MtimeGiven: v.Mtime != 0,
 	}
@@ -111,6 +111,9 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 		return nil, fail(eggs.Conflict, id, "", "the last span is not certified")
 	}
 	res, err := a.linkEdge(v, &EdgeRecord{Target: uint64(id), Size: t.File.Size})
+	if err == nil {
+		err = joinVolume(id, t.File, a.dirs.get(a.tx, eggs.InodeID(v.Dir)).Volume)
+	}
 	if err == nil {
 		if t.File.Ctime = a.ctimeOf(v.Ctime); eggs.InodeID(v.Dir).IsAnchor() {
 			t.File.Anchor = v.Dir
@@ -383,11 +386,7 @@ func (a *apply) setXattr(v *wire.SetXattr) (*wire.Result, error) {
 		copy(all[i+1:], all[i:])
 		all[i] = &Xattr{Name: v.Name, Value: v.Value}
 	}
-	size := 0
-	for _, x := range all {
-		size += len(x.Name) + len(x.Value)
-	}
-	if size > eggs.MaxXattrBytes {
+	if xattrBytes(all) > eggs.MaxXattrBytes {
 		return nil, fail(eggs.TooLarge, id, v.Name, "the attributes of one inode")
 	}
 	*at.xattrs = all

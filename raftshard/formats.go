@@ -39,6 +39,7 @@ import (
 //	'o' dir name                nothing: an entry by name, which ends with a slash if it leads to a directory. Only of
 //	                            names with hashes up to DirectoryRecord.ordered
 //	'u' dir                     nothing: its usage is not yet reported to its parent
+//	'U' volume                  its wire.StoredBytes(8) in this shard, unless they are 0. Since version 15
 //	'D' disk                    its node, or nothing if that is not known. This and the next four since version 7.
 //	                            Since version 10 the digest of the node's failure domain follows, unless that is 0
 //	'A'                         nothing: all spans are classified; or file offset of the next one to classify. Without
@@ -89,6 +90,7 @@ const (
 	tableFence       = 'x'
 	tableSubtree     = 'b'
 	tableUnreported  = 'u'
+	tableStored      = 'U'
 	tableNarrow      = 'n'
 	tableOrder       = 'o'
 	tableDiskNode    = 'D'

@@ -76,6 +76,7 @@ type leaseChange struct {
 	s       *Shard
 	holder  uint64
 	client  uint64
+	scope   scope
 	table   *leaseTable
 	touched []lease.Touch // what it recalls
 	changed []lease.Touch // of that, what it modifies
@@ -87,7 +88,10 @@ type leaseChange struct {
 func (s *Shard) beginChange(t *leaseTable, r *wire.ShardRequest) *leaseChange {
 	holder := r.Holder
 	c := &leaseChange{s: s, holder: holder, client: r.Client, table: t, changed: lease.Touched(r.Verbs)}
-	c.touched = append(slices.Clip(c.changed), claimedDirs(r.Verbs)...)
+	c.scope = s.scopeOf(r.Confinement)
+	outside := func(t lease.Touch) bool { return c.scope.excludes(t.Inode) }
+	c.changed = slices.DeleteFunc(c.changed, outside)
+	c.touched = append(slices.Clip(c.changed), slices.DeleteFunc(claimedDirs(r.Verbs), outside)...)
 	c.Change = t.Change(holder, lease.Inodes(c.touched))
 	c.Answered = r.Answered
 	if holder != 0 {
@@ -148,6 +152,8 @@ func (s *Shard) entryTerm(term uint64) uint64 {
 
 // fillReply adds to a holder's reply the new state of the names and inodes that its change touched.
 func (c *leaseChange) fillReply(reply *wire.ShardReply) {
+	unknown := func(t lease.Touch) bool { return !c.scope.includes(t.Inode) }
+	c.changed = slices.DeleteFunc(slices.Clone(c.changed), unknown)
 	if reply.Lease = c.lease; c.lease == nil || reply.Error != nil || len(c.changed) == 0 {
 		return
 	}
@@ -214,8 +220,8 @@ type granted struct {
 }
 
 // grant leases the directory that a query browses, if it can. It must be called before the state is read.
-func (s *Shard) grant(ctx context.Context, b *wire.Browse) (*granted, error) {
-	if b.GetHolder() == 0 || s.version() < wire.LeaseVersion || !s.holders.Connected(b.Holder) {
+func (s *Shard) grant(ctx context.Context, b *wire.Browse, in scope) (*granted, error) {
+	if b.GetHolder() == 0 || s.version() < wire.LeaseVersion || !s.holders.Connected(b.Holder) || !in.includes(b.Dir) {
 		return nil, nil
 	}
 	t, err := s.leaseTable(ctx)

@@ -48,10 +48,11 @@ func (a *apply) doLink(v *wire.Verb) (*wire.Result, string, error) {
 
 // anchorFile does all steps of the CDC's AnchorFile, for a file in the shard of its directory.
 func (a *apply) anchorFile(v *wire.AnchorFile) (*wire.Result, error) {
-	if _, _, err := a.linkSource(v); err != nil { // before makeStub, whose errors do not name the source
+	p, _, err := a.linkSource(v) // before makeStub, whose errors do not name the source
+	if err != nil {
 		return nil, err
 	}
-	made, err := a.makeStub(&wire.MakeStub{File: v.Target, Policies: v.Policies})
+	made, err := a.makeStub(&wire.MakeStub{File: v.Target, Policies: v.Policies, Volume: p.rec.Volume})
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +70,7 @@ func (a *apply) addLink(v *wire.AddLink) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := a.makeStub(&wire.MakeStub{Anchor: v.Anchor})
+	made, err := a.makeStub(&wire.MakeStub{Anchor: v.Anchor, Volume: p.rec.Volume})
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +102,11 @@ func (a *apply) makeStub(v *wire.MakeStub) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.rec.Volume != v.Volume {
+		return nil, fail(eggs.CrossDir, eggs.InodeID(e.Target), "", "a hard link cannot lead to another volume")
+	}
 	id := a.nextID(eggs.InodeID(e.Target).Kind())
-	a.files.add(id, &FileRecord{Stub: &StubRecord{Anchor: anchor, Pending: true}})
+	a.files.add(id, &FileRecord{Stub: &StubRecord{Anchor: anchor, Pending: true}, Volume: v.Volume})
 	p.rec.Pending++
 	a.stubsChanged(&p, e)
 	return stubResult(&wire.Stub{Id: uint64(id), Anchor: anchor, Size: e.Size}), nil

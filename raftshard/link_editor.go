@@ -45,7 +45,7 @@ func (x LinkEditor) Count(stub, anchor uint64) bool {
 	f := a.files.get(a.tx, id)
 	switch {
 	case f == nil && a.transient.get(a.tx, id) == nil:
-		a.files.put(a.tx, id, &FileRecord{Stub: &StubRecord{Anchor: anchor}})
+		a.files.put(a.tx, id, &FileRecord{Stub: &StubRecord{Anchor: anchor}, Volume: p.rec.Volume})
 		a.state.file = max(a.state.file, id.Number())
 		p.rec.Names++
 	case !f.isStub() || f.Stub.Anchor != anchor:

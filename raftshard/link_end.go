@@ -112,8 +112,8 @@ func (a *apply) uncountFrozen(f *FileRecord) {
 		return
 	}
 	f.Stub.Orphaned = true
-	if anchor := eggs.InodeID(f.Stub.Anchor); a.dirs.get(a.tx, anchor) != nil { // it may have been collected
-		a.dirs.get(a.tx, anchor).Frozen--
+	if anchor := eggs.InodeID(f.Stub.Anchor); a.dirs.getInAnyVolume(a.tx, anchor) != nil { // it may have been collected
+		a.dirs.getInAnyVolume(a.tx, anchor).Frozen--
 		a.dirs.touch(a.tx, anchor)
 	}
 }
@@ -122,7 +122,7 @@ func (a *apply) uncountFrozen(f *FileRecord) {
 func (a *apply) forgetLink(v *wire.ForgetLink) (*wire.Result, error) {
 	key, size := key1(tableEndedLink, v.Stub), v.Size
 	ended, ok := load[EndedLinkRecord](a.tx, key)
-	if !ok {
+	if !ok || a.confinedTo() != 0 && a.dirs.get(a.tx, eggs.InodeID(ended.Dir)) == nil {
 		return nil, nil
 	}
 	if id := eggs.InodeID(v.Stub); id.Shard() == a.m.shard {

@@ -161,6 +161,12 @@ func (p *preparation) cookie(i uint32, file uint64, cookie []byte) {
 	}
 }
 
+// sees reports whether the inodes of a volume exist for the request.
+func (p *preparation) sees(volume uint64) bool {
+	only := p.req.Confinement.GetVolume()
+	return only == 0 || only == volume
+}
+
 // file returns the file that a verb names.
 func (p *preparation) file(id uint64) eggs.InodeID {
 	if id == 0 {
@@ -219,7 +225,7 @@ func (p *preparation) lastSpan(id eggs.InodeID) (*TransientRecord, *span) {
 		return nil, nil
 	}
 	t, ok := load[TransientRecord](p.view.reader(), key1(tableTransient, id))
-	if !ok || t.File.GetSpans() == 0 {
+	if !ok || t.File.GetSpans() == 0 || !p.sees(t.File.Volume) {
 		return nil, nil
 	}
 	s, ok := spanRecord(p.view.reader(), id, t.File.Last)
@@ -323,7 +329,7 @@ func (s *Shard) sessionAnswer(g *lazyView, req *wire.ShardRequest) *wire.ShardRe
 	if req.Session == 0 || req.Fence != nil || s.machine.begun.fresh(req.Session, req.Sequence) {
 		return nil
 	}
-	b, ok := sessions.Lookup(g.reader(), req.Session, req.Sequence)
+	b, ok := sessions.Of(req.Confinement.GetVolume()).Lookup(g.reader(), req.Session, req.Sequence)
 	if !ok {
 		return nil
 	}
@@ -350,7 +356,8 @@ func (s *Shard) prepare(
 	if reply := s.sessionAnswer(&p.view, req); reply != nil {
 		return reply, nil, nil
 	}
-	err := cmp.Or(p.checkFilesPolicy(), p.checkObjectLockVersion(), p.checkSharingVersion(), p.checkLinksVersion())
+	err := cmp.Or(p.checkFilesPolicy(), p.checkObjectLockVersion(), p.checkSharingVersion(), p.checkLinksVersion(),
+		p.checkVolumesVersion())
 	if err != nil {
 		return nil, nil, err
 	}

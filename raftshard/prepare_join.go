@@ -21,12 +21,12 @@ func (p *preparation) checkJoins() error {
 		if j == nil || j.Dir == allowed || linksJoined(p.req.Verbs[i+1:], j) {
 			continue
 		}
-		if checkKeepsNothing(p.view.reader(), j) != nil {
+		if p.checkKeepsNothing(p.view.reader(), j) != nil {
 			view, err := p.fresh() // a new leader may not have applied the policy yet
 			if err != nil {
 				return err
 			}
-			err = checkKeepsNothing(view, j)
+			err = p.checkKeepsNothing(view, j)
 			view.Close()
 			if err != nil {
 				return &eggs.Error{Op: "raftshard.JoinFile", Err: err}
@@ -52,10 +52,10 @@ func linksJoined(rest []*wire.Verb, j *wire.JoinFile) bool {
 }
 
 // checkKeepsNothing fails unless the directory of a JoinFile has a snapshot policy of its own that keeps nothing.
-func checkKeepsNothing(r statestore.Reader, j *wire.JoinFile) error {
+func (p *preparation) checkKeepsNothing(r statestore.Reader, j *wire.JoinFile) error {
 	dir := eggs.InodeID(j.Dir)
 	d, ok := load[DirectoryRecord](r, key1(tableDirectory, dir))
-	if !ok {
+	if !ok || !p.sees(d.Volume) {
 		return fail(eggs.NotExist, dir, "", "")
 	}
 	own, err := policies(dir, d)

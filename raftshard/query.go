@@ -32,6 +32,7 @@ type query struct {
 	s           *Shard
 	r           statestore.Reader
 	now         eggs.Time // the next entry's time is not before
+	volume      uint64    // the only one whose inodes exist for it; 0: all do
 	maybeUnsent bool      // a file that was asked for by its id is not here, not finished, or has just changed
 	answer      *wire.ShardAnswer
 }
@@ -48,7 +49,7 @@ func (s *Shard) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswe
 		return nil, busy(queryOp)
 	}
 	if v := q.GetTestLock(); v != nil {
-		if err := s.prepareLockTest(ctx, v); err != nil {
+		if err := s.prepareLockTest(ctx, v, s.scopeOf(q.Confinement)); err != nil {
 			return nil, err
 		}
 	}
@@ -77,7 +78,7 @@ func (s *Shard) ask(ctx context.Context, q *wire.ShardQuery) (a *query, again bo
 	if reading != nil {
 		defer reading.End()
 	}
-	leased, err := s.grant(ctx, q.GetBrowse())
+	leased, err := s.grant(ctx, q.GetBrowse(), s.scopeOf(q.Confinement))
 	if err != nil {
 		return nil, false, err
 	}
@@ -111,7 +112,7 @@ func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted)
 		return nil, err
 	}
 	defer view.Close()
-	a := &query{s: s, r: view, now: s.clock(), answer: &wire.ShardAnswer{}}
+	a := &query{s: s, r: view, now: s.clock(), volume: q.Confinement.GetVolume(), answer: &wire.ShardAnswer{}}
 	if v, ok := view.Get([]byte{tableState}); ok {
 		var st state
 		st.decode(v)
@@ -161,6 +162,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listFiles(x.ListFiles)
 	case *wire.ShardQuery_ListUsage:
 		return a.listUsage(x.ListUsage)
+	case *wire.ShardQuery_ListStored:
+		return a.listStored()
 	case *wire.ShardQuery_ListNarrow:
 		return a.listNarrow(x.ListNarrow)
 	case *wire.ShardQuery_CountSafety:
@@ -191,7 +194,7 @@ func (a *query) dir(id uint64) (eggs.InodeID, *DirectoryRecord, error) {
 		return d, nil, fail(eggs.NotDir, d, "", "")
 	}
 	rec, ok := load[DirectoryRecord](a.r, key1(tableDirectory, d))
-	if !ok {
+	if !ok || !a.sees(rec.Volume) {
 		return d, nil, fail(eggs.NotExist, d, "", "")
 	}
 	return d, rec, nil
@@ -212,10 +215,12 @@ func (a *query) lookup(v *wire.Lookup) error {
 	dir := eggs.InodeID(v.GetDir())
 	hash := eggs.NameHash(v.GetName())
 	e, ok := load[EdgeRecord](a.r, nameKey(tableEdge, dir, hash, v.GetName()))
-	if !ok {
+	if !ok || a.volume != 0 {
 		if _, _, err := a.dir(v.GetDir()); err != nil {
 			return err
 		}
+	}
+	if !ok {
 		return fail(eggs.NotExist, dir, v.GetName(), "")
 	}
 	entry := entryOf(e, v.Name, hash)
@@ -248,6 +253,9 @@ func (a *query) stat(v *wire.Stat) error {
 		if v.At != 0 && !ids[i].IsDir() {
 			at = attrAt(a.r, ids[i], v.At)
 			attrs[i] = at
+		}
+		if !a.sees(at.GetVolume()) {
+			at = nil
 		}
 		a.noteUnsent(ids[i], at)
 		if at == nil {

@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"cmp"
 	"sort"
 
 	"eggsfs/eggs"
@@ -137,7 +138,7 @@ func fillFile(at *wire.Attr, id eggs.InodeID, f *FileRecord) {
 	at.Id, at.Mode, at.Uid, at.Gid, at.Size = uint64(id), f.Mode, f.Uid, f.Gid, f.Size
 	at.Mtime, at.Atime, at.Ctime = f.Mtime, f.Atime, f.Ctime
 	at.Symlink, at.Xattrs = f.Symlink, xattrMap(f.Xattrs)
-	at.Transient, at.Linking = f.Nameless, f.Linking
+	at.Transient, at.Linking, at.Volume = f.Nameless, f.Linking, f.Volume
 	if s := f.Stub; s.GetSource() != 0 {
 		fileattr.AddFrozen(at, fileattr.Freeze{
 			Source: eggs.InodeID(s.Source), Since: eggs.Time(s.Since), Rewritten: s.Rewritten,
@@ -151,9 +152,10 @@ func dirAttr(id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
 		Mtime: d.Mtime, Atime: d.Atime, Ctime: d.visibleCtime(),
 		Owner: d.Owner, Xattrs: xattrMap(d.Xattrs), Removed: removed(id, d),
 		LastOwner: d.LastOwner, LastTime: d.LastTime, Released: d.Released, Links: 2 + d.Directories,
+		Volume: d.Volume, Stored: d.Stored,
 	}
 	if id.IsAnchor() { // clients of all versions then find the policies that it does not set itself
-		at.LastOwner = uint64(eggs.Root)
+		at.LastOwner = cmp.Or(d.Volume, uint64(eggs.Root))
 	}
 	if u := total(d); u != (usage{}) {
 		at.Usage = u.wire(0)
@@ -169,6 +171,9 @@ func dirAttr(id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
 			at.Policies = &wire.Policies{}
 		}
 		at.Policies.Quota = &wire.QuotaPolicy{MaxBytes: d.MaxBytes, MaxFiles: d.MaxFiles}
+	}
+	if d.MaxStored != 0 && at.Policies != nil { // a volume's root always has policies
+		at.Policies.Stored = &wire.StoredPolicy{MaxBytes: d.MaxStored}
 	}
 	return at
 }

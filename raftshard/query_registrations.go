@@ -10,12 +10,12 @@ import (
 
 // prepareLockTest does for a TestLock what a SetLocks would cause: it evicts overdue holders, and recalls the
 // delegation. A client that waits for a lock sends nothing else.
-func (s *Shard) prepareLockTest(ctx context.Context, v *wire.TestLock) error {
+func (s *Shard) prepareLockTest(ctx context.Context, v *wire.TestLock, in scope) error {
 	t, err := s.leaseTable(ctx)
 	if err != nil {
 		return err
 	}
-	left, err := s.evictObstacles(ctx, t, func(o *obstacles) { o.ofLocks(v.Dir, v.Client, v.Locks) })
+	left, err := s.evictObstacles(ctx, t, in, func(o *obstacles) { o.ofLocks(v.Dir, v.Client, v.Locks) })
 	s.recall(t, left)
 	return err
 }
@@ -53,6 +53,11 @@ func (a *query) listRegistrations(v *wire.ListRegistrations) error {
 	scanRegistrationRange(a.r, lo, hi, func(g *registration) bool {
 		if v.GetClient() != 0 && v.Client != g.client {
 			return true
+		}
+		if a.volume != 0 {
+			if volume, _ := volumeOf(a.r, g.dir); !a.sees(volume) {
+				return true
+			}
 		}
 		if out.End = len(out.Registrations) < limit && size < maxAnswer; !out.End {
 			return false

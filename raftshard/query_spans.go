@@ -12,12 +12,12 @@ const maxNeighbors = 256
 
 // readable returns a linked file or, given its cookie, a transient one, and the size of its certified content.
 func (a *query) readable(id eggs.InodeID, cookie []byte) (f *FileRecord, size uint64, linked bool, err error) {
-	if f, ok := load[FileRecord](a.r, key1(tableFile, id)); ok {
+	if f, ok := load[FileRecord](a.r, key1(tableFile, id)); ok && a.sees(f.Volume) {
 		return f, f.Size, true, nil
 	}
 	t, ok := load[TransientRecord](a.r, key1(tableTransient, id))
 	switch {
-	case !ok:
+	case !ok || !a.sees(t.File.GetVolume()):
 		err = fail(eggs.NotExist, id, "", "")
 	case !a.s.key.CheckCookie(id, cookie):
 		err = fail(eggs.Permission, id, "", "the file is under construction")
@@ -184,7 +184,8 @@ func (a *query) neighbors(id eggs.InodeID, bits uint32) (all []*wire.Spans) {
 	mask, seen := eggs.InodeID(1)<<min(bits, 32)-1, 0
 	a.r.Scan(key1(tableFile, id&^mask), after(key1(tableFile, id|mask)), false, func(k, val []byte) bool {
 		var f FileRecord
-		if other := eggs.InodeID(u64(k[1:])); other != id && f.UnmarshalVT(val) == nil && f.Spans == 1 {
+		other := eggs.InodeID(u64(k[1:]))
+		if other != id && f.UnmarshalVT(val) == nil && f.Spans == 1 && a.sees(f.Volume) {
 			files = append(files, file{other, f.Size})
 		}
 		seen++

@@ -62,9 +62,13 @@ type DirectoryRecord struct {
 	// The ctime that queries return, if write-behind reported one before the commit; 0: ctime. Since protocol version 13
 	ReportedCtime int64 `protobuf:"fixed64,30,opt,name=reported_ctime,json=reportedCtime,proto3" json:"reported_ctime,omitempty"`
 	// Of an anchor: its stubs that are not frozen. Since protocol version 14.
-	Names         uint64 `protobuf:"varint,31,opt,name=names,proto3" json:"names,omitempty"`
-	Pending       uint64 `protobuf:"varint,32,opt,name=pending,proto3" json:"pending,omitempty"`
-	Frozen        uint64 `protobuf:"varint,33,opt,name=frozen,proto3" json:"frozen,omitempty"` // its frozen stubs that an edge still owns
+	Names   uint64 `protobuf:"varint,31,opt,name=names,proto3" json:"names,omitempty"`
+	Pending uint64 `protobuf:"varint,32,opt,name=pending,proto3" json:"pending,omitempty"`
+	Frozen  uint64 `protobuf:"varint,33,opt,name=frozen,proto3" json:"frozen,omitempty"` // its frozen stubs that an edge still owns
+	// Since protocol version 15.
+	Volume        uint64 `protobuf:"fixed64,34,opt,name=volume,proto3" json:"volume,omitempty"` // as in wire.Attr, with the next
+	Stored        uint64 `protobuf:"varint,35,opt,name=stored,proto3" json:"stored,omitempty"`
+	MaxStored     uint64 `protobuf:"varint,36,opt,name=max_stored,json=maxStored,proto3" json:"max_stored,omitempty"` // as in wire.StoredPolicy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +327,27 @@ func (x *DirectoryRecord) GetFrozen() uint64 {
 	return 0
 }
 
+func (x *DirectoryRecord) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetStored() uint64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetMaxStored() uint64 {
+	if x != nil {
+		return x.MaxStored
+	}
+	return 0
+}
+
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
 type SubtreeRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -425,6 +450,7 @@ type FileRecord struct {
 	// Since protocol version 14.
 	Anchor        uint64      `protobuf:"fixed64,19,opt,name=anchor,proto3" json:"anchor,omitempty"` // it is a version of a file with hard links
 	Stub          *StubRecord `protobuf:"bytes,20,opt,name=stub,proto3" json:"stub,omitempty"`       // it was created as the stub of a link
+	Volume        uint64      `protobuf:"fixed64,21,opt,name=volume,proto3" json:"volume,omitempty"` // as in wire.Attr. Since protocol version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -597,6 +623,13 @@ func (x *FileRecord) GetStub() *StubRecord {
 		return x.Stub
 	}
 	return nil
+}
+
+func (x *FileRecord) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
 }
 
 // StubRecord is the part of a FileRecord that refers to an anchor. The file has no content and no attributes until it is
@@ -1481,7 +1514,8 @@ type RegistrationRecord struct {
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	Process       []byte                 `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"` // wire.Process
 	Since         int64                  `protobuf:"fixed64,3,opt,name=since,proto3" json:"since,omitempty"`
-	Names         uint32                 `protobuf:"varint,4,opt,name=names,proto3" json:"names,omitempty"` // how many it has reserved, being written and locked
+	Names         uint32                 `protobuf:"varint,4,opt,name=names,proto3" json:"names,omitempty"`    // how many it has reserved, being written and locked
+	Volume        uint64                 `protobuf:"fixed64,5,opt,name=volume,proto3" json:"volume,omitempty"` // to which the key that created it is confined. Since protocol version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1544,11 +1578,18 @@ func (x *RegistrationRecord) GetNames() uint32 {
 	return 0
 }
 
+func (x *RegistrationRecord) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
 var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\x8f\a\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xde\a\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1585,14 +1626,18 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x0ereported_ctime\x18\x1e \x01(\x10R\rreportedCtime\x12\x14\n" +
 	"\x05names\x18\x1f \x01(\x04R\x05names\x12\x18\n" +
 	"\apending\x18  \x01(\x04R\apending\x12\x16\n" +
-	"\x06frozen\x18! \x01(\x04R\x06frozenJ\x04\b\n" +
+	"\x06frozen\x18! \x01(\x04R\x06frozen\x12\x16\n" +
+	"\x06volume\x18\" \x01(\x06R\x06volume\x12\x16\n" +
+	"\x06stored\x18# \x01(\x04R\x06stored\x12\x1d\n" +
+	"\n" +
+	"max_stored\x18$ \x01(\x04R\tmaxStoredJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\xa6\x04\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\xbe\x04\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -1617,7 +1662,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\alinking\x18\x11 \x01(\bR\alinking\x12-\n" +
 	"\x12dropped_references\x18\x12 \x01(\x04R\x11droppedReferences\x12\x16\n" +
 	"\x06anchor\x18\x13 \x01(\x06R\x06anchor\x12.\n" +
-	"\x04stub\x18\x14 \x01(\v2\x1a.eggs.raftshard.StubRecordR\x04stub\"\xa6\x01\n" +
+	"\x04stub\x18\x14 \x01(\v2\x1a.eggs.raftshard.StubRecordR\x04stub\x12\x16\n" +
+	"\x06volume\x18\x15 \x01(\x06R\x06volume\"\xa6\x01\n" +
 	"\n" +
 	"StubRecord\x12\x16\n" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x18\n" +
@@ -1699,12 +1745,13 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x06anchor\x18\b \x01(\x06R\x06anchor\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
-	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"r\n" +
+	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\x8a\x01\n" +
 	"\x12RegistrationRecord\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\fR\aprocess\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x10R\x05since\x12\x14\n" +
-	"\x05names\x18\x04 \x01(\rR\x05namesB\x12Z\x10eggsfs/raftshardb\x06proto3"
+	"\x05names\x18\x04 \x01(\rR\x05names\x12\x16\n" +
+	"\x06volume\x18\x05 \x01(\x06R\x06volumeB\x12Z\x10eggsfs/raftshardb\x06proto3"
 
 var (
 	file_raftshard_records_proto_rawDescOnce sync.Once

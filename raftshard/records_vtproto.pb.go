@@ -49,6 +49,28 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MaxStored != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxStored))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xa0
+	}
+	if m.Stored != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Stored))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x98
+	}
+	if m.Volume != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Volume))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0x91
+	}
 	if m.Frozen != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Frozen))
 		i--
@@ -368,6 +390,14 @@ func (m *FileRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Volume != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Volume))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa9
 	}
 	if m.Stub != nil {
 		size, err := m.Stub.MarshalToSizedBufferVT(dAtA[:i])
@@ -1325,6 +1355,12 @@ func (m *RegistrationRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Volume != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Volume))
+		i--
+		dAtA[i] = 0x29
+	}
 	if m.Names != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Names))
 		i--
@@ -1457,6 +1493,15 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 	if m.Frozen != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Frozen))
 	}
+	if m.Volume != 0 {
+		n += 10
+	}
+	if m.Stored != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Stored))
+	}
+	if m.MaxStored != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.MaxStored))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1556,6 +1601,9 @@ func (m *FileRecord) SizeVT() (n int) {
 	if m.Stub != nil {
 		l = m.Stub.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Volume != 0 {
+		n += 10
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1878,6 +1926,9 @@ func (m *RegistrationRecord) SizeVT() (n int) {
 	}
 	if m.Names != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Names))
+	}
+	if m.Volume != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2431,6 +2482,54 @@ func (m *DirectoryRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Frozen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 34:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Volume", wireType)
+			}
+			m.Volume = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Volume = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 35:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Stored", wireType)
+			}
+			m.Stored = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Stored |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 36:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxStored", wireType)
+			}
+			m.MaxStored = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MaxStored |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -3007,6 +3106,16 @@ func (m *FileRecord) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 21:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Volume", wireType)
+			}
+			m.Volume = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Volume = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4831,6 +4940,16 @@ func (m *RegistrationRecord) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 5:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Volume", wireType)
+			}
+			m.Volume = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Volume = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

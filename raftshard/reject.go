@@ -14,7 +14,7 @@ func (s *Shard) Reject(ctx context.Context, req *wire.ShardRequest, cause error)
 	if err != nil {
 		return nil, err
 	}
-	_, applied := sessions.Lookup(view, req.Session, req.Sequence)
+	_, applied := sessions.Of(req.Confinement.GetVolume()).Lookup(view, req.Session, req.Sequence)
 	view.Close()
 	if !applied {
 		return nil, cause

@@ -106,11 +106,11 @@ func (a *apply) appendExtent(id eggs.InodeID, f *FileRecord, x extent) error {
 
 // changeHolder returns the record of a linked or transient file, marked as changed, or nil.
 func (a *apply) changeHolder(id eggs.InodeID) *FileRecord {
-	if f := a.files.get(a.tx, id); f != nil {
+	if f := a.files.getInAnyVolume(a.tx, id); f != nil {
 		a.files.touch(a.tx, id)
 		return f
 	}
-	if t := a.transient.get(a.tx, id); t != nil {
+	if t := a.transient.getInAnyVolume(a.tx, id); t != nil {
 		a.transient.touch(a.tx, id)
 		return t.File
 	}
@@ -200,6 +200,9 @@ func (a *apply) beginLink(v *wire.BeginLink) (*wire.Result, error) {
 		return nil, fail(eggs.Permission, id, "", "its writer has not completed the file")
 	case wire.SpanState(t.State) != wire.SpanState_CLEAN || t.File.Size != v.Size:
 		return nil, fail(eggs.Invalid, id, "", "the file has another size, or its last span is not certified")
+	}
+	if err := joinVolume(id, t.File, v.Volume); err != nil {
+		return nil, err
 	}
 	t.File.Ctime, t.File.Linking = int64(a.now), true
 	a.finishFile(id, t)

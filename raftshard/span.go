@@ -243,7 +243,7 @@ func (a *apply) setAside(id eggs.InodeID, t *TransientRecord, s *span) {
 	s.SpanRecord.WantD, s.SpanRecord.WantP = 0, 0 // nobody will widen it
 	scratch := a.nextID(eggs.KindFile)
 	r := &TransientRecord{
-		File:     &FileRecord{Ctime: int64(a.now), Mtime: int64(a.now), Atime: int64(a.now)},
+		File:     &FileRecord{Ctime: int64(a.now), Mtime: int64(a.now), Atime: int64(a.now), Volume: t.File.Volume},
 		Deadline: int64(a.now), Dir: t.Dir, Name: t.Name,
 	}
 	a.appendSpan(scratch, r, s)

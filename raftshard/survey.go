@@ -104,6 +104,9 @@ func (s *surveyor) directories() {
 		} else if d.UnmarshalVT(v) == nil {
 			s.out.Dirs = append(s.out.Dirs, u64(k[1:]))
 			s.out.Owners = append(s.out.Owners, d.Owner)
+			if d.Volume != 0 {
+				s.out.VolumeDirs, s.out.Volumes = append(s.out.VolumeDirs, u64(k[1:])), append(s.out.Volumes, d.Volume)
+			}
 			sum := uint64(d.LastTime)
 			if d.Changed == 0 && sum == 0 {
 				sum = usageSum(total(&d))

@@ -31,6 +31,10 @@ func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
 		return verb("UsageReported", x.UsageReported, a.usageReported)
 	case *wire.Verb_RecountUsage:
 		return verb("RecountUsage", x.RecountUsage, a.recountUsage)
+	case *wire.Verb_ReportStored:
+		if a.knowsVolumes() {
+			return verb("ReportStored", x.ReportStored, a.reportStored)
+		}
 	case *wire.Verb_WidenSpan:
 		if a.entry.Version >= wire.NarrowSpanVersion { // before, it is unknown
 			return verb("WidenSpan", x.WidenSpan, a.widenSpan)
@@ -150,7 +154,7 @@ func (a *apply) neighbour(p *dirEntry, t eggs.Time, earlier bool) (s *SnapshotRe
 // makeOrphan makes a linked file transient and lets it expire at once, or makes it nameless while others refer to its
 // spans. It does nothing if the file is gone or transient already.
 func (a *apply) makeOrphan(id, dir eggs.InodeID, name string) {
-	f := a.files.get(a.tx, id)
+	f := a.files.getInAnyVolume(a.tx, id)
 	if f == nil {
 		return
 	}

@@ -133,8 +133,8 @@ func edgeWeight(e *EdgeRecord) usage {
 // allowed, also in a directory that is over its quota.
 func (p *dirEntry) checkQuota(enters, leaves usage) error {
 	d := p.rec
-	if d.MaxBytes == 0 && d.MaxFiles == 0 {
-		return nil
+	if err := p.checkVolumeQuota(enters, leaves); err != nil || d.MaxBytes == 0 && d.MaxFiles == 0 {
+		return err
 	}
 	u := total(d).plus(enters).minus(leaves)
 	switch {

@@ -105,6 +105,7 @@ type CdcRequest struct {
 	// As in ShardRequest. The registrations are in the directories whose names change. Since version 8.
 	Client        uint64            `protobuf:"fixed64,26,opt,name=client,proto3" json:"client,omitempty"`
 	Registrations []*RegistrationId `protobuf:"bytes,27,rep,name=registrations,proto3" json:"registrations,omitempty"`
+	Confinement   *Confinement      `protobuf:"bytes,28,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,6 +358,13 @@ func (x *CdcRequest) GetRegistrations() []*RegistrationId {
 	return nil
 }
 
+func (x *CdcRequest) GetConfinement() *Confinement {
+	if x != nil {
+		return x.Confinement
+	}
+	return nil
+}
+
 type isCdcRequest_Op interface {
 	isCdcRequest_Op()
 }
@@ -580,13 +588,17 @@ func (x *CdcReply) GetEndedLinks() []*EndedLink {
 }
 
 type Mkdir struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
-	Uid           uint32                 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
-	Gid           uint32                 `protobuf:"varint,5,opt,name=gid,proto3" json:"gid,omitempty"`
-	Delegate      *Delegate              `protobuf:"bytes,6,opt,name=delegate,proto3" json:"delegate,omitempty"` // since version 8
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Dir      uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name     string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Mode     uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid      uint32                 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid      uint32                 `protobuf:"varint,5,opt,name=gid,proto3" json:"gid,omitempty"`
+	Delegate *Delegate              `protobuf:"bytes,6,opt,name=delegate,proto3" json:"delegate,omitempty"` // since version 8
+	// Since version 15.
+	Volume        uint64        `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`                      // that dir is in. The leader sets it, whatever the request had
+	NewVolume     *Policies     `protobuf:"bytes,8,opt,name=new_volume,json=newVolume,proto3" json:"new_volume,omitempty"` // the directory is the root of a new volume, with these policies. They have the tag snapshot
+	Xattrs        []*NamedValue `protobuf:"bytes,9,rep,name=xattrs,proto3" json:"xattrs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -663,13 +675,36 @@ func (x *Mkdir) GetDelegate() *Delegate {
 	return nil
 }
 
-// Rmdir removes an empty directory. A target of 0 matches any. plain is as in RemoveOwner.
+func (x *Mkdir) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *Mkdir) GetNewVolume() *Policies {
+	if x != nil {
+		return x.NewVolume
+	}
+	return nil
+}
+
+func (x *Mkdir) GetXattrs() []*NamedValue {
+	if x != nil {
+		return x.Xattrs
+	}
+	return nil
+}
+
+// Rmdir removes an empty directory. A target of 0 matches any. plain is as in RemoveOwner. With volume (since version
+// 15), target must be the root of a volume, and it fails with Conflict while a key for that is valid.
 type Rmdir struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Target        uint64                 `protobuf:"fixed64,3,opt,name=target,proto3" json:"target,omitempty"`
 	Plain         bool                   `protobuf:"varint,4,opt,name=plain,proto3" json:"plain,omitempty"`
+	Volume        bool                   `protobuf:"varint,5,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -728,6 +763,13 @@ func (x *Rmdir) GetTarget() uint64 {
 func (x *Rmdir) GetPlain() bool {
 	if x != nil {
 		return x.Plain
+	}
+	return false
+}
+
+func (x *Rmdir) GetVolume() bool {
+	if x != nil {
+		return x.Volume
 	}
 	return false
 }
@@ -1762,6 +1804,7 @@ type KeyFact struct {
 	Made          int64                  `protobuf:"varint,4,opt,name=made,proto3" json:"made,omitempty"`
 	Revoked       int64                  `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"` // 0: not revoked
 	Signer        string                 `protobuf:"bytes,6,opt,name=signer,proto3" json:"signer,omitempty"`    // id of the cluster key that last signed its certificate; "": unknown. Since version 7
+	Volume        uint64                 `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`  // to which it is confined; 0: none. Since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1838,6 +1881,13 @@ func (x *KeyFact) GetSigner() string {
 	return ""
 }
 
+func (x *KeyFact) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
 type CdcQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Query:
@@ -1847,6 +1897,7 @@ type CdcQuery struct {
 	//	*CdcQuery_CdcStat
 	//	*CdcQuery_Check
 	//	*CdcQuery_ListKeys
+	//	*CdcQuery_ListVolumes
 	Query         isCdcQuery_Query `protobuf_oneof:"query"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1934,6 +1985,15 @@ func (x *CdcQuery) GetListKeys() *ListKeys {
 	return nil
 }
 
+func (x *CdcQuery) GetListVolumes() *ListVolumes {
+	if x != nil {
+		if x, ok := x.Query.(*CdcQuery_ListVolumes); ok {
+			return x.ListVolumes
+		}
+	}
+	return nil
+}
+
 type isCdcQuery_Query interface {
 	isCdcQuery_Query()
 }
@@ -1958,6 +2018,10 @@ type CdcQuery_ListKeys struct {
 	ListKeys *ListKeys `protobuf:"bytes,5,opt,name=list_keys,json=listKeys,proto3,oneof"` // since version 4
 }
 
+type CdcQuery_ListVolumes struct {
+	ListVolumes *ListVolumes `protobuf:"bytes,6,opt,name=list_volumes,json=listVolumes,proto3,oneof"` // since version 15
+}
+
 func (*CdcQuery_GetFacts) isCdcQuery_Query() {}
 
 func (*CdcQuery_GetParent) isCdcQuery_Query() {}
@@ -1968,6 +2032,45 @@ func (*CdcQuery_Check) isCdcQuery_Query() {}
 
 func (*CdcQuery_ListKeys) isCdcQuery_Query() {}
 
+func (*CdcQuery_ListVolumes) isCdcQuery_Query() {}
+
+// ListVolumes lists the ids of the volumes' roots, in increasing order. One may be in the course of creation or removal.
+type ListVolumes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListVolumes) Reset() {
+	*x = ListVolumes{}
+	mi := &file_wire_cdc_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVolumes) ProtoMessage() {}
+
+func (x *ListVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVolumes.ProtoReflect.Descriptor instead.
+func (*ListVolumes) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
+}
+
 type CdcAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -1977,13 +2080,14 @@ type CdcAnswer struct {
 	Check         *Faults                `protobuf:"bytes,5,opt,name=check,proto3" json:"check,omitempty"`
 	Keys          []*KeyFact             `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`                               // of list_keys, by id
 	FactsDelta    *FactsDelta            `protobuf:"bytes,7,opt,name=facts_delta,json=factsDelta,proto3" json:"facts_delta,omitempty"` // of get_facts; since version 10
+	Volumes       []uint64               `protobuf:"fixed64,8,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                // of list_volumes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CdcAnswer) Reset() {
 	*x = CdcAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1995,7 +2099,7 @@ func (x *CdcAnswer) String() string {
 func (*CdcAnswer) ProtoMessage() {}
 
 func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2008,7 +2112,7 @@ func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcAnswer.ProtoReflect.Descriptor instead.
 func (*CdcAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CdcAnswer) GetError() *Error {
@@ -2060,6 +2164,13 @@ func (x *CdcAnswer) GetFactsDelta() *FactsDelta {
 	return nil
 }
 
+func (x *CdcAnswer) GetVolumes() []uint64 {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
 // ListKeys lists the restricted keys. They are not part of Facts, which everyone may read.
 type ListKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2069,7 +2180,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2192,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2205,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
 }
 
 // GetFacts asks for the facts. With deltas, the answer has a FactsDelta. Since version 10.
@@ -2108,7 +2219,7 @@ type GetFacts struct {
 
 func (x *GetFacts) Reset() {
 	*x = GetFacts{}
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2120,7 +2231,7 @@ func (x *GetFacts) String() string {
 func (*GetFacts) ProtoMessage() {}
 
 func (x *GetFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2133,7 +2244,7 @@ func (x *GetFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFacts.ProtoReflect.Descriptor instead.
 func (*GetFacts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetFacts) GetDeltas() bool {
@@ -2165,7 +2276,7 @@ type FactsDelta struct {
 
 func (x *FactsDelta) Reset() {
 	*x = FactsDelta{}
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2288,7 @@ func (x *FactsDelta) String() string {
 func (*FactsDelta) ProtoMessage() {}
 
 func (x *FactsDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2301,7 @@ func (x *FactsDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactsDelta.ProtoReflect.Descriptor instead.
 func (*FactsDelta) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FactsDelta) GetDigest() []byte {
@@ -2246,7 +2357,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2369,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2382,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Facts) GetCluster() uint64 {
@@ -2353,7 +2464,7 @@ type GetParent struct {
 
 func (x *GetParent) Reset() {
 	*x = GetParent{}
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2476,7 @@ func (x *GetParent) String() string {
 func (*GetParent) ProtoMessage() {}
 
 func (x *GetParent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2489,7 @@ func (x *GetParent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetParent.ProtoReflect.Descriptor instead.
 func (*GetParent) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetParent) GetDir() uint64 {
@@ -2396,7 +2507,7 @@ type CdcStat struct {
 
 func (x *CdcStat) Reset() {
 	*x = CdcStat{}
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2519,7 @@ func (x *CdcStat) String() string {
 func (*CdcStat) ProtoMessage() {}
 
 func (x *CdcStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2421,7 +2532,7 @@ func (x *CdcStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStat.ProtoReflect.Descriptor instead.
 func (*CdcStat) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
 }
 
 type CdcStatAnswer struct {
@@ -2438,7 +2549,7 @@ type CdcStatAnswer struct {
 
 func (x *CdcStatAnswer) Reset() {
 	*x = CdcStatAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2561,7 @@ func (x *CdcStatAnswer) String() string {
 func (*CdcStatAnswer) ProtoMessage() {}
 
 func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2574,7 @@ func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStatAnswer.ProtoReflect.Descriptor instead.
 func (*CdcStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CdcStatAnswer) GetRunning() uint64 {
@@ -2525,7 +2636,7 @@ type CdcEntry struct {
 
 func (x *CdcEntry) Reset() {
 	*x = CdcEntry{}
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2648,7 @@ func (x *CdcEntry) String() string {
 func (*CdcEntry) ProtoMessage() {}
 
 func (x *CdcEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2661,7 @@ func (x *CdcEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcEntry.ProtoReflect.Descriptor instead.
 func (*CdcEntry) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CdcEntry) GetClock() int64 {
@@ -2612,7 +2723,7 @@ type CdcDone struct {
 
 func (x *CdcDone) Reset() {
 	*x = CdcDone{}
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2735,7 @@ func (x *CdcDone) String() string {
 func (*CdcDone) ProtoMessage() {}
 
 func (x *CdcDone) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2748,7 @@ func (x *CdcDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcDone.ProtoReflect.Descriptor instead.
 func (*CdcDone) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CdcDone) GetTransaction() uint64 {
@@ -2663,13 +2774,14 @@ type CdcTransaction struct {
 	Spare         uint64                 `protobuf:"varint,4,opt,name=spare,proto3" json:"spare,omitempty"`                    // mkdir: the spare that it took, whose id this is, or 0
 	Spoilt        bool                   `protobuf:"varint,5,opt,name=spoilt,proto3" json:"spoilt,omitempty"`                  // of a spare, which has no request: it may no longer be taken
 	OneStep       bool                   `protobuf:"varint,6,opt,name=one_step,json=oneStep,proto3" json:"one_step,omitempty"` // its directories are in one shard, and one step does it all. Since version 9
+	Volume        uint64                 `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`                 // of the directories whose names it changes. Since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CdcTransaction) Reset() {
 	*x = CdcTransaction{}
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2681,7 +2793,7 @@ func (x *CdcTransaction) String() string {
 func (*CdcTransaction) ProtoMessage() {}
 
 func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2694,7 +2806,7 @@ func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcTransaction.ProtoReflect.Descriptor instead.
 func (*CdcTransaction) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CdcTransaction) GetRequest() *CdcRequest {
@@ -2739,6 +2851,13 @@ func (x *CdcTransaction) GetOneStep() bool {
 	return false
 }
 
+func (x *CdcTransaction) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
 type CdcState struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Version         uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // the newest version among the entries that produced this state
@@ -2748,13 +2867,14 @@ type CdcState struct {
 	Directories     uint64                 `protobuf:"varint,5,opt,name=directories,proto3" json:"directories,omitempty"`                          // in the parent map
 	Facts           uint64                 `protobuf:"varint,6,opt,name=facts,proto3" json:"facts,omitempty"`                                      // version of the facts
 	Protocol        uint32                 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`                                // the cluster's version
+	Volumes         uint32                 `protobuf:"varint,8,opt,name=volumes,proto3" json:"volumes,omitempty"`                                  // how many there are. Since version 15
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CdcState) Reset() {
 	*x = CdcState{}
-	mi := &file_wire_cdc_proto_msgTypes[30]
+	mi := &file_wire_cdc_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2886,7 @@ func (x *CdcState) String() string {
 func (*CdcState) ProtoMessage() {}
 
 func (x *CdcState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[30]
+	mi := &file_wire_cdc_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2899,7 @@ func (x *CdcState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcState.ProtoReflect.Descriptor instead.
 func (*CdcState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CdcState) GetVersion() uint32 {
@@ -2831,11 +2951,19 @@ func (x *CdcState) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *CdcState) GetVolumes() uint32 {
+	if x != nil {
+		return x.Volumes
+	}
+	return 0
+}
+
 var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\"\xf7\t\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\"\xb1\n" +
+	"\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -2869,7 +2997,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	" \x01(\x04R\tifVersion\x12\x16\n" +
 	"\x06holder\x18\f \x01(\x06R\x06holder\x12\x16\n" +
 	"\x06client\x18\x1a \x01(\x06R\x06client\x12?\n" +
-	"\rregistrations\x18\x1b \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrationsB\x04\n" +
+	"\rregistrations\x18\x1b \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\x128\n" +
+	"\vconfinement\x18\x1c \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\x04\n" +
 	"\x02op\"\xa0\x02\n" +
 	"\bCdcReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x18\n" +
@@ -2881,19 +3010,24 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\tdelegated\x18\a \x01(\bR\tdelegated\x12#\n" +
 	"\x04stub\x18\b \x01(\v2\x0f.eggs.wire.StubR\x04stub\x125\n" +
 	"\vended_links\x18\t \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
-	"endedLinks\"\x96\x01\n" +
+	"endedLinks\"\x91\x02\n" +
 	"\x05Mkdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x04 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x05 \x01(\rR\x03gid\x12/\n" +
-	"\bdelegate\x18\x06 \x01(\v2\x13.eggs.wire.DelegateR\bdelegate\"[\n" +
+	"\bdelegate\x18\x06 \x01(\v2\x13.eggs.wire.DelegateR\bdelegate\x12\x16\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\x122\n" +
+	"\n" +
+	"new_volume\x18\b \x01(\v2\x13.eggs.wire.PoliciesR\tnewVolume\x12-\n" +
+	"\x06xattrs\x18\t \x03(\v2\x15.eggs.wire.NamedValueR\x06xattrs\"s\n" +
 	"\x05Rmdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\x06R\x06target\x12\x14\n" +
-	"\x05plain\x18\x04 \x01(\bR\x05plain\"\xf0\x01\n" +
+	"\x05plain\x18\x04 \x01(\bR\x05plain\x12\x16\n" +
+	"\x06volume\x18\x05 \x01(\bR\x06volume\"\xf0\x01\n" +
 	"\n" +
 	"RenameFile\x12\x19\n" +
 	"\bfrom_dir\x18\x01 \x01(\x06R\afromDir\x12\x12\n" +
@@ -2989,22 +3123,25 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x05drill\x18\x04 \x01(\bR\x05drill\"F\n" +
 	"\x06PutKey\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.eggs.wire.KeyFactR\x03key\x12\x16\n" +
-	"\x06revoke\x18\x02 \x01(\bR\x06revoke\"\x87\x01\n" +
+	"\x06revoke\x18\x02 \x01(\bR\x06revoke\"\x9f\x01\n" +
 	"\aKeyFact\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x12\n" +
 	"\x04made\x18\x04 \x01(\x03R\x04made\x12\x18\n" +
 	"\arevoked\x18\x05 \x01(\x03R\arevoked\x12\x16\n" +
-	"\x06signer\x18\x06 \x01(\tR\x06signer\"\x92\x02\n" +
+	"\x06signer\x18\x06 \x01(\tR\x06signer\x12\x16\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\"\xcf\x02\n" +
 	"\bCdcQuery\x122\n" +
 	"\tget_facts\x18\x01 \x01(\v2\x13.eggs.wire.GetFactsH\x00R\bgetFacts\x125\n" +
 	"\n" +
 	"get_parent\x18\x02 \x01(\v2\x14.eggs.wire.GetParentH\x00R\tgetParent\x12/\n" +
 	"\bcdc_stat\x18\x03 \x01(\v2\x12.eggs.wire.CdcStatH\x00R\acdcStat\x12-\n" +
 	"\x05check\x18\x04 \x01(\v2\x15.eggs.wire.CheckShardH\x00R\x05check\x122\n" +
-	"\tlist_keys\x18\x05 \x01(\v2\x13.eggs.wire.ListKeysH\x00R\blistKeysB\a\n" +
-	"\x05query\"\xaa\x02\n" +
+	"\tlist_keys\x18\x05 \x01(\v2\x13.eggs.wire.ListKeysH\x00R\blistKeys\x12;\n" +
+	"\flist_volumes\x18\x06 \x01(\v2\x16.eggs.wire.ListVolumesH\x00R\vlistVolumesB\a\n" +
+	"\x05query\"\r\n" +
+	"\vListVolumes\"\xc4\x02\n" +
 	"\tCdcAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12&\n" +
 	"\x05facts\x18\x02 \x01(\v2\x10.eggs.wire.FactsR\x05facts\x12\x16\n" +
@@ -3013,7 +3150,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x05check\x18\x05 \x01(\v2\x11.eggs.wire.FaultsR\x05check\x12&\n" +
 	"\x04keys\x18\x06 \x03(\v2\x12.eggs.wire.KeyFactR\x04keys\x126\n" +
 	"\vfacts_delta\x18\a \x01(\v2\x15.eggs.wire.FactsDeltaR\n" +
-	"factsDelta\"\n" +
+	"factsDelta\x12\x18\n" +
+	"\avolumes\x18\b \x03(\x06R\avolumes\"\n" +
 	"\n" +
 	"\bListKeys\"6\n" +
 	"\bGetFacts\x12\x16\n" +
@@ -3061,14 +3199,15 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x06spoilt\x18\a \x03(\x04R\x06spoilt\"V\n" +
 	"\aCdcDone\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12)\n" +
-	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xb0\x01\n" +
+	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xc8\x01\n" +
 	"\x0eCdcTransaction\x12/\n" +
 	"\arequest\x18\x01 \x01(\v2\x15.eggs.wire.CdcRequestR\arequest\x12\x14\n" +
 	"\x05begun\x18\x02 \x01(\x03R\x05begun\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05spare\x18\x04 \x01(\x04R\x05spare\x12\x16\n" +
 	"\x06spoilt\x18\x05 \x01(\bR\x06spoilt\x12\x19\n" +
-	"\bone_step\x18\x06 \x01(\bR\aoneStep\"\xde\x01\n" +
+	"\bone_step\x18\x06 \x01(\bR\aoneStep\x12\x16\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\"\xf8\x01\n" +
 	"\bCdcState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12)\n" +
@@ -3076,7 +3215,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x0enext_directory\x18\x04 \x01(\x04R\rnextDirectory\x12 \n" +
 	"\vdirectories\x18\x05 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05facts\x18\x06 \x01(\x04R\x05facts\x12\x1a\n" +
-	"\bprotocol\x18\a \x01(\rR\bprotocolB\rZ\veggsfs/wireb\x06proto3"
+	"\bprotocol\x18\a \x01(\rR\bprotocol\x12\x18\n" +
+	"\avolumes\x18\b \x01(\rR\avolumesB\rZ\veggsfs/wireb\x06proto3"
 
 var (
 	file_wire_cdc_proto_rawDescOnce sync.Once
@@ -3091,7 +3231,7 @@ func file_wire_cdc_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cdc_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_wire_cdc_proto_goTypes = []any{
 	(PutCluster_Rebalance)(0),  // 0: eggs.wire.PutCluster.Rebalance
 	(*CdcRequest)(nil),         // 1: eggs.wire.CdcRequest
@@ -3113,86 +3253,94 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*PutKey)(nil),             // 17: eggs.wire.PutKey
 	(*KeyFact)(nil),            // 18: eggs.wire.KeyFact
 	(*CdcQuery)(nil),           // 19: eggs.wire.CdcQuery
-	(*CdcAnswer)(nil),          // 20: eggs.wire.CdcAnswer
-	(*ListKeys)(nil),           // 21: eggs.wire.ListKeys
-	(*GetFacts)(nil),           // 22: eggs.wire.GetFacts
-	(*FactsDelta)(nil),         // 23: eggs.wire.FactsDelta
-	(*Facts)(nil),              // 24: eggs.wire.Facts
-	(*GetParent)(nil),          // 25: eggs.wire.GetParent
-	(*CdcStat)(nil),            // 26: eggs.wire.CdcStat
-	(*CdcStatAnswer)(nil),      // 27: eggs.wire.CdcStatAnswer
-	(*CdcEntry)(nil),           // 28: eggs.wire.CdcEntry
-	(*CdcDone)(nil),            // 29: eggs.wire.CdcDone
-	(*CdcTransaction)(nil),     // 30: eggs.wire.CdcTransaction
-	(*CdcState)(nil),           // 31: eggs.wire.CdcState
-	(*OpenSession)(nil),        // 32: eggs.wire.OpenSession
-	(*DeleteVersion)(nil),      // 33: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 34: eggs.wire.SetObjectLock
-	(*LinkFile)(nil),           // 35: eggs.wire.LinkFile
-	(*AnchorFile)(nil),         // 36: eggs.wire.AnchorFile
-	(*AddLink)(nil),            // 37: eggs.wire.AddLink
-	(*RegistrationId)(nil),     // 38: eggs.wire.RegistrationId
-	(*Error)(nil),              // 39: eggs.wire.Error
-	(*Stub)(nil),               // 40: eggs.wire.Stub
-	(*EndedLink)(nil),          // 41: eggs.wire.EndedLink
-	(*Delegate)(nil),           // 42: eggs.wire.Delegate
-	(*ObjectLock)(nil),         // 43: eggs.wire.ObjectLock
-	(*CheckShard)(nil),         // 44: eggs.wire.CheckShard
-	(*Faults)(nil),             // 45: eggs.wire.Faults
+	(*ListVolumes)(nil),        // 20: eggs.wire.ListVolumes
+	(*CdcAnswer)(nil),          // 21: eggs.wire.CdcAnswer
+	(*ListKeys)(nil),           // 22: eggs.wire.ListKeys
+	(*GetFacts)(nil),           // 23: eggs.wire.GetFacts
+	(*FactsDelta)(nil),         // 24: eggs.wire.FactsDelta
+	(*Facts)(nil),              // 25: eggs.wire.Facts
+	(*GetParent)(nil),          // 26: eggs.wire.GetParent
+	(*CdcStat)(nil),            // 27: eggs.wire.CdcStat
+	(*CdcStatAnswer)(nil),      // 28: eggs.wire.CdcStatAnswer
+	(*CdcEntry)(nil),           // 29: eggs.wire.CdcEntry
+	(*CdcDone)(nil),            // 30: eggs.wire.CdcDone
+	(*CdcTransaction)(nil),     // 31: eggs.wire.CdcTransaction
+	(*CdcState)(nil),           // 32: eggs.wire.CdcState
+	(*OpenSession)(nil),        // 33: eggs.wire.OpenSession
+	(*DeleteVersion)(nil),      // 34: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 35: eggs.wire.SetObjectLock
+	(*LinkFile)(nil),           // 36: eggs.wire.LinkFile
+	(*AnchorFile)(nil),         // 37: eggs.wire.AnchorFile
+	(*AddLink)(nil),            // 38: eggs.wire.AddLink
+	(*RegistrationId)(nil),     // 39: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 40: eggs.wire.Confinement
+	(*Error)(nil),              // 41: eggs.wire.Error
+	(*Stub)(nil),               // 42: eggs.wire.Stub
+	(*EndedLink)(nil),          // 43: eggs.wire.EndedLink
+	(*Delegate)(nil),           // 44: eggs.wire.Delegate
+	(*Policies)(nil),           // 45: eggs.wire.Policies
+	(*NamedValue)(nil),         // 46: eggs.wire.NamedValue
+	(*ObjectLock)(nil),         // 47: eggs.wire.ObjectLock
+	(*CheckShard)(nil),         // 48: eggs.wire.CheckShard
+	(*Faults)(nil),             // 49: eggs.wire.Faults
 }
 var file_wire_cdc_proto_depIdxs = []int32{
-	32, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
+	33, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
 	3,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
 	4,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
 	5,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
 	8,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
 	6,  // 5: eggs.wire.CdcRequest.rename_directory:type_name -> eggs.wire.RenameDirectory
 	7,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
-	33, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
-	34, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	35, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
-	36, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
-	37, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
+	34, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
+	35, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	36, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
+	37, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
+	38, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
 	9,  // 12: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
 	12, // 13: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
 	14, // 14: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
 	11, // 15: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
 	15, // 16: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
 	17, // 17: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	38, // 18: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	39, // 19: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	40, // 20: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
-	41, // 21: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
-	42, // 22: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	43, // 23: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	10, // 24: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 25: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 26: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 27: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	18, // 28: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	22, // 29: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	25, // 30: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	26, // 31: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	44, // 32: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	21, // 33: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	39, // 34: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	24, // 35: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	27, // 36: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	45, // 37: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	18, // 38: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	23, // 39: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	10, // 40: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 41: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 42: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	1,  // 43: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	29, // 44: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 45: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 46: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	39, // 18: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	40, // 19: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
+	41, // 20: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	42, // 21: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
+	43, // 22: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
+	44, // 23: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	45, // 24: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
+	46, // 25: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
+	47, // 26: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	10, // 27: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 28: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	16, // 29: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 30: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	18, // 31: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	23, // 32: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	26, // 33: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	27, // 34: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	48, // 35: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	22, // 36: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	20, // 37: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
+	41, // 38: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	25, // 39: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	28, // 40: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	49, // 41: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	18, // 42: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	24, // 43: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	10, // 44: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 45: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 46: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	1,  // 47: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	30, // 48: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 49: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 50: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -3229,6 +3377,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcQuery_CdcStat)(nil),
 		(*CdcQuery_Check)(nil),
 		(*CdcQuery_ListKeys)(nil),
+		(*CdcQuery_ListVolumes)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3236,7 +3385,7 @@ func file_wire_cdc_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cdc_proto_rawDesc), len(file_wire_cdc_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -271,8 +271,11 @@ type Attr struct {
 	Links   uint64 `protobuf:"varint,20,opt,name=links,proto3" json:"links,omitempty"`     // of a directory: 2 and the number of its subdirectories
 	// Of a version of a file with hard links: its anchor, and the number of its names. Mounts up to version 13 must not
 	// see that number in links: together with their large inode numbers it corrupts archives. Since version 14.
-	Anchor        uint64 `protobuf:"fixed64,21,opt,name=anchor,proto3" json:"anchor,omitempty"`
-	Names         uint64 `protobuf:"varint,22,opt,name=names,proto3" json:"names,omitempty"`
+	Anchor uint64 `protobuf:"fixed64,21,opt,name=anchor,proto3" json:"anchor,omitempty"`
+	Names  uint64 `protobuf:"varint,22,opt,name=names,proto3" json:"names,omitempty"`
+	// Since version 15.
+	Volume        uint64 `protobuf:"fixed64,23,opt,name=volume,proto3" json:"volume,omitempty"` // the id of the root of the volume that it is in, which is its own for that root; 0: none
+	Stored        uint64 `protobuf:"varint,24,opt,name=stored,proto3" json:"stored,omitempty"`  // of a volume's root: the last total of StoredBytes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -461,6 +464,91 @@ func (x *Attr) GetNames() uint64 {
 	return 0
 }
 
+func (x *Attr) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *Attr) GetStored() uint64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+// Confinement limits a request to one volume. The node that receives a request of a confined key sets it, whatever the
+// request had. Inodes of other volumes, or of none, then don't exist for it. Since version 15.
+type Confinement struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume uint64                 `protobuf:"fixed64,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// The volume has exceeded that limit, so what would add to it fails with Quota.
+	OverBytes     bool `protobuf:"varint,2,opt,name=over_bytes,json=overBytes,proto3" json:"over_bytes,omitempty"`
+	OverFiles     bool `protobuf:"varint,3,opt,name=over_files,json=overFiles,proto3" json:"over_files,omitempty"`
+	OverStored    bool `protobuf:"varint,4,opt,name=over_stored,json=overStored,proto3" json:"over_stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Confinement) Reset() {
+	*x = Confinement{}
+	mi := &file_wire_common_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Confinement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Confinement) ProtoMessage() {}
+
+func (x *Confinement) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Confinement.ProtoReflect.Descriptor instead.
+func (*Confinement) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Confinement) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *Confinement) GetOverBytes() bool {
+	if x != nil {
+		return x.OverBytes
+	}
+	return false
+}
+
+func (x *Confinement) GetOverFiles() bool {
+	if x != nil {
+		return x.OverFiles
+	}
+	return false
+}
+
+func (x *Confinement) GetOverStored() bool {
+	if x != nil {
+		return x.OverStored
+	}
+	return false
+}
+
 // Usage counts what has a current name, not what only snapshots retain. A directory does not count itself.
 type Usage struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -475,7 +563,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_wire_common_proto_msgTypes[3]
+	mi := &file_wire_common_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -487,7 +575,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[3]
+	mi := &file_wire_common_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -500,7 +588,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{3}
+	return file_wire_common_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Usage) GetFiles() uint64 {
@@ -541,13 +629,14 @@ type Policies struct {
 	Quota         *QuotaPolicy           `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`       // not overridden by a nearer one: the quota of every ancestor applies
 	Files         *FilesPolicy           `protobuf:"bytes,6,opt,name=files,proto3" json:"files,omitempty"`       // since version 6
 	Versions      *VersionsPolicy        `protobuf:"bytes,7,opt,name=versions,proto3" json:"versions,omitempty"` // since version 11
+	Stored        *StoredPolicy          `protobuf:"bytes,8,opt,name=stored,proto3" json:"stored,omitempty"`     // only of a volume's root, and not inherited. Since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +648,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +661,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{4}
+	return file_wire_common_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Policies) GetSnapshot() *SnapshotPolicy {
@@ -624,6 +713,58 @@ func (x *Policies) GetVersions() *VersionsPolicy {
 	return nil
 }
 
+func (x *Policies) GetStored() *StoredPolicy {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+// StoredPolicy limits the StoredBytes of a volume; 0 is no limit.
+type StoredPolicy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MaxBytes      uint64                 `protobuf:"varint,1,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredPolicy) Reset() {
+	*x = StoredPolicy{}
+	mi := &file_wire_common_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredPolicy) ProtoMessage() {}
+
+func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
+func (*StoredPolicy) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *StoredPolicy) GetMaxBytes() uint64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
 type SnapshotPolicy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	KeepForNs     int64                  `protobuf:"varint,1,opt,name=keep_for_ns,json=keepForNs,proto3" json:"keep_for_ns,omitempty"`
@@ -634,7 +775,7 @@ type SnapshotPolicy struct {
 
 func (x *SnapshotPolicy) Reset() {
 	*x = SnapshotPolicy{}
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +787,7 @@ func (x *SnapshotPolicy) String() string {
 func (*SnapshotPolicy) ProtoMessage() {}
 
 func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +800,7 @@ func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPolicy.ProtoReflect.Descriptor instead.
 func (*SnapshotPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{5}
+	return file_wire_common_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SnapshotPolicy) GetKeepForNs() int64 {
@@ -685,7 +826,7 @@ type SpanPolicy struct {
 
 func (x *SpanPolicy) Reset() {
 	*x = SpanPolicy{}
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +838,7 @@ func (x *SpanPolicy) String() string {
 func (*SpanPolicy) ProtoMessage() {}
 
 func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +851,7 @@ func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanPolicy.ProtoReflect.Descriptor instead.
 func (*SpanPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{6}
+	return file_wire_common_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SpanPolicy) GetClasses() []*SpanClass {
@@ -732,7 +873,7 @@ type SpanClass struct {
 
 func (x *SpanClass) Reset() {
 	*x = SpanClass{}
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -744,7 +885,7 @@ func (x *SpanClass) String() string {
 func (*SpanClass) ProtoMessage() {}
 
 func (x *SpanClass) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -757,7 +898,7 @@ func (x *SpanClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanClass.ProtoReflect.Descriptor instead.
 func (*SpanClass) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{7}
+	return file_wire_common_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SpanClass) GetMaxSize() uint64 {
@@ -797,7 +938,7 @@ type StripePolicy struct {
 
 func (x *StripePolicy) Reset() {
 	*x = StripePolicy{}
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +950,7 @@ func (x *StripePolicy) String() string {
 func (*StripePolicy) ProtoMessage() {}
 
 func (x *StripePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +963,7 @@ func (x *StripePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripePolicy.ProtoReflect.Descriptor instead.
 func (*StripePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{8}
+	return file_wire_common_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StripePolicy) GetCellSize() uint32 {
@@ -841,7 +982,7 @@ type InlinePolicy struct {
 
 func (x *InlinePolicy) Reset() {
 	*x = InlinePolicy{}
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +994,7 @@ func (x *InlinePolicy) String() string {
 func (*InlinePolicy) ProtoMessage() {}
 
 func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +1007,7 @@ func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinePolicy.ProtoReflect.Descriptor instead.
 func (*InlinePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{9}
+	return file_wire_common_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *InlinePolicy) GetMaxSize() uint32 {
@@ -886,7 +1027,7 @@ type FilesPolicy struct {
 
 func (x *FilesPolicy) Reset() {
 	*x = FilesPolicy{}
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +1039,7 @@ func (x *FilesPolicy) String() string {
 func (*FilesPolicy) ProtoMessage() {}
 
 func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +1052,7 @@ func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesPolicy.ProtoReflect.Descriptor instead.
 func (*FilesPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{10}
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FilesPolicy) GetChangeable() bool {
@@ -932,7 +1073,7 @@ type VersionsPolicy struct {
 
 func (x *VersionsPolicy) Reset() {
 	*x = VersionsPolicy{}
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1085,7 @@ func (x *VersionsPolicy) String() string {
 func (*VersionsPolicy) ProtoMessage() {}
 
 func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1098,7 @@ func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsPolicy.ProtoReflect.Descriptor instead.
 func (*VersionsPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{11}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VersionsPolicy) GetDeletable() bool {
@@ -979,7 +1120,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1132,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1145,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ObjectLock) GetUntil() int64 {
@@ -1039,7 +1180,7 @@ type QuotaPolicy struct {
 
 func (x *QuotaPolicy) Reset() {
 	*x = QuotaPolicy{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1192,7 @@ func (x *QuotaPolicy) String() string {
 func (*QuotaPolicy) ProtoMessage() {}
 
 func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1205,7 @@ func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaPolicy.ProtoReflect.Descriptor instead.
 func (*QuotaPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *QuotaPolicy) GetMaxBytes() uint64 {
@@ -1092,7 +1233,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +1245,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +1258,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1154,7 +1295,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1307,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1320,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -1275,7 +1416,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1428,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1441,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{16}
+	return file_wire_common_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -1401,7 +1542,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1554,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1567,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{17}
+	return file_wire_common_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Location) GetD() uint32 {
@@ -1482,7 +1623,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1635,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1648,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{18}
+	return file_wire_common_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -1549,7 +1690,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +1702,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1574,7 +1715,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{19}
+	return file_wire_common_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -1645,7 +1786,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1798,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1811,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{20}
+	return file_wire_common_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -1713,7 +1854,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
 	"\vmount_point\x18\x05 \x01(\fR\n" +
-	"mountPoint\"\x8b\x05\n" +
+	"mountPoint\"\xbb\x05\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1738,15 +1879,25 @@ const file_wire_common_proto_rawDesc = "" +
 	"\alinking\x18\x13 \x01(\bR\alinking\x12\x14\n" +
 	"\x05links\x18\x14 \x01(\x04R\x05links\x12\x16\n" +
 	"\x06anchor\x18\x15 \x01(\x06R\x06anchor\x12\x14\n" +
-	"\x05names\x18\x16 \x01(\x04R\x05names\x1a9\n" +
+	"\x05names\x18\x16 \x01(\x04R\x05names\x12\x16\n" +
+	"\x06volume\x18\x17 \x01(\x06R\x06volume\x12\x16\n" +
+	"\x06stored\x18\x18 \x01(\x04R\x06stored\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"k\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x84\x01\n" +
+	"\vConfinement\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12\x1d\n" +
+	"\n" +
+	"over_bytes\x18\x02 \x01(\bR\toverBytes\x12\x1d\n" +
+	"\n" +
+	"over_files\x18\x03 \x01(\bR\toverFiles\x12\x1f\n" +
+	"\vover_stored\x18\x04 \x01(\bR\n" +
+	"overStored\"k\n" +
 	"\x05Usage\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x02 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05stamp\x18\x04 \x01(\x03R\x05stamp\"\xe1\x02\n" +
+	"\x05stamp\x18\x04 \x01(\x03R\x05stamp\"\x92\x03\n" +
 	"\bPolicies\x125\n" +
 	"\bsnapshot\x18\x01 \x01(\v2\x19.eggs.wire.SnapshotPolicyR\bsnapshot\x12)\n" +
 	"\x04span\x18\x02 \x01(\v2\x15.eggs.wire.SpanPolicyR\x04span\x12/\n" +
@@ -1754,7 +1905,10 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x06inline\x18\x04 \x01(\v2\x17.eggs.wire.InlinePolicyR\x06inline\x12,\n" +
 	"\x05quota\x18\x05 \x01(\v2\x16.eggs.wire.QuotaPolicyR\x05quota\x12,\n" +
 	"\x05files\x18\x06 \x01(\v2\x16.eggs.wire.FilesPolicyR\x05files\x125\n" +
-	"\bversions\x18\a \x01(\v2\x19.eggs.wire.VersionsPolicyR\bversions\"U\n" +
+	"\bversions\x18\a \x01(\v2\x19.eggs.wire.VersionsPolicyR\bversions\x12/\n" +
+	"\x06stored\x18\b \x01(\v2\x17.eggs.wire.StoredPolicyR\x06stored\"+\n" +
+	"\fStoredPolicy\x12\x1b\n" +
+	"\tmax_bytes\x18\x01 \x01(\x04R\bmaxBytes\"U\n" +
 	"\x0eSnapshotPolicy\x12\x1e\n" +
 	"\vkeep_for_ns\x18\x01 \x01(\x03R\tkeepForNs\x12#\n" +
 	"\rkeep_versions\x18\x02 \x01(\rR\fkeepVersions\"<\n" +
@@ -1861,59 +2015,62 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
 	(*Process)(nil),        // 2: eggs.wire.Process
 	(*Attr)(nil),           // 3: eggs.wire.Attr
-	(*Usage)(nil),          // 4: eggs.wire.Usage
-	(*Policies)(nil),       // 5: eggs.wire.Policies
-	(*SnapshotPolicy)(nil), // 6: eggs.wire.SnapshotPolicy
-	(*SpanPolicy)(nil),     // 7: eggs.wire.SpanPolicy
-	(*SpanClass)(nil),      // 8: eggs.wire.SpanClass
-	(*StripePolicy)(nil),   // 9: eggs.wire.StripePolicy
-	(*InlinePolicy)(nil),   // 10: eggs.wire.InlinePolicy
-	(*FilesPolicy)(nil),    // 11: eggs.wire.FilesPolicy
-	(*VersionsPolicy)(nil), // 12: eggs.wire.VersionsPolicy
-	(*ObjectLock)(nil),     // 13: eggs.wire.ObjectLock
-	(*QuotaPolicy)(nil),    // 14: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 15: eggs.wire.Tally
-	(*Safety)(nil),         // 16: eggs.wire.Safety
-	(*Span)(nil),           // 17: eggs.wire.Span
-	(*Location)(nil),       // 18: eggs.wire.Location
-	(*Block)(nil),          // 19: eggs.wire.Block
-	(*Certificate)(nil),    // 20: eggs.wire.Certificate
-	(*Proof)(nil),          // 21: eggs.wire.Proof
-	nil,                    // 22: eggs.wire.Attr.XattrsEntry
+	(*Confinement)(nil),    // 4: eggs.wire.Confinement
+	(*Usage)(nil),          // 5: eggs.wire.Usage
+	(*Policies)(nil),       // 6: eggs.wire.Policies
+	(*StoredPolicy)(nil),   // 7: eggs.wire.StoredPolicy
+	(*SnapshotPolicy)(nil), // 8: eggs.wire.SnapshotPolicy
+	(*SpanPolicy)(nil),     // 9: eggs.wire.SpanPolicy
+	(*SpanClass)(nil),      // 10: eggs.wire.SpanClass
+	(*StripePolicy)(nil),   // 11: eggs.wire.StripePolicy
+	(*InlinePolicy)(nil),   // 12: eggs.wire.InlinePolicy
+	(*FilesPolicy)(nil),    // 13: eggs.wire.FilesPolicy
+	(*VersionsPolicy)(nil), // 14: eggs.wire.VersionsPolicy
+	(*ObjectLock)(nil),     // 15: eggs.wire.ObjectLock
+	(*QuotaPolicy)(nil),    // 16: eggs.wire.QuotaPolicy
+	(*Tally)(nil),          // 17: eggs.wire.Tally
+	(*Safety)(nil),         // 18: eggs.wire.Safety
+	(*Span)(nil),           // 19: eggs.wire.Span
+	(*Location)(nil),       // 20: eggs.wire.Location
+	(*Block)(nil),          // 21: eggs.wire.Block
+	(*Certificate)(nil),    // 22: eggs.wire.Certificate
+	(*Proof)(nil),          // 23: eggs.wire.Proof
+	nil,                    // 24: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
-	5,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	22, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
-	4,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
-	6,  // 3: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	7,  // 4: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
-	9,  // 5: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
-	10, // 6: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
-	14, // 7: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
-	11, // 8: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
-	12, // 9: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
-	8,  // 10: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	15, // 11: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	15, // 12: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	15, // 13: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	15, // 14: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	15, // 15: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	15, // 16: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	15, // 17: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	18, // 18: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 19: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	19, // 20: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	6,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
+	24, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	5,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
+	8,  // 3: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	9,  // 4: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
+	11, // 5: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
+	12, // 6: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
+	16, // 7: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
+	13, // 8: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
+	14, // 9: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
+	7,  // 10: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
+	10, // 11: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
+	17, // 12: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	17, // 13: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	17, // 14: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	17, // 15: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	17, // 16: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	17, // 17: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	17, // 18: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	20, // 19: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 20: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	21, // 21: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -1927,7 +2084,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

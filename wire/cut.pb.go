@@ -398,8 +398,14 @@ type Survey struct {
 	Sharers []uint64 `protobuf:"fixed64,15,rep,packed,name=sharers,proto3" json:"sharers,omitempty"`
 	// Since version 14. So that an older fsck reports nothing false, dirs omits anchors, files omits stubs that are not
 	// frozen, and loose omits orphaned stubs.
-	HardLinks     []*SurveyLink `protobuf:"bytes,16,rep,name=hard_links,json=hardLinks,proto3" json:"hard_links,omitempty"`
-	Anchors       uint64        `protobuf:"varint,17,opt,name=anchors,proto3" json:"anchors,omitempty"`
+	HardLinks []*SurveyLink `protobuf:"bytes,16,rep,name=hard_links,json=hardLinks,proto3" json:"hard_links,omitempty"`
+	Anchors   uint64        `protobuf:"varint,17,opt,name=anchors,proto3" json:"anchors,omitempty"`
+	// Since version 15. Pairs of one of dirs that is in a volume, and that volume.
+	VolumeDirs []uint64 `protobuf:"fixed64,18,rep,packed,name=volume_dirs,json=volumeDirs,proto3" json:"volume_dirs,omitempty"`
+	Volumes    []uint64 `protobuf:"fixed64,19,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	// For each link, the volume of its directory, and for each of loose, its own. Both may end early: the rest is 0.
+	LinkVolumes   []uint64 `protobuf:"fixed64,20,rep,packed,name=link_volumes,json=linkVolumes,proto3" json:"link_volumes,omitempty"`
+	LooseVolumes  []uint64 `protobuf:"fixed64,21,rep,packed,name=loose_volumes,json=looseVolumes,proto3" json:"loose_volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -551,6 +557,34 @@ func (x *Survey) GetAnchors() uint64 {
 		return x.Anchors
 	}
 	return 0
+}
+
+func (x *Survey) GetVolumeDirs() []uint64 {
+	if x != nil {
+		return x.VolumeDirs
+	}
+	return nil
+}
+
+func (x *Survey) GetVolumes() []uint64 {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *Survey) GetLinkVolumes() []uint64 {
+	if x != nil {
+		return x.LinkVolumes
+	}
+	return nil
+}
+
+func (x *Survey) GetLooseVolumes() []uint64 {
+	if x != nil {
+		return x.LooseVolumes
+	}
+	return nil
 }
 
 // SurveyLink is a record about the stub of a hard link.
@@ -1140,7 +1174,7 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
 	"\x05parts\x18\x03 \x01(\rR\x05parts\x12\x12\n" +
-	"\x04find\x18\x04 \x03(\x06R\x04find\"\x9e\x04\n" +
+	"\x04find\x18\x04 \x03(\x06R\x04find\"\xa1\x05\n" +
 	"\x06Survey\x12(\n" +
 	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\x12\x12\n" +
 	"\x04dirs\x18\x02 \x03(\x06R\x04dirs\x12\x16\n" +
@@ -1162,7 +1196,12 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\asharers\x18\x0f \x03(\x06R\asharers\x124\n" +
 	"\n" +
 	"hard_links\x18\x10 \x03(\v2\x15.eggs.wire.SurveyLinkR\thardLinks\x12\x18\n" +
-	"\aanchors\x18\x11 \x01(\x04R\aanchors\"\xc6\x01\n" +
+	"\aanchors\x18\x11 \x01(\x04R\aanchors\x12\x1f\n" +
+	"\vvolume_dirs\x18\x12 \x03(\x06R\n" +
+	"volumeDirs\x12\x18\n" +
+	"\avolumes\x18\x13 \x03(\x06R\avolumes\x12!\n" +
+	"\flink_volumes\x18\x14 \x03(\x06R\vlinkVolumes\x12#\n" +
+	"\rloose_volumes\x18\x15 \x03(\x06R\flooseVolumes\"\xc6\x01\n" +
 	"\n" +
 	"SurveyLink\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.eggs.wire.SurveyLink.KindR\x04kind\x12\x12\n" +

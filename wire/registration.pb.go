@@ -1020,6 +1020,7 @@ type Heartbeat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Client        uint64                 `protobuf:"fixed64,1,opt,name=client,proto3" json:"client,omitempty"`
 	Shards        []uint32               `protobuf:"varint,2,rep,packed,name=shards,proto3" json:"shards,omitempty"`
+	Confinement   *Confinement           `protobuf:"bytes,3,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1064,6 +1065,13 @@ func (x *Heartbeat) GetClient() uint64 {
 func (x *Heartbeat) GetShards() []uint32 {
 	if x != nil {
 		return x.Shards
+	}
+	return nil
+}
+
+func (x *Heartbeat) GetConfinement() *Confinement {
+	if x != nil {
+		return x.Confinement
 	}
 	return nil
 }
@@ -1499,10 +1507,11 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\bTestLock\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\x06R\x06client\x12*\n" +
-	"\x05locks\x18\x03 \x01(\v2\x14.eggs.wire.NameLocksR\x05locks\";\n" +
+	"\x05locks\x18\x03 \x01(\v2\x14.eggs.wire.NameLocksR\x05locks\"u\n" +
 	"\tHeartbeat\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\x06R\x06client\x12\x16\n" +
-	"\x06shards\x18\x02 \x03(\rR\x06shards\"l\n" +
+	"\x06shards\x18\x02 \x03(\rR\x06shards\x128\n" +
+	"\vconfinement\x18\x03 \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\"l\n" +
 	"\x0eHeartbeatReply\x12\x16\n" +
 	"\x06shards\x18\x01 \x03(\rR\x06shards\x12B\n" +
 	"\rregistrations\x18\x02 \x03(\v2\x1c.eggs.wire.RegistrationStateR\rregistrations\"\xa8\x01\n" +
@@ -1574,6 +1583,7 @@ var file_wire_registration_proto_goTypes = []any{
 	(*Registrations)(nil),     // 21: eggs.wire.Registrations
 	(*Registration)(nil),      // 22: eggs.wire.Registration
 	(*Process)(nil),           // 23: eggs.wire.Process
+	(*Confinement)(nil),       // 24: eggs.wire.Confinement
 }
 var file_wire_registration_proto_depIdxs = []int32{
 	3,  // 0: eggs.wire.Register.id:type_name -> eggs.wire.RegistrationId
@@ -1591,19 +1601,20 @@ var file_wire_registration_proto_depIdxs = []int32{
 	23, // 12: eggs.wire.LockConflict.process:type_name -> eggs.wire.Process
 	12, // 13: eggs.wire.LockConflict.range:type_name -> eggs.wire.LockRange
 	11, // 14: eggs.wire.TestLock.locks:type_name -> eggs.wire.NameLocks
-	19, // 15: eggs.wire.HeartbeatReply.registrations:type_name -> eggs.wire.RegistrationState
-	0,  // 16: eggs.wire.RegistrationState.recall:type_name -> eggs.wire.RecallReason
-	3,  // 17: eggs.wire.ListRegistrations.after:type_name -> eggs.wire.RegistrationId
-	22, // 18: eggs.wire.Registrations.registrations:type_name -> eggs.wire.Registration
-	3,  // 19: eggs.wire.Registration.id:type_name -> eggs.wire.RegistrationId
-	23, // 20: eggs.wire.Registration.process:type_name -> eggs.wire.Process
-	11, // 21: eggs.wire.Registration.locks:type_name -> eggs.wire.NameLocks
-	0,  // 22: eggs.wire.Registration.recall:type_name -> eggs.wire.RecallReason
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	24, // 15: eggs.wire.Heartbeat.confinement:type_name -> eggs.wire.Confinement
+	19, // 16: eggs.wire.HeartbeatReply.registrations:type_name -> eggs.wire.RegistrationState
+	0,  // 17: eggs.wire.RegistrationState.recall:type_name -> eggs.wire.RecallReason
+	3,  // 18: eggs.wire.ListRegistrations.after:type_name -> eggs.wire.RegistrationId
+	22, // 19: eggs.wire.Registrations.registrations:type_name -> eggs.wire.Registration
+	3,  // 20: eggs.wire.Registration.id:type_name -> eggs.wire.RegistrationId
+	23, // 21: eggs.wire.Registration.process:type_name -> eggs.wire.Process
+	11, // 22: eggs.wire.Registration.locks:type_name -> eggs.wire.NameLocks
+	0,  // 23: eggs.wire.Registration.recall:type_name -> eggs.wire.RecallReason
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_wire_registration_proto_init() }

@@ -22,6 +22,12 @@ func WithGuard(ctx context.Context, g Guard) context.Context {
 // which Guard.Allow does not see.
 func Guarded(ctx context.Context) bool { return ctx.Value(guardKey{}) != nil }
 
+// GuardOf returns the guard of the peer that a handler's context belongs to, or nil.
+func GuardOf(ctx context.Context) Guard {
+	g, _ := ctx.Value(guardKey{}).(Guard)
+	return g
+}
+
 // guarded asks the connection's guard, if it has one, about a request.
 func (sc *serverConn) guarded(m Method, body []byte) error {
 	if sc.guard == nil {

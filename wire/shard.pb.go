@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -142,6 +142,7 @@ type ShardRequest struct {
 	// Since version 8.
 	Client        uint64            `protobuf:"fixed64,10,opt,name=client,proto3" json:"client,omitempty"`             // as in RegistrationId: its own delegation and reservations are not in its way
 	Registrations []*RegistrationId `protobuf:"bytes,11,rep,name=registrations,proto3" json:"registrations,omitempty"` // the request fails with Evicted unless all of them exist
+	Confinement   *Confinement      `protobuf:"bytes,12,opt,name=confinement,proto3" json:"confinement,omitempty"`     // since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -249,6 +250,13 @@ func (x *ShardRequest) GetClient() uint64 {
 func (x *ShardRequest) GetRegistrations() []*RegistrationId {
 	if x != nil {
 		return x.Registrations
+	}
+	return nil
+}
+
+func (x *ShardRequest) GetConfinement() *Confinement {
+	if x != nil {
+		return x.Confinement
 	}
 	return nil
 }
@@ -578,6 +586,7 @@ type Verb struct {
 	//	*Verb_SettleStub
 	//	*Verb_RecordSearch
 	//	*Verb_RelocateSpan
+	//	*Verb_ReportStored
 	Verb          isVerb_Verb `protobuf_oneof:"verb"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1259,6 +1268,15 @@ func (x *Verb) GetRelocateSpan() *RelocateSpan {
 	return nil
 }
 
+func (x *Verb) GetReportStored() *ReportStored {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_ReportStored); ok {
+			return x.ReportStored
+		}
+	}
+	return nil
+}
+
 type isVerb_Verb interface {
 	isVerb_Verb()
 }
@@ -1552,6 +1570,10 @@ type Verb_RelocateSpan struct {
 	RelocateSpan *RelocateSpan `protobuf:"bytes,81,opt,name=relocate_span,json=relocateSpan,proto3,oneof"`
 }
 
+type Verb_ReportStored struct {
+	ReportStored *ReportStored `protobuf:"bytes,82,opt,name=report_stored,json=reportStored,proto3,oneof"` // since version 15
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1693,6 +1715,8 @@ func (*Verb_SettleStub) isVerb_Verb() {}
 func (*Verb_RecordSearch) isVerb_Verb() {}
 
 func (*Verb_RelocateSpan) isVerb_Verb() {}
+
+func (*Verb_ReportStored) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3655,10 +3679,12 @@ func (x *CompleteFile) GetCookie() []byte {
 }
 
 // BeginLink ends the construction of a complete file of this size. It has Attr.linking until EndLink.
+// The file joins the directory's volume, and fails with CrossDir if it is in another one.
 type BeginLink struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
 	Size          uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Volume        uint64                 `protobuf:"fixed64,3,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3703,6 +3729,13 @@ func (x *BeginLink) GetFile() uint64 {
 func (x *BeginLink) GetSize() uint64 {
 	if x != nil {
 		return x.Size
+	}
+	return 0
+}
+
+func (x *BeginLink) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
 	}
 	return 0
 }
@@ -4262,12 +4295,13 @@ func (x *ResizeLink) GetSize() uint64 {
 }
 
 // MakeStub creates a pending stub, which keeps its anchor alive but does not count as a name. With file, it first
-// creates an anchor for that file. It returns Stub.
+// creates an anchor for that file. It returns Stub. It fails with CrossDir unless the file is in the volume of the name.
 type MakeStub struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Anchor        uint64                 `protobuf:"fixed64,1,opt,name=anchor,proto3" json:"anchor,omitempty"`
 	File          uint64                 `protobuf:"fixed64,2,opt,name=file,proto3" json:"file,omitempty"`
 	Policies      *Policies              `protobuf:"bytes,3,opt,name=policies,proto3" json:"policies,omitempty"`
+	Volume        uint64                 `protobuf:"fixed64,4,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4321,6 +4355,13 @@ func (x *MakeStub) GetPolicies() *Policies {
 		return x.Policies
 	}
 	return nil
+}
+
+func (x *MakeStub) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
 }
 
 // Retarget points the edge of an AnchorFile to the file's first stub. The edge keeps its time.
@@ -6907,22 +6948,79 @@ func (x *RecountUsage) GetDir() uint64 {
 	return 0
 }
 
+// ReportStored records the sum of all shards' StoredBytes in a volume's root. It is a no-op if there is no such root.
+type ReportStored struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        uint64                 `protobuf:"fixed64,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportStored) Reset() {
+	*x = ReportStored{}
+	mi := &file_wire_shard_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportStored) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportStored) ProtoMessage() {}
+
+func (x *ReportStored) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
+func (*ReportStored) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *ReportStored) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *ReportStored) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 // CreateDirectory creates the inode for mkdir.
 type CreateDirectory struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
-	Owner         uint64                 `protobuf:"fixed64,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
-	Uid           uint32                 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
-	Gid           uint32                 `protobuf:"varint,5,opt,name=gid,proto3" json:"gid,omitempty"`
-	Delegate      *Delegate              `protobuf:"bytes,6,opt,name=delegate,proto3" json:"delegate,omitempty"` // for the request's client. Since version 8
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Id       uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Owner    uint64                 `protobuf:"fixed64,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Mode     uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid      uint32                 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid      uint32                 `protobuf:"varint,5,opt,name=gid,proto3" json:"gid,omitempty"`
+	Delegate *Delegate              `protobuf:"bytes,6,opt,name=delegate,proto3" json:"delegate,omitempty"` // for the request's client. Since version 8
+	// Since version 15.
+	Volume        uint64        `protobuf:"fixed64,7,opt,name=volume,proto3" json:"volume,omitempty"`   // as in Attr
+	Policies      *Policies     `protobuf:"bytes,8,opt,name=policies,proto3" json:"policies,omitempty"` // only of a volume's root
+	Xattrs        []*NamedValue `protobuf:"bytes,9,rep,name=xattrs,proto3" json:"xattrs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +7032,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7045,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -6992,6 +7090,80 @@ func (x *CreateDirectory) GetDelegate() *Delegate {
 	return nil
 }
 
+func (x *CreateDirectory) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *CreateDirectory) GetPolicies() *Policies {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+func (x *CreateDirectory) GetXattrs() []*NamedValue {
+	if x != nil {
+		return x.Xattrs
+	}
+	return nil
+}
+
+// NamedValue is an extended attribute.
+type NamedValue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamedValue) Reset() {
+	*x = NamedValue{}
+	mi := &file_wire_shard_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamedValue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamedValue) ProtoMessage() {}
+
+func (x *NamedValue) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
+func (*NamedValue) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *NamedValue) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NamedValue) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
 // UncreateDirectory rolls CreateDirectory back. The directory never had an edge.
 type UncreateDirectory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7002,7 +7174,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7014,7 +7186,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7027,7 +7199,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -7063,7 +7235,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7075,7 +7247,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7088,7 +7260,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -7181,7 +7353,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7193,7 +7365,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7206,7 +7378,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -7259,7 +7431,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7271,7 +7443,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7284,7 +7456,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -7328,7 +7500,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7340,7 +7512,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7353,7 +7525,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -7388,19 +7560,21 @@ func (x *UnlockEdge) GetMoved() bool {
 // the edge that points to it. With plain (since version 5) it fails with Conflict if someone has configured the
 // directory with extended attributes, policies or a quota. Since version 8 it fails with NotEmpty if a registration has
 // names that are reserved or being written, and with Locked if there is any other registration. Since version 9 a time
-// of 0 stands for that of the edge that an earlier verb of the request has locked.
+// of 0 stands for that of the edge that an earlier verb of the request has locked. It fails with Permission for
+// the root of a volume, unless volume is set.
 type RemoveOwner struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
 	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
 	Plain         bool                   `protobuf:"varint,4,opt,name=plain,proto3" json:"plain,omitempty"`
+	Volume        bool                   `protobuf:"varint,5,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7412,7 +7586,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7425,7 +7599,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -7449,6 +7623,13 @@ func (x *RemoveOwner) GetPlain() bool {
 	return false
 }
 
+func (x *RemoveOwner) GetVolume() bool {
+	if x != nil {
+		return x.Volume
+	}
+	return false
+}
+
 type OwnerRemoved struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         uint64                 `protobuf:"fixed64,1,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -7458,7 +7639,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7470,7 +7651,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7483,7 +7664,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -7504,7 +7685,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7516,7 +7697,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7529,7 +7710,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -7558,7 +7739,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7570,7 +7751,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7583,7 +7764,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -7607,17 +7788,19 @@ func (x *SetOwner) GetOwner() uint64 {
 	return 0
 }
 
-// LockDirectory protects a removed directory from collection. It fails with Conflict if it is not removed.
+// LockDirectory protects a removed directory from collection. It fails with Conflict if it is not removed, and with
+// CrossDir unless it is in the volume of its future parent.
 type LockDirectory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Volume        uint64                 `protobuf:"fixed64,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7629,7 +7812,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7642,12 +7825,19 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
 	if x != nil {
 		return x.Dir
+	}
+	return 0
+}
+
+func (x *LockDirectory) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
 	}
 	return 0
 }
@@ -7662,7 +7852,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7674,7 +7864,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7687,7 +7877,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -7711,7 +7901,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7723,7 +7913,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7736,7 +7926,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -7787,7 +7977,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7799,7 +7989,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7812,7 +8002,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -7864,15 +8054,17 @@ type ShardQuery struct {
 	//	*ShardQuery_ListColocated
 	//	*ShardQuery_BlocksOnDisk
 	//	*ShardQuery_GetExtents
+	//	*ShardQuery_ListStored
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
-	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"` // the caller, as in ShardRequest; 0: it has no leases
+	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
+	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7884,7 +8076,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7897,7 +8089,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -8112,11 +8304,27 @@ func (x *ShardQuery) GetGetExtents() *GetExtents {
 	return nil
 }
 
+func (x *ShardQuery) GetListStored() *ListStored {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_ListStored); ok {
+			return x.ListStored
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
 	}
 	return 0
+}
+
+func (x *ShardQuery) GetConfinement() *Confinement {
+	if x != nil {
+		return x.Confinement
+	}
+	return nil
 }
 
 type isShardQuery_Query interface {
@@ -8211,6 +8419,10 @@ type ShardQuery_GetExtents struct {
 	GetExtents *GetExtents `protobuf:"bytes,24,opt,name=get_extents,json=getExtents,proto3,oneof"` // since version 12
 }
 
+type ShardQuery_ListStored struct {
+	ListStored *ListStored `protobuf:"bytes,25,opt,name=list_stored,json=listStored,proto3,oneof"` // since version 15
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -8255,6 +8467,8 @@ func (*ShardQuery_BlocksOnDisk) isShardQuery_Query() {}
 
 func (*ShardQuery_GetExtents) isShardQuery_Query() {}
 
+func (*ShardQuery_ListStored) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -8281,6 +8495,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_ListColocated
 	//	*ShardAnswer_BlocksOnDisk
 	//	*ShardAnswer_GetExtents
+	//	*ShardAnswer_ListStored
 	Answer        isShardAnswer_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8288,7 +8503,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8300,7 +8515,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8313,7 +8528,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -8519,6 +8734,15 @@ func (x *ShardAnswer) GetGetExtents() *Extents {
 	return nil
 }
 
+func (x *ShardAnswer) GetListStored() *StoredBytes {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_ListStored); ok {
+			return x.ListStored
+		}
+	}
+	return nil
+}
+
 type isShardAnswer_Answer interface {
 	isShardAnswer_Answer()
 }
@@ -8607,6 +8831,10 @@ type ShardAnswer_GetExtents struct {
 	GetExtents *Extents `protobuf:"bytes,24,opt,name=get_extents,json=getExtents,proto3,oneof"`
 }
 
+type ShardAnswer_ListStored struct {
+	ListStored *StoredBytes `protobuf:"bytes,25,opt,name=list_stored,json=listStored,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -8649,6 +8877,8 @@ func (*ShardAnswer_BlocksOnDisk) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_GetExtents) isShardAnswer_Answer() {}
 
+func (*ShardAnswer_ListStored) isShardAnswer_Answer() {}
+
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
 type Lookup struct {
@@ -8662,7 +8892,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8674,7 +8904,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8687,7 +8917,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -8734,7 +8964,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8746,7 +8976,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8759,7 +8989,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Entry) GetName() string {
@@ -8858,7 +9088,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8870,7 +9100,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8883,7 +9113,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -8909,7 +9139,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8921,7 +9151,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8934,7 +9164,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -8965,7 +9195,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8977,7 +9207,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8990,7 +9220,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -9062,7 +9292,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9074,7 +9304,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9087,7 +9317,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -9143,7 +9373,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9155,7 +9385,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9168,7 +9398,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -9240,7 +9470,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9252,7 +9482,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9265,7 +9495,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -9325,7 +9555,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9337,7 +9567,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9350,7 +9580,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -9424,7 +9654,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9436,7 +9666,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9449,7 +9679,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -9508,7 +9738,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9520,7 +9750,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9533,7 +9763,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -9610,7 +9840,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9622,7 +9852,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9635,7 +9865,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -9673,7 +9903,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9685,7 +9915,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9698,7 +9928,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -9756,7 +9986,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9768,7 +9998,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9781,7 +10011,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -9826,7 +10056,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9838,7 +10068,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9851,7 +10081,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -9909,7 +10139,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9921,7 +10151,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9934,7 +10164,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -9992,7 +10222,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10004,7 +10234,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10017,7 +10247,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -10088,7 +10318,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10100,7 +10330,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10113,7 +10343,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -10202,7 +10432,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10214,7 +10444,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10227,7 +10457,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -10301,7 +10531,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10313,7 +10543,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10326,7 +10556,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -10370,7 +10600,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10382,7 +10612,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10395,7 +10625,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -10437,7 +10667,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10449,7 +10679,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10462,7 +10692,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -10497,7 +10727,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10509,7 +10739,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10522,7 +10752,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -10560,7 +10790,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10572,7 +10802,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10585,7 +10815,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -10632,7 +10862,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10644,7 +10874,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10657,7 +10887,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -10727,7 +10957,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10739,7 +10969,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10752,7 +10982,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -10779,7 +11009,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10791,7 +11021,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10804,7 +11034,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -10834,7 +11064,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10846,7 +11076,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10859,7 +11089,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -10901,7 +11131,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10913,7 +11143,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10926,7 +11156,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -10947,7 +11177,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10959,7 +11189,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10972,7 +11202,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -11000,7 +11230,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11012,7 +11242,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11025,7 +11255,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -11059,7 +11289,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11071,7 +11301,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11084,7 +11314,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -11101,6 +11331,97 @@ func (x *ChangedDirs) GetEnd() bool {
 	return false
 }
 
+// ListStored lists what each volume stores in the shard.
+type ListStored struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListStored) Reset() {
+	*x = ListStored{}
+	mi := &file_wire_shard_proto_msgTypes[126]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListStored) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListStored) ProtoMessage() {}
+
+func (x *ListStored) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[126]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
+func (*ListStored) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+}
+
+// StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
+// files under construction. It is their content without parity, and a fixed size for each inode and snapshot edge.
+type StoredBytes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volumes       []uint64               `protobuf:"fixed64,1,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	Bytes         []uint64               `protobuf:"varint,2,rep,packed,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredBytes) Reset() {
+	*x = StoredBytes{}
+	mi := &file_wire_shard_proto_msgTypes[127]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredBytes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredBytes) ProtoMessage() {}
+
+func (x *StoredBytes) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[127]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
+func (*StoredBytes) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+}
+
+func (x *StoredBytes) GetVolumes() []uint64 {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *StoredBytes) GetBytes() []uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return nil
+}
+
 // ListNarrow lists the spans that are narrower than their policy, by file and offset, those of files under construction
 // or being destroyed included.
 type ListNarrow struct {
@@ -11114,7 +11435,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11126,7 +11447,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11139,7 +11460,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -11174,7 +11495,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11186,7 +11507,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11199,7 +11520,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -11237,7 +11558,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11249,7 +11570,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11262,7 +11583,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -11305,7 +11626,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11317,7 +11638,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11330,7 +11651,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -11375,7 +11696,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11387,7 +11708,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11400,7 +11721,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -11444,7 +11765,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11456,7 +11777,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11469,7 +11790,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -11519,7 +11840,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11531,7 +11852,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11544,7 +11865,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -11577,7 +11898,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11589,7 +11910,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11602,7 +11923,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -11632,7 +11953,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11644,7 +11965,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11657,7 +11978,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -11753,7 +12074,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11765,7 +12086,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11778,7 +12099,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 type Fault struct {
@@ -11792,7 +12113,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11804,7 +12125,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11817,7 +12138,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -11850,7 +12171,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11862,7 +12183,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11875,7 +12196,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -11918,7 +12239,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11930,7 +12251,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11943,7 +12264,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -12063,7 +12384,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12075,7 +12396,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12088,7 +12409,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -12116,7 +12437,7 @@ var File_wire_shard_proto protoreflect.FileDescriptor
 
 const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
-	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\"\xfd\x02\n" +
+	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\"\xb7\x03\n" +
 	"\fShardRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x1a\n" +
@@ -12129,7 +12450,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\banswered\x18\t \x01(\bR\banswered\x12\x16\n" +
 	"\x06client\x18\n" +
 	" \x01(\x06R\x06client\x12?\n" +
-	"\rregistrations\x18\v \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\"U\n" +
+	"\rregistrations\x18\v \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\x128\n" +
+	"\vconfinement\x18\f \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\"U\n" +
 	"\x05Fence\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\rR\x04step\x12\x16\n" +
@@ -12153,7 +12475,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xd6 \n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\x96!\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -12244,7 +12566,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vsettle_stub\x18G \x01(\v2\x15.eggs.wire.SettleStubH\x00R\n" +
 	"settleStub\x12>\n" +
 	"\rrecord_search\x18P \x01(\v2\x17.eggs.wire.RecordSearchH\x00R\frecordSearch\x12>\n" +
-	"\rrelocate_span\x18Q \x01(\v2\x17.eggs.wire.RelocateSpanH\x00R\frelocateSpanB\x06\n" +
+	"\rrelocate_span\x18Q \x01(\v2\x17.eggs.wire.RelocateSpanH\x00R\frelocateSpan\x12>\n" +
+	"\rreport_stored\x18R \x01(\v2\x17.eggs.wire.ReportStoredH\x00R\freportStoredB\x06\n" +
 	"\x04verb\"\xcd\a\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
@@ -12400,10 +12723,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04size\x18\a \x01(\x04R\x04size\":\n" +
 	"\fCompleteFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
-	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"3\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"K\n" +
 	"\tBeginLink\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x04R\x04size\"]\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
+	"\x06volume\x18\x03 \x01(\x06R\x06volume\"]\n" +
 	"\aEndLink\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x18\n" +
 	"\arefused\x18\x02 \x01(\bR\arefused\x12\x10\n" +
@@ -12442,11 +12766,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06anchor\x18\x03 \x01(\x06R\x06anchor\x12\x12\n" +
-	"\x04size\x18\x04 \x01(\x04R\x04size\"g\n" +
+	"\x04size\x18\x04 \x01(\x04R\x04size\"\x7f\n" +
 	"\bMakeStub\x12\x16\n" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\x06R\x04file\x12/\n" +
-	"\bpolicies\x18\x03 \x01(\v2\x13.eggs.wire.PoliciesR\bpolicies\"Z\n" +
+	"\bpolicies\x18\x03 \x01(\v2\x13.eggs.wire.PoliciesR\bpolicies\x12\x16\n" +
+	"\x06volume\x18\x04 \x01(\x06R\x06volume\"Z\n" +
 	"\bRetarget\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.eggs.wire.AnchorFileR\x04file\x12#\n" +
 	"\x04stub\x18\x02 \x01(\v2\x0f.eggs.wire.StubR\x04stub\"h\n" +
@@ -12649,14 +12974,24 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x03R\x05stamp\" \n" +
 	"\fRecountUsage\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\xa0\x01\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\"<\n" +
+	"\fReportStored\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x98\x02\n" +
 	"\x0fCreateDirectory\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x04 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x05 \x01(\rR\x03gid\x12/\n" +
-	"\bdelegate\x18\x06 \x01(\v2\x13.eggs.wire.DelegateR\bdelegate\"#\n" +
+	"\bdelegate\x18\x06 \x01(\v2\x13.eggs.wire.DelegateR\bdelegate\x12\x16\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\x12/\n" +
+	"\bpolicies\x18\b \x01(\v2\x13.eggs.wire.PoliciesR\bpolicies\x12-\n" +
+	"\x06xattrs\x18\t \x03(\v2\x15.eggs.wire.NamedValueR\x06xattrs\"6\n" +
+	"\n" +
+	"NamedValue\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"#\n" +
 	"\x11UncreateDirectory\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\"\xc8\x02\n" +
 	"\n" +
@@ -12691,11 +13026,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\x06R\x06target\x12\x14\n" +
-	"\x05moved\x18\x04 \x01(\bR\x05moved\"O\n" +
+	"\x05moved\x18\x04 \x01(\bR\x05moved\"g\n" +
 	"\vRemoveOwner\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x14\n" +
-	"\x05plain\x18\x04 \x01(\bR\x05plainJ\x04\b\x02\x10\x03\"$\n" +
+	"\x05plain\x18\x04 \x01(\bR\x05plain\x12\x16\n" +
+	"\x06volume\x18\x05 \x01(\bR\x06volumeJ\x04\b\x02\x10\x03\"$\n" +
 	"\fOwnerRemoved\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\"6\n" +
 	"\fRestoreOwner\x12\x10\n" +
@@ -12704,9 +13040,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\bSetOwner\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x06R\x04from\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\x06R\x05owner\"!\n" +
+	"\x05owner\x18\x03 \x01(\x06R\x05owner\"9\n" +
 	"\rLockDirectory\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"#\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\x06R\x06volume\"#\n" +
 	"\x0fUnlockDirectory\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\"x\n" +
 	"\n" +
@@ -12719,8 +13056,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xa9\n" +
-	"\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\x9d\v\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -12754,9 +13090,13 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x0elist_colocated\x18\x16 \x01(\v2\x18.eggs.wire.ListColocatedH\x00R\rlistColocated\x12?\n" +
 	"\x0eblocks_on_disk\x18\x17 \x01(\v2\x17.eggs.wire.BlocksOnDiskH\x00R\fblocksOnDisk\x128\n" +
 	"\vget_extents\x18\x18 \x01(\v2\x15.eggs.wire.GetExtentsH\x00R\n" +
-	"getExtents\x12\x16\n" +
-	"\x06holder\x18\x11 \x01(\x06R\x06holderB\a\n" +
-	"\x05query\"\xda\t\n" +
+	"getExtents\x128\n" +
+	"\vlist_stored\x18\x19 \x01(\v2\x15.eggs.wire.ListStoredH\x00R\n" +
+	"listStored\x12\x16\n" +
+	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
+	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
+	"\x05query\"\x95\n" +
+	"\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -12787,7 +13127,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x0elist_colocated\x18\x16 \x01(\v2\x19.eggs.wire.ColocatedSpansH\x00R\rlistColocated\x12=\n" +
 	"\x0eblocks_on_disk\x18\x17 \x01(\v2\x15.eggs.wire.DiskBlocksH\x00R\fblocksOnDisk\x125\n" +
 	"\vget_extents\x18\x18 \x01(\v2\x12.eggs.wire.ExtentsH\x00R\n" +
-	"getExtentsB\b\n" +
+	"getExtents\x129\n" +
+	"\vlist_stored\x18\x19 \x01(\v2\x16.eggs.wire.StoredBytesH\x00R\n" +
+	"listStoredB\b\n" +
 	"\x06answer\">\n" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -12991,7 +13333,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05usage\x18\x03 \x01(\v2\x10.eggs.wire.UsageR\x05usage\"J\n" +
 	"\vChangedDirs\x12)\n" +
 	"\x04dirs\x18\x01 \x03(\v2\x15.eggs.wire.ChangedDirR\x04dirs\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\bR\x03end\"[\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"\f\n" +
+	"\n" +
+	"ListStored\"=\n" +
+	"\vStoredBytes\x12\x18\n" +
+	"\avolumes\x18\x01 \x03(\x06R\avolumes\x12\x14\n" +
+	"\x05bytes\x18\x02 \x03(\x04R\x05bytes\"[\n" +
 	"\n" +
 	"ListNarrow\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12!\n" +
@@ -13100,7 +13447,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 138)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 142)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -13180,301 +13527,313 @@ var file_wire_shard_proto_goTypes = []any{
 	(*ReportUsage)(nil),        // 75: eggs.wire.ReportUsage
 	(*UsageReported)(nil),      // 76: eggs.wire.UsageReported
 	(*RecountUsage)(nil),       // 77: eggs.wire.RecountUsage
-	(*CreateDirectory)(nil),    // 78: eggs.wire.CreateDirectory
-	(*UncreateDirectory)(nil),  // 79: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 80: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 81: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 82: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 83: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 84: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 85: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 86: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 87: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 88: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 89: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 90: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 91: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 92: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 93: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 94: eggs.wire.Lookup
-	(*Entry)(nil),              // 95: eggs.wire.Entry
-	(*Stat)(nil),               // 96: eggs.wire.Stat
-	(*Attrs)(nil),              // 97: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 98: eggs.wire.ReadDir
-	(*Entries)(nil),            // 99: eggs.wire.Entries
-	(*Browse)(nil),             // 100: eggs.wire.Browse
-	(*Browsed)(nil),            // 101: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 102: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 103: eggs.wire.GetExtents
-	(*Extent)(nil),             // 104: eggs.wire.Extent
-	(*Extents)(nil),            // 105: eggs.wire.Extents
-	(*Spans)(nil),              // 106: eggs.wire.Spans
-	(*ListTransient)(nil),      // 107: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 108: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 109: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 110: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 111: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 112: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 113: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 114: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 115: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 116: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 117: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 118: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 119: eggs.wire.ListFiles
-	(*Files)(nil),              // 120: eggs.wire.Files
-	(*BadBlock)(nil),           // 121: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 122: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 123: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 124: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 125: eggs.wire.ChangedDirs
-	(*ListNarrow)(nil),         // 126: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 127: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 128: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 129: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 130: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 131: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 132: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 133: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 134: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 135: eggs.wire.CheckShard
-	(*Fault)(nil),              // 136: eggs.wire.Fault
-	(*Faults)(nil),             // 137: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 138: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 139: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 140: eggs.wire.RegistrationId
-	(*Error)(nil),              // 141: eggs.wire.Error
-	(*Attr)(nil),               // 142: eggs.wire.Attr
-	(*Register)(nil),           // 143: eggs.wire.Register
-	(*Unregister)(nil),         // 144: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 145: eggs.wire.SetLocks
-	(*Evict)(nil),              // 146: eggs.wire.Evict
-	(*Registered)(nil),         // 147: eggs.wire.Registered
-	(*LocksSet)(nil),           // 148: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 149: eggs.wire.Evicted
-	(*Certificate)(nil),        // 150: eggs.wire.Certificate
-	(*Proof)(nil),              // 151: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 152: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 153: eggs.wire.Policies
-	(*Location)(nil),           // 154: eggs.wire.Location
-	(*Usage)(nil),              // 155: eggs.wire.Usage
-	(*Delegate)(nil),           // 156: eggs.wire.Delegate
-	(*TestLock)(nil),           // 157: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 158: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 159: eggs.wire.Registrations
-	(*SpanClass)(nil),          // 160: eggs.wire.SpanClass
-	(*Span)(nil),               // 161: eggs.wire.Span
-	(*Safety)(nil),             // 162: eggs.wire.Safety
+	(*ReportStored)(nil),       // 78: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 79: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 80: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 81: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 82: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 83: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 84: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 85: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 86: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 87: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 88: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 89: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 90: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 91: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 92: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 93: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 94: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 95: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 96: eggs.wire.Lookup
+	(*Entry)(nil),              // 97: eggs.wire.Entry
+	(*Stat)(nil),               // 98: eggs.wire.Stat
+	(*Attrs)(nil),              // 99: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 100: eggs.wire.ReadDir
+	(*Entries)(nil),            // 101: eggs.wire.Entries
+	(*Browse)(nil),             // 102: eggs.wire.Browse
+	(*Browsed)(nil),            // 103: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 104: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 105: eggs.wire.GetExtents
+	(*Extent)(nil),             // 106: eggs.wire.Extent
+	(*Extents)(nil),            // 107: eggs.wire.Extents
+	(*Spans)(nil),              // 108: eggs.wire.Spans
+	(*ListTransient)(nil),      // 109: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 110: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 111: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 112: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 113: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 114: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 115: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 116: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 117: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 118: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 119: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 120: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 121: eggs.wire.ListFiles
+	(*Files)(nil),              // 122: eggs.wire.Files
+	(*BadBlock)(nil),           // 123: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 124: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 125: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 126: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 127: eggs.wire.ChangedDirs
+	(*ListStored)(nil),         // 128: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 129: eggs.wire.StoredBytes
+	(*ListNarrow)(nil),         // 130: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 131: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 132: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 133: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 134: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 135: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 136: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 137: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 138: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 139: eggs.wire.CheckShard
+	(*Fault)(nil),              // 140: eggs.wire.Fault
+	(*Faults)(nil),             // 141: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 142: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 143: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 144: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 145: eggs.wire.Confinement
+	(*Error)(nil),              // 146: eggs.wire.Error
+	(*Attr)(nil),               // 147: eggs.wire.Attr
+	(*Register)(nil),           // 148: eggs.wire.Register
+	(*Unregister)(nil),         // 149: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 150: eggs.wire.SetLocks
+	(*Evict)(nil),              // 151: eggs.wire.Evict
+	(*Registered)(nil),         // 152: eggs.wire.Registered
+	(*LocksSet)(nil),           // 153: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 154: eggs.wire.Evicted
+	(*Certificate)(nil),        // 155: eggs.wire.Certificate
+	(*Proof)(nil),              // 156: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 157: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 158: eggs.wire.Policies
+	(*Location)(nil),           // 159: eggs.wire.Location
+	(*Usage)(nil),              // 160: eggs.wire.Usage
+	(*Delegate)(nil),           // 161: eggs.wire.Delegate
+	(*TestLock)(nil),           // 162: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 163: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 164: eggs.wire.Registrations
+	(*SpanClass)(nil),          // 165: eggs.wire.SpanClass
+	(*Span)(nil),               // 166: eggs.wire.Span
+	(*Safety)(nil),             // 167: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	140, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	141, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
-	7,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
-	4,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
-	5,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	36,  // 8: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	142, // 9: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	95,  // 10: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
-	9,   // 11: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
-	11,  // 12: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
-	13,  // 13: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
-	15,  // 14: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
-	16,  // 15: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
-	18,  // 16: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
-	27,  // 17: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	43,  // 18: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	44,  // 19: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	45,  // 20: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	46,  // 21: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	49,  // 22: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	51,  // 23: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	53,  // 24: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	48,  // 25: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	47,  // 26: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	54,  // 27: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
-	19,  // 28: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
-	24,  // 29: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
-	25,  // 30: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	143, // 31: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	144, // 32: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	145, // 33: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	146, // 34: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
-	20,  // 35: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
-	22,  // 36: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
-	23,  // 37: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	55,  // 38: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
-	28,  // 39: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
-	29,  // 40: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
-	33,  // 41: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
-	34,  // 42: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
-	37,  // 43: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
-	38,  // 44: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
-	39,  // 45: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
-	59,  // 46: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	60,  // 47: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	62,  // 48: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	63,  // 49: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	64,  // 50: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	67,  // 51: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	65,  // 52: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	66,  // 53: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	75,  // 54: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	76,  // 55: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	77,  // 56: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	68,  // 57: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	69,  // 58: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	70,  // 59: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	71,  // 60: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	78,  // 61: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	80,  // 62: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	82,  // 63: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	83,  // 64: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	84,  // 65: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	86,  // 66: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	90,  // 67: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	91,  // 68: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	79,  // 69: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	87,  // 70: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	88,  // 71: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	89,  // 72: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	57,  // 73: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	58,  // 74: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	30,  // 75: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
-	31,  // 76: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
-	40,  // 77: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
-	41,  // 78: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
-	42,  // 79: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	73,  // 80: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	74,  // 81: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	10,  // 82: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 83: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 84: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 85: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	32,  // 86: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	52,  // 87: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	50,  // 88: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 89: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	147, // 90: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	148, // 91: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	149, // 92: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 93: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	61,  // 94: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	81,  // 95: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	85,  // 96: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 97: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	35,  // 98: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	150, // 99: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	151, // 100: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	150, // 101: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 102: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	151, // 103: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	152, // 104: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	153, // 105: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	153, // 106: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	33,  // 107: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	35,  // 108: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	153, // 109: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	152, // 110: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	56,  // 111: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	56,  // 112: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	56,  // 113: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	152, // 114: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	152, // 115: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	150, // 116: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	151, // 117: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	0,   // 118: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	154, // 119: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	155, // 120: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	156, // 121: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	155, // 122: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	152, // 123: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	155, // 124: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	155, // 125: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	94,  // 126: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	96,  // 127: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	98,  // 128: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	102, // 129: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	107, // 130: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	110, // 131: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	113, // 132: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	115, // 133: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	133, // 134: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	135, // 135: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	119, // 136: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	122, // 137: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	123, // 138: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	126, // 139: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	100, // 140: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	130, // 141: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	132, // 142: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	157, // 143: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	158, // 144: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	128, // 145: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	117, // 146: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	103, // 147: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	141, // 148: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	95,  // 149: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	97,  // 150: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	99,  // 151: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	106, // 152: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	109, // 153: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	112, // 154: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	114, // 155: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	116, // 156: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	134, // 157: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	137, // 158: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	120, // 159: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	125, // 160: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	127, // 161: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	101, // 162: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	131, // 163: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	120, // 164: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	148, // 165: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	159, // 166: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	129, // 167: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	118, // 168: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	105, // 169: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	142, // 170: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	106, // 171: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	152, // 172: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	142, // 173: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	95,  // 174: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	142, // 175: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	95,  // 176: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 177: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	160, // 178: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	104, // 179: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	142, // 180: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	161, // 181: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	150, // 182: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	106, // 183: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	108, // 184: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 185: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	152, // 186: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	111, // 187: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	142, // 188: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	142, // 189: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	121, // 190: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	121, // 191: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	155, // 192: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	124, // 193: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	127, // 194: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	162, // 195: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 196: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	72,  // 197: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	136, // 198: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 199: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	139, // 200: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	140, // 201: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	141, // 202: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	203, // [203:203] is the sub-list for method output_type
-	203, // [203:203] is the sub-list for method input_type
-	203, // [203:203] is the sub-list for extension type_name
-	203, // [203:203] is the sub-list for extension extendee
-	0,   // [0:203] is the sub-list for field type_name
+	144, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	145, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	146, // 5: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	7,   // 6: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
+	4,   // 7: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
+	5,   // 8: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
+	36,  // 9: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
+	147, // 10: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	97,  // 11: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	9,   // 12: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
+	11,  // 13: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
+	13,  // 14: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
+	15,  // 15: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
+	16,  // 16: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
+	18,  // 17: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
+	27,  // 18: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
+	43,  // 19: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	44,  // 20: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	45,  // 21: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	46,  // 22: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	49,  // 23: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	51,  // 24: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	53,  // 25: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	48,  // 26: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	47,  // 27: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	54,  // 28: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	19,  // 29: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
+	24,  // 30: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
+	25,  // 31: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
+	148, // 32: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	149, // 33: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	150, // 34: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	151, // 35: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	20,  // 36: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
+	22,  // 37: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
+	23,  // 38: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
+	55,  // 39: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	28,  // 40: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
+	29,  // 41: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
+	33,  // 42: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
+	34,  // 43: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
+	37,  // 44: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
+	38,  // 45: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
+	39,  // 46: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
+	59,  // 47: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	60,  // 48: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	62,  // 49: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	63,  // 50: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	64,  // 51: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	67,  // 52: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	65,  // 53: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	66,  // 54: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	75,  // 55: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	76,  // 56: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	77,  // 57: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	68,  // 58: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	69,  // 59: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	70,  // 60: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	71,  // 61: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	79,  // 62: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	82,  // 63: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	84,  // 64: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	85,  // 65: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	86,  // 66: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	88,  // 67: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	92,  // 68: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	93,  // 69: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	81,  // 70: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	89,  // 71: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	90,  // 72: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	91,  // 73: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	57,  // 74: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	58,  // 75: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	30,  // 76: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
+	31,  // 77: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
+	40,  // 78: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
+	41,  // 79: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
+	42,  // 80: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
+	73,  // 81: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	74,  // 82: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	78,  // 83: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	10,  // 84: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 85: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 86: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 87: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	32,  // 88: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	52,  // 89: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	50,  // 90: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 91: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	152, // 92: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	153, // 93: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	154, // 94: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 95: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	61,  // 96: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	83,  // 97: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	87,  // 98: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 99: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	35,  // 100: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	155, // 101: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	156, // 102: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	155, // 103: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 104: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	156, // 105: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	157, // 106: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	158, // 107: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	158, // 108: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	33,  // 109: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	35,  // 110: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	158, // 111: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	157, // 112: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	56,  // 113: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	56,  // 114: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	56,  // 115: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	157, // 116: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	157, // 117: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	155, // 118: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	156, // 119: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	0,   // 120: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	159, // 121: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	160, // 122: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	161, // 123: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	158, // 124: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	80,  // 125: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	160, // 126: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	157, // 127: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	160, // 128: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	160, // 129: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	96,  // 130: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	98,  // 131: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	100, // 132: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	104, // 133: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	109, // 134: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	112, // 135: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	115, // 136: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	117, // 137: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	137, // 138: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	139, // 139: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	121, // 140: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	124, // 141: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	125, // 142: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	130, // 143: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	102, // 144: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	134, // 145: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	136, // 146: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	162, // 147: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	163, // 148: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	132, // 149: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	119, // 150: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	105, // 151: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	128, // 152: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	145, // 153: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	146, // 154: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	97,  // 155: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	99,  // 156: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	101, // 157: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	108, // 158: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	111, // 159: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	114, // 160: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	116, // 161: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	118, // 162: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	138, // 163: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	141, // 164: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	122, // 165: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	127, // 166: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	131, // 167: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	103, // 168: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	135, // 169: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	122, // 170: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	153, // 171: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	164, // 172: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	133, // 173: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	120, // 174: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	107, // 175: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	129, // 176: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	147, // 177: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	108, // 178: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	157, // 179: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	147, // 180: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	97,  // 181: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	147, // 182: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	97,  // 183: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 184: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	165, // 185: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	106, // 186: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	147, // 187: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	166, // 188: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	155, // 189: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	108, // 190: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	110, // 191: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	36,  // 192: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	157, // 193: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	113, // 194: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	147, // 195: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	147, // 196: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	123, // 197: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	123, // 198: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	160, // 199: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	126, // 200: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	131, // 201: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	167, // 202: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 203: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	72,  // 204: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	140, // 205: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 206: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	143, // 207: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	144, // 208: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	146, // 209: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	210, // [210:210] is the sub-list for method output_type
+	210, // [210:210] is the sub-list for method input_type
+	210, // [210:210] is the sub-list for extension type_name
+	210, // [210:210] is the sub-list for extension extendee
+	0,   // [0:210] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -13556,6 +13915,7 @@ func file_wire_shard_proto_init() {
 		(*Verb_SettleStub)(nil),
 		(*Verb_RecordSearch)(nil),
 		(*Verb_RelocateSpan)(nil),
+		(*Verb_ReportStored)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -13576,7 +13936,7 @@ func file_wire_shard_proto_init() {
 		(*Result_Empty)(nil),
 		(*Result_Stub)(nil),
 	}
-	file_wire_shard_proto_msgTypes[90].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[92].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -13599,8 +13959,9 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListColocated)(nil),
 		(*ShardQuery_BlocksOnDisk)(nil),
 		(*ShardQuery_GetExtents)(nil),
+		(*ShardQuery_ListStored)(nil),
 	}
-	file_wire_shard_proto_msgTypes[91].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[93].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -13622,6 +13983,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_ListColocated)(nil),
 		(*ShardAnswer_BlocksOnDisk)(nil),
 		(*ShardAnswer_GetExtents)(nil),
+		(*ShardAnswer_ListStored)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -13629,7 +13991,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   138,
+			NumMessages:   142,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -54,6 +54,8 @@ import (
 //	14 2026-12-30  hard links (since 52d96d2a). A linked file is the entry of a hidden directory, and its names
 //	               point to stubs: see packages raftshard and cdc.
 //	               One request puts several small blocks: see packages blockd and blockio
+//	15 2026-12-30  volumes (since 00000000). Inodes, sessions and keys name their volume, and requests of a confined
+//	               key reach only that: see packages raftshard, cdc, statestore and auth
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -67,7 +69,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 14
+const newest = 15
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -107,6 +109,8 @@ const (
 
 	LinksVersion      = 14 // files have hard links
 	JoinedPutsVersion = 14 // one request puts several small blocks
+
+	VolumesVersion = 15 // volumes, and keys that are confined to one
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -54,6 +54,8 @@ func keyError(who auth.Identity, f *wire.KeyFact) error {
 		return refuse(fmt.Sprintf("the key %s was revoked", who.Name))
 	case f.Role != who.Role.String():
 		return refuse(fmt.Sprintf("the key %s is for role %s", who.Name, f.Role))
+	case f.Volume != uint64(who.Volume):
+		return refuse(fmt.Sprintf("the key %s is listed for another volume", who.Name))
 	}
 	return nil
 }
@@ -207,6 +209,7 @@ func (l *keyList) recordSigner(ctx context.Context, who auth.Identity, signer st
 		return nil
 	}
 	fact := &wire.KeyFact{Id: uint64(who.Key), Name: who.Name, Role: who.Role.String(), Signer: signer}
+	fact.Volume = uint64(who.Volume)
 	_, err := l.client.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutKey{PutKey: &wire.PutKey{Key: fact}}})
 	return err
 }

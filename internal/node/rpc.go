@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/node/authz"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -106,7 +107,7 @@ func (n *Node) queryShard(ctx context.Context, q *wire.ShardQuery, from *wire.He
 	switch answer, ok := reply.(*wire.ShardAnswer); {
 	case ok && isOldMount(from):
 		writeProtectLink(q, answer)
-	case ok && opensTargets(from):
+	case ok && opensTargets(from) && authz.VolumeOf(ctx) == 0: // it asks with the node's own key
 		return answered(answer, resolveTarget(ctx, n.client.Query, q, answer))
 	}
 	return reply, err
@@ -114,7 +115,7 @@ func (n *Node) queryShard(ctx context.Context, q *wire.ShardQuery, from *wire.He
 
 // changeShard answers a peer's request to change a shard.
 func (n *Node) changeShard(ctx context.Context, r *wire.ShardRequest, from *wire.Hello) (wire.Message, error) {
-	if !opensTargets(from) || !hasLinks(n.protocol()) {
+	if !opensTargets(from) || !hasLinks(n.protocol()) || authz.VolumeOf(ctx) != 0 {
 		return n.local(ctx, wire.MethodShard, r)
 	}
 	if err := restoreStubs(ctx, n.client.Query, r); err != nil {
@@ -138,6 +139,10 @@ func (n *Node) own(ctx context.Context, m wire.Method, req wire.Message) (wire.M
 
 // local answers a request on this node, and measures it.
 func (n *Node) local(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error) {
+	if volume := authz.VolumeOf(ctx); volume != 0 {
+		authz.Confine(req, &wire.Confinement{Volume: uint64(volume)})
+		ctx = authz.Unconfined(ctx)
+	}
 	method := methodOf(req)
 	if method < 0 {
 		return n.answer(ctx, m, req)

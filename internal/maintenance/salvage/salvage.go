@@ -65,7 +65,7 @@ func Open(replay Replay) (*State, error) {
 		}
 		shards, _ = s.surveyShards()
 	}
-	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) { cdc.Realign(tx, owners, last) })
+	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) { cdc.Realign(tx, owners, volumesOf(shards), last) })
 	var parents []*wire.Survey
 	view := s.groups[eggs.CDCGroup].View()
 	defer view.Close()
@@ -171,4 +171,15 @@ func (s *State) Write(to io.Writer) (backup.Header, backup.Totals, error) {
 		return err
 	})
 	return h, totals, err
+}
+
+// volumesOf returns the volumes of the directories that are in one.
+func volumesOf(shards []*wire.Survey) map[uint64]uint64 {
+	all := map[uint64]uint64{}
+	for _, s := range shards {
+		for i, dir := range s.VolumeDirs {
+			all[dir] = s.Volumes[i]
+		}
+	}
+	return all
 }

@@ -3,7 +3,9 @@ package auth
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"eggsfs/eggs"
@@ -15,6 +17,8 @@ type Identity struct {
 	Role Role
 	Name string // of the key, when that is not the cluster's
 	Key  KeyID  // the same
+
+	Volume eggs.InodeID // to which such a key is confined; 0: none
 }
 
 // String prints "node 00…", "client" or "the key ci of role reader".
@@ -22,6 +26,8 @@ func (id Identity) String() string {
 	switch {
 	case id.Node != 0:
 		return "node " + id.Node.String()
+	case id.Volume != 0:
+		return "the key " + id.Name + " of role " + id.Role.String() + " in volume " + id.Volume.String()
 	case id.Role != Operator:
 		return "the key " + id.Name + " of role " + id.Role.String()
 	}
@@ -58,7 +64,7 @@ func holderOf(cert *x509.Certificate) (id Identity, err error) {
 		}
 	case limited:
 		id.Name, id.Key = path, keyID(cert)
-		if id.Role, err = ParseRole(role); err != nil || CheckName(path) != nil {
+		if id.Role, id.Volume, err = parseScope(role); err != nil || CheckName(path) != nil {
 			return refuse("the peer's certificate is for role " + role + ", which is unknown here")
 		}
 	default:
@@ -67,13 +73,42 @@ func holderOf(cert *x509.Certificate) (id Identity, err error) {
 	return id, nil
 }
 
+// scope is "ROLE", or "ROLE.VOLUME" with the volume's id in hexadecimal. Programs from before there were volumes refuse
+// the latter as an unknown role.
+func (id Identity) scope() string {
+	if id.Volume == 0 {
+		return id.Role.String()
+	}
+	return fmt.Sprintf("%s.%016x", id.Role, uint64(id.Volume))
+}
+
+// parseScope is the reverse of scope.
+func parseScope(s string) (role Role, volume eggs.InodeID, err error) {
+	name, hex, confined := strings.Cut(s, ".")
+	if role, err = ParseRole(name); err != nil || !confined {
+		return role, 0, err
+	}
+	n, err := strconv.ParseUint(hex, 16, 64)
+	if err != nil {
+		return 0, 0, err
+	}
+	return role, eggs.InodeID(n), checkVolume(eggs.InodeID(n))
+}
+
+func checkVolume(id eggs.InodeID) error {
+	if !id.Valid() || !id.IsDir() || id == eggs.Root {
+		return eggs.E("auth.Volume", eggs.Invalid, fmt.Sprintf("%v is not the id of a volume", id))
+	}
+	return nil
+}
+
 func uriOf(id Identity) *url.URL {
 	u := &url.URL{Scheme: uriScheme, Host: "client"}
 	switch {
 	case id.Node != 0:
 		u.Host, u.Path = "node", "/"+id.Node.String()
 	case id.Role != Operator:
-		u.Host, u.Path = rolePrefix+id.Role.String(), "/"+id.Name
+		u.Host, u.Path = rolePrefix+id.scope(), "/"+id.Name
 	}
 	return u
 }

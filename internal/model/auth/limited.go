@@ -24,8 +24,14 @@ type limited struct {
 	authorities []*x509.Certificate // of nodes; first the one that signed
 }
 
-// Issue makes a restricted key than k, which must be the cluster's.
-func (k *Key) Issue(role Role, name string) (*Key, error) {
+// Issue makes a restricted key for the whole tree. k must be the cluster's key.
+func (k *Key) Issue(role Role, name string) (*Key, error) { return k.IssueIn(0, role, name) }
+
+// IssueIn is Issue for a key that is confined to a volume, unless that is 0.
+func (k *Key) IssueIn(volume eggs.InodeID, role Role, name string) (*Key, error) {
+	if err := checkVolume(volume); err != nil && volume != 0 {
+		return nil, err
+	}
 	r := k.now.Load()
 	if r.limited != nil {
 		return nil, eggs.E("auth.Issue", eggs.Permission, "only the cluster's own key makes others, and this is "+
@@ -42,7 +48,7 @@ func (k *Key) Issue(role Role, name string) (*Key, error) {
 		return nil, &eggs.Error{Op: "auth.Issue", Kind: eggs.IO, Err: err}
 	}
 	ca := r.secrets[0].ca
-	l, err := ca.sign(Identity{Role: role, Name: name}, private)
+	l, err := ca.sign(Identity{Role: role, Name: name, Volume: volume}, private)
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +77,9 @@ func (l *limited) text() []byte {
 	if l.who.Role == Client {
 		what = "and change all files"
 	}
+	if l.who.Volume != 0 {
+		what += " of one volume"
+	}
 	b64 := base64.StdEncoding.EncodeToString
 	private := l.leaf.cert.PrivateKey.(ed25519.PrivateKey)
 	var authorities []byte
@@ -78,7 +87,7 @@ func (l *limited) text() []byte {
 		authorities = append(authorities, a.Raw...)
 	}
 	return fmt.Appendf(nil, "# EggsFS key %q of role %s. Whoever can read this can read %s.\n%s %s %s %s %s %s %s\n",
-		l.who.Name, l.who.Role, what, limitedMagic, l.who.Key, l.who.Role, l.who.Name,
+		l.who.Name, l.who.Role, what, limitedMagic, l.who.Key, l.who.scope(), l.who.Name,
 		b64(l.leaf.cert.Certificate[0]), b64(private.Seed()), b64(authorities))
 }
 
@@ -114,7 +123,7 @@ func parseLimited(f []string) (*Key, string) {
 	if err != nil {
 		return nil, err.Error()
 	}
-	if who := k.Holder(); who.Key.String() != f[1] || who.Role.String() != f[2] || who.Name != f[3] {
+	if who := k.Holder(); who.Key.String() != f[1] || who.scope() != f[2] || who.Name != f[3] {
 		return nil, "the certificate is that of " + who.String() + ", key " + who.Key.String()
 	}
 	return k, ""

@@ -140,6 +140,9 @@ func CheckRequest(who auth.Identity, m wire.Method, body []byte) error {
 	if what := firstDenied(who.Role, r.fields, body); what != "" {
 		return Forbidden(who, m.String()+" "+what)
 	}
+	if who.Volume != 0 {
+		return checkConfined(who, m, body)
+	}
 	return nil
 }
 

@@ -12,14 +12,14 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodShard: {minRole: auth.Reader, fields: fields(&wire.ShardRequest{}, map[auth.Role]string{
 		auth.Reader:   "shard session sequence lowest verbs holder answered client",
 		auth.Client:   "registrations",
-		auth.Operator: "fence steps", // used by the coordinator
+		auth.Operator: "fence steps confinement", // used by the coordinator
 	}, nested{field: "verbs", fields: shardVerbs})},
 	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
 		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
 			"shard_stat files_on_disk", // the last two are for `eggs status`
 		auth.Client: "test_lock list_registrations get_extents",
 		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe " +
-			"list_colocated blocks_on_disk",
+			"list_colocated blocks_on_disk list_stored confinement",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder client spans",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
@@ -28,10 +28,16 @@ var permissions = map[wire.Method]*rule{
 		auth.Reader: "session sequence lowest if_version holder client", // present in every request
 		auth.Client: "open_session mkdir rmdir rename_file link_file anchor_file add_link " +
 			"rename_directory resurrect_directory registrations delete_version set_object_lock",
-		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key",
-	})},
+		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key confinement",
+	}, nested{field: "mkdir", fields: fields(&wire.Mkdir{}, map[auth.Role]string{
+		auth.Client:   "dir name mode uid gid delegate xattrs",
+		auth.Operator: "volume new_volume",
+	})}, nested{field: "rmdir", fields: fields(&wire.Rmdir{}, map[auth.Role]string{
+		auth.Client:   "dir name target plain",
+		auth.Operator: "volume",
+	})})},
 	wire.MethodCdcQuery: {minRole: auth.Reader, fields: fields(&wire.CdcQuery{}, map[auth.Role]string{
-		auth.Reader:   "get_facts get_parent cdc_stat",
+		auth.Reader:   "get_facts get_parent cdc_stat list_volumes",
 		auth.Operator: "check list_keys",
 	})},
 	wire.MethodWatchRoutes:   {minRole: auth.Reader},
@@ -65,7 +71,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
-		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub",
+		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub report_stored",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.
@@ -94,7 +100,7 @@ var policyRules = fields(&wire.SetPolicy{}, map[auth.Role]string{
 	return ""
 }}, nested{field: "policies", fields: fields(&wire.Policies{}, map[auth.Role]string{
 	auth.Client:   "snapshot span stripe inline files",
-	auth.Operator: "quota versions",
+	auth.Operator: "quota versions stored",
 })})
 
 // blockRules apply to block connections that use TLS. Blocks are also protected by the certificates that a shard issues

@@ -69,6 +69,8 @@ func deniedMessages(role auth.Role, t protoreflect.MessageType, rules map[protow
 			with(r.name, func(m protoreflect.Message) { m.Mutable(f).List().Append(m.Mutable(f).List().NewElement()) })
 		case role > r.minRole && f.IsList():
 			with(r.name, func(m protoreflect.Message) { m.Mutable(f).List().AppendMutable() })
+		case role > r.minRole && f.Kind() == protoreflect.Fixed64Kind:
+			with(r.name, func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfUint64(1)) })
 		case role > r.minRole && f.Message() != nil:
 			with(r.name, func(m protoreflect.Message) { m.Mutable(f) })
 		case role > r.minRole && f.Enum() != nil:

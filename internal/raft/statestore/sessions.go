@@ -9,7 +9,7 @@ import (
 // Sessions is the table by which a group answers every request exactly once. It is in the machine's own keys,
 // all of which begin with Prefix:
 //
-//	Prefix 's' session(8)              → client(8) last(8) lowest(8) highest(8)
+//	Prefix 's' session(8)              → client(8) last(8) lowest(8) highest(8), and owner(8) unless that is 0
 //	Prefix 'a' session(8) sequence(8)  → the answer given
 //	Prefix 'd' due(8) session(8)       → nothing: when to check whether the session ended
 //	Prefix 'n'                         → sessions opened so far(8)
@@ -20,7 +20,16 @@ import (
 //
 // Sequences start at 1. A client keeps its unanswered requests within SessionWindow of each other, which
 // bounds the answers of a session.
-type Sessions struct{ Prefix byte }
+type Sessions struct {
+	Prefix byte
+	owner  uint64
+}
+
+// Of returns the table as a caller sees it that may use only its own sessions. Open records the owner, and the sessions
+// of others are unknown to Begin and Lookup. The owner 0 may use all.
+func (s Sessions) Of(owner uint64) Sessions { return Sessions{s.Prefix, owner} }
+
+func (s Sessions) owns(r sessionRecord) bool { return s.owner == 0 || s.owner == r.owner }
 
 // Limits of sessions.
 const (
@@ -50,6 +59,7 @@ type sessionRecord struct {
 	last    eggs.Time
 	lowest  uint64 // not answered
 	highest uint64 // begun: above it there is no answer to look for
+	owner   uint64
 }
 
 // Open makes a session and returns its id, which is never 0.
@@ -69,7 +79,7 @@ func (s Sessions) Open(tx Tx, now eggs.Time, client uint64) uint64 {
 			continue
 		}
 		tx.Set(counter, binary.BigEndian.AppendUint64(nil, n))
-		s.put(tx, id, sessionRecord{client: client, last: now, lowest: 1})
+		s.put(tx, id, sessionRecord{client: client, last: now, lowest: 1, owner: s.owner})
 		tx.Set(s.key('d', uint64(now+SessionLife), id), nil)
 		return id
 	}
@@ -81,7 +91,7 @@ func (s Sessions) Begin(
 	tx Tx, session, sequence, lowest uint64, now eggs.Time,
 ) (answer []byte, state SessionState) {
 	r, ok := s.record(tx, session)
-	if !ok || r.last+SessionLife <= now {
+	if !ok || !s.owns(r) || r.last+SessionLife <= now {
 		return nil, SessionUnknown
 	}
 	r.last = now
@@ -121,6 +131,11 @@ func (s Sessions) Answer(tx Tx, session, sequence uint64, answer []byte) {
 
 // Lookup returns the recorded answer to a request, if there is one. A leader calls it before it proposes.
 func (s Sessions) Lookup(r Reader, session, sequence uint64) ([]byte, bool) {
+	if s.owner != 0 {
+		if rec, _ := s.record(r, session); !s.owns(rec) {
+			return nil, false
+		}
+	}
 	return r.Get(s.key('a', session, sequence))
 }
 
@@ -194,10 +209,14 @@ func (s Sessions) end(tx Tx, id uint64) {
 
 func (s Sessions) record(r Reader, id uint64) (rec sessionRecord, ok bool) {
 	v, ok := r.Get(s.key('s', id))
-	if !ok || len(v) != 32 {
+	if !ok || len(v) != 32 && len(v) != 40 {
 		return rec, false
 	}
+	if len(v) == 40 {
+		rec.owner = binary.BigEndian.Uint64(v[32:])
+	}
 	return sessionRecord{
+		owner:   rec.owner,
 		client:  binary.BigEndian.Uint64(v),
 		last:    eggs.Time(binary.BigEndian.Uint64(v[8:])),
 		lowest:  binary.BigEndian.Uint64(v[16:]),
@@ -206,9 +225,12 @@ func (s Sessions) record(r Reader, id uint64) (rec sessionRecord, ok bool) {
 }
 
 func (s Sessions) put(tx Tx, id uint64, r sessionRecord) {
-	v := make([]byte, 0, 32)
+	v := make([]byte, 0, 40)
 	for _, n := range [...]uint64{r.client, uint64(r.last), r.lowest, r.highest} {
 		v = binary.BigEndian.AppendUint64(v, n)
+	}
+	if r.owner != 0 {
+		v = binary.BigEndian.AppendUint64(v, r.owner)
 	}
 	tx.Set(s.key('s', id), v)
 }
