@@ -54,7 +54,7 @@ import (
 //	14 2026-12-30  hard links (since 52d96d2a). A linked file is the entry of a hidden directory, and its names
 //	               point to stubs: see packages raftshard and cdc.
 //	               One request puts several small blocks: see packages blockd and blockio
-//	15 2026-12-30  volumes (since 00000000). Inodes, sessions and keys name their volume, and requests of a confined
+//	15 2026-12-30  volumes (since d2006585). Inodes, sessions and keys name their volume, and requests of a confined
 //	               key reach only that: see packages raftshard, cdc, statestore and auth
 //
 // A change that raises it adds a line and a constant, and follows these rules:
