@@ -1,6 +1,8 @@
 package cdc
 
 import (
+	"cmp"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -73,6 +75,16 @@ func (m *Machine) FactsChanged() <-chan struct{} { return *m.changed.Load() }
 // Keys returns the restricted keys, by id, as this replica has applied them. The caller must
 // not change them. FactsChanged signals their changes, too.
 func (m *Machine) Keys() []*wire.KeyFact { return *m.keys.Load() }
+
+// Key returns one of Keys, or nil.
+func (m *Machine) Key(id uint64) *wire.KeyFact {
+	keys := m.Keys()
+	i, found := slices.BinarySearchFunc(keys, id, func(k *wire.KeyFact, id uint64) int { return cmp.Compare(k.Id, id) })
+	if !found {
+		return nil
+	}
+	return keys[i]
+}
 
 func (m *Machine) publish(f *wire.Facts) {
 	m.facts.Store(f)

@@ -2,6 +2,7 @@ package cdc
 
 import (
 	"context"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
@@ -29,11 +30,31 @@ func (c *CDC) Query(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, err
 	case *wire.CdcQuery_ListVolumes:
 		return &wire.CdcAnswer{Volumes: listVolumes(view)}, nil
 	case *wire.CdcQuery_ListKeys:
-		return &wire.CdcAnswer{Keys: c.machine.Keys()}, nil
+		return &wire.CdcAnswer{Keys: c.listKeys(query.ListKeys.GetIds())}, nil
 	}
 	return &wire.CdcAnswer{
 		Error: refusal("cdc.Query", eggs.Invalid, 0, "", "no query, or one of a later version"),
 	}, nil
+}
+
+// listKeys returns those of some keys that are listed, or all keys without ids.
+func (c *CDC) listKeys(ids []uint64) (keys []*wire.KeyFact) {
+	if len(ids) == 0 {
+		return c.machine.Keys()
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		if k := c.machine.Key(id); k != nil {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// LocalVolumes is ListVolumes as far as this replica has applied the log. It sends no message.
+func (c *CDC) LocalVolumes() []uint64 {
+	view := c.group.Local()
+	defer view.Close()
+	return listVolumes(view)
 }
 
 // stat counts.

@@ -164,6 +164,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listUsage(x.ListUsage)
 	case *wire.ShardQuery_ListStored:
 		return a.listStored()
+	case *wire.ShardQuery_StatVolumes:
+		return a.statVolumes(x.StatVolumes)
 	case *wire.ShardQuery_ListNarrow:
 		return a.listNarrow(x.ListNarrow)
 	case *wire.ShardQuery_CountSafety:

@@ -2174,6 +2174,7 @@ func (x *CdcAnswer) GetVolumes() []uint64 {
 // ListKeys lists the restricted keys. They are not part of Facts, which everyone may read.
 type ListKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []uint64               `protobuf:"fixed64,1,rep,packed,name=ids,proto3" json:"ids,omitempty"` // only these, if any. Leaders before version 15 list all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2206,6 +2207,13 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
 	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ListKeys) GetIds() []uint64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
 }
 
 // GetFacts asks for the facts. With deltas, the answer has a FactsDelta. Since version 10.
@@ -3151,9 +3159,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x04keys\x18\x06 \x03(\v2\x12.eggs.wire.KeyFactR\x04keys\x126\n" +
 	"\vfacts_delta\x18\a \x01(\v2\x15.eggs.wire.FactsDeltaR\n" +
 	"factsDelta\x12\x18\n" +
-	"\avolumes\x18\b \x03(\x06R\avolumes\"\n" +
-	"\n" +
-	"\bListKeys\"6\n" +
+	"\avolumes\x18\b \x03(\x06R\avolumes\"\x1c\n" +
+	"\bListKeys\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\x06R\x03ids\"6\n" +
 	"\bGetFacts\x12\x16\n" +
 	"\x06deltas\x18\x01 \x01(\bR\x06deltas\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\fR\x04base\"\x97\x01\n" +

@@ -549,6 +549,177 @@ func (x *Confinement) GetOverStored() bool {
 	return false
 }
 
+// VolumeStatus is what a volume uses, and its limits, of which 0 is none. Since version 15.
+type VolumeStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Owner         uint64                 `protobuf:"fixed64,2,opt,name=owner,proto3" json:"owner,omitempty"` // the directory that contains its root
+	Path          []byte                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`     // only in a node's status; empty while it is unknown
+	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Files         uint64                 `protobuf:"varint,5,opt,name=files,proto3" json:"files,omitempty"` // including directories, as a quota counts them
+	Stored        uint64                 `protobuf:"varint,6,opt,name=stored,proto3" json:"stored,omitempty"`
+	MaxBytes      uint64                 `protobuf:"varint,7,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	MaxFiles      uint64                 `protobuf:"varint,8,opt,name=max_files,json=maxFiles,proto3" json:"max_files,omitempty"`
+	MaxStored     uint64                 `protobuf:"varint,9,opt,name=max_stored,json=maxStored,proto3" json:"max_stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeStatus) Reset() {
+	*x = VolumeStatus{}
+	mi := &file_wire_common_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeStatus) ProtoMessage() {}
+
+func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
+func (*VolumeStatus) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *VolumeStatus) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *VolumeStatus) GetOwner() uint64 {
+	if x != nil {
+		return x.Owner
+	}
+	return 0
+}
+
+func (x *VolumeStatus) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *VolumeStatus) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *VolumeStatus) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *VolumeStatus) GetStored() uint64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+func (x *VolumeStatus) GetMaxBytes() uint64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *VolumeStatus) GetMaxFiles() uint64 {
+	if x != nil {
+		return x.MaxFiles
+	}
+	return 0
+}
+
+func (x *VolumeStatus) GetMaxStored() uint64 {
+	if x != nil {
+		return x.MaxStored
+	}
+	return 0
+}
+
+// VolumeList describes some of a number of volumes.
+type VolumeList struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Volumes []*VolumeStatus        `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// Only in a node's status.
+	Count         uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	NearLimit     uint32 `protobuf:"varint,3,opt,name=near_limit,json=nearLimit,proto3" json:"near_limit,omitempty"` // how many of count are near a limit, or above it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeList) Reset() {
+	*x = VolumeList{}
+	mi := &file_wire_common_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeList) ProtoMessage() {}
+
+func (x *VolumeList) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeList.ProtoReflect.Descriptor instead.
+func (*VolumeList) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *VolumeList) GetVolumes() []*VolumeStatus {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *VolumeList) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *VolumeList) GetNearLimit() uint32 {
+	if x != nil {
+		return x.NearLimit
+	}
+	return 0
+}
+
 // Usage counts what has a current name, not what only snapshots retain. A directory does not count itself.
 type Usage struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -563,7 +734,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +746,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +759,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{4}
+	return file_wire_common_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Usage) GetFiles() uint64 {
@@ -636,7 +807,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +819,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +832,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{5}
+	return file_wire_common_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Policies) GetSnapshot() *SnapshotPolicy {
@@ -730,7 +901,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +913,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +926,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{6}
+	return file_wire_common_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StoredPolicy) GetMaxBytes() uint64 {
@@ -775,7 +946,7 @@ type SnapshotPolicy struct {
 
 func (x *SnapshotPolicy) Reset() {
 	*x = SnapshotPolicy{}
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +958,7 @@ func (x *SnapshotPolicy) String() string {
 func (*SnapshotPolicy) ProtoMessage() {}
 
 func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +971,7 @@ func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPolicy.ProtoReflect.Descriptor instead.
 func (*SnapshotPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{7}
+	return file_wire_common_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SnapshotPolicy) GetKeepForNs() int64 {
@@ -826,7 +997,7 @@ type SpanPolicy struct {
 
 func (x *SpanPolicy) Reset() {
 	*x = SpanPolicy{}
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +1009,7 @@ func (x *SpanPolicy) String() string {
 func (*SpanPolicy) ProtoMessage() {}
 
 func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +1022,7 @@ func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanPolicy.ProtoReflect.Descriptor instead.
 func (*SpanPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{8}
+	return file_wire_common_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SpanPolicy) GetClasses() []*SpanClass {
@@ -873,7 +1044,7 @@ type SpanClass struct {
 
 func (x *SpanClass) Reset() {
 	*x = SpanClass{}
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +1056,7 @@ func (x *SpanClass) String() string {
 func (*SpanClass) ProtoMessage() {}
 
 func (x *SpanClass) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1069,7 @@ func (x *SpanClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanClass.ProtoReflect.Descriptor instead.
 func (*SpanClass) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{9}
+	return file_wire_common_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SpanClass) GetMaxSize() uint64 {
@@ -938,7 +1109,7 @@ type StripePolicy struct {
 
 func (x *StripePolicy) Reset() {
 	*x = StripePolicy{}
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1121,7 @@ func (x *StripePolicy) String() string {
 func (*StripePolicy) ProtoMessage() {}
 
 func (x *StripePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1134,7 @@ func (x *StripePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripePolicy.ProtoReflect.Descriptor instead.
 func (*StripePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{10}
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StripePolicy) GetCellSize() uint32 {
@@ -982,7 +1153,7 @@ type InlinePolicy struct {
 
 func (x *InlinePolicy) Reset() {
 	*x = InlinePolicy{}
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1165,7 @@ func (x *InlinePolicy) String() string {
 func (*InlinePolicy) ProtoMessage() {}
 
 func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1178,7 @@ func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinePolicy.ProtoReflect.Descriptor instead.
 func (*InlinePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{11}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *InlinePolicy) GetMaxSize() uint32 {
@@ -1027,7 +1198,7 @@ type FilesPolicy struct {
 
 func (x *FilesPolicy) Reset() {
 	*x = FilesPolicy{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1210,7 @@ func (x *FilesPolicy) String() string {
 func (*FilesPolicy) ProtoMessage() {}
 
 func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1223,7 @@ func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesPolicy.ProtoReflect.Descriptor instead.
 func (*FilesPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FilesPolicy) GetChangeable() bool {
@@ -1073,7 +1244,7 @@ type VersionsPolicy struct {
 
 func (x *VersionsPolicy) Reset() {
 	*x = VersionsPolicy{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1256,7 @@ func (x *VersionsPolicy) String() string {
 func (*VersionsPolicy) ProtoMessage() {}
 
 func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1269,7 @@ func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsPolicy.ProtoReflect.Descriptor instead.
 func (*VersionsPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VersionsPolicy) GetDeletable() bool {
@@ -1120,7 +1291,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1132,7 +1303,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1145,7 +1316,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ObjectLock) GetUntil() int64 {
@@ -1180,7 +1351,7 @@ type QuotaPolicy struct {
 
 func (x *QuotaPolicy) Reset() {
 	*x = QuotaPolicy{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1363,7 @@ func (x *QuotaPolicy) String() string {
 func (*QuotaPolicy) ProtoMessage() {}
 
 func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1376,7 @@ func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaPolicy.ProtoReflect.Descriptor instead.
 func (*QuotaPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *QuotaPolicy) GetMaxBytes() uint64 {
@@ -1233,7 +1404,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1416,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1429,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{16}
+	return file_wire_common_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1295,7 +1466,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1478,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1491,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{17}
+	return file_wire_common_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -1416,7 +1587,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1599,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1612,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{18}
+	return file_wire_common_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -1542,7 +1713,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1725,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1738,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{19}
+	return file_wire_common_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Location) GetD() uint32 {
@@ -1623,7 +1794,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1635,7 +1806,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1648,7 +1819,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{20}
+	return file_wire_common_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -1690,7 +1861,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1873,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1886,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{21}
+	return file_wire_common_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -1786,7 +1957,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1798,7 +1969,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1811,7 +1982,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{22}
+	return file_wire_common_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -1892,7 +2063,24 @@ const file_wire_common_proto_rawDesc = "" +
 	"\n" +
 	"over_files\x18\x03 \x01(\bR\toverFiles\x12\x1f\n" +
 	"\vover_stored\x18\x04 \x01(\bR\n" +
-	"overStored\"k\n" +
+	"overStored\"\xe5\x01\n" +
+	"\fVolumeStatus\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\fR\x04path\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
+	"\x05files\x18\x05 \x01(\x04R\x05files\x12\x16\n" +
+	"\x06stored\x18\x06 \x01(\x04R\x06stored\x12\x1b\n" +
+	"\tmax_bytes\x18\a \x01(\x04R\bmaxBytes\x12\x1b\n" +
+	"\tmax_files\x18\b \x01(\x04R\bmaxFiles\x12\x1d\n" +
+	"\n" +
+	"max_stored\x18\t \x01(\x04R\tmaxStored\"t\n" +
+	"\n" +
+	"VolumeList\x121\n" +
+	"\avolumes\x18\x01 \x03(\v2\x17.eggs.wire.VolumeStatusR\avolumes\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\x12\x1d\n" +
+	"\n" +
+	"near_limit\x18\x03 \x01(\rR\tnearLimit\"k\n" +
 	"\x05Usage\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x02 \x01(\x04R\vdirectories\x12\x14\n" +
@@ -2015,62 +2203,65 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
 	(*Process)(nil),        // 2: eggs.wire.Process
 	(*Attr)(nil),           // 3: eggs.wire.Attr
 	(*Confinement)(nil),    // 4: eggs.wire.Confinement
-	(*Usage)(nil),          // 5: eggs.wire.Usage
-	(*Policies)(nil),       // 6: eggs.wire.Policies
-	(*StoredPolicy)(nil),   // 7: eggs.wire.StoredPolicy
-	(*SnapshotPolicy)(nil), // 8: eggs.wire.SnapshotPolicy
-	(*SpanPolicy)(nil),     // 9: eggs.wire.SpanPolicy
-	(*SpanClass)(nil),      // 10: eggs.wire.SpanClass
-	(*StripePolicy)(nil),   // 11: eggs.wire.StripePolicy
-	(*InlinePolicy)(nil),   // 12: eggs.wire.InlinePolicy
-	(*FilesPolicy)(nil),    // 13: eggs.wire.FilesPolicy
-	(*VersionsPolicy)(nil), // 14: eggs.wire.VersionsPolicy
-	(*ObjectLock)(nil),     // 15: eggs.wire.ObjectLock
-	(*QuotaPolicy)(nil),    // 16: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 17: eggs.wire.Tally
-	(*Safety)(nil),         // 18: eggs.wire.Safety
-	(*Span)(nil),           // 19: eggs.wire.Span
-	(*Location)(nil),       // 20: eggs.wire.Location
-	(*Block)(nil),          // 21: eggs.wire.Block
-	(*Certificate)(nil),    // 22: eggs.wire.Certificate
-	(*Proof)(nil),          // 23: eggs.wire.Proof
-	nil,                    // 24: eggs.wire.Attr.XattrsEntry
+	(*VolumeStatus)(nil),   // 5: eggs.wire.VolumeStatus
+	(*VolumeList)(nil),     // 6: eggs.wire.VolumeList
+	(*Usage)(nil),          // 7: eggs.wire.Usage
+	(*Policies)(nil),       // 8: eggs.wire.Policies
+	(*StoredPolicy)(nil),   // 9: eggs.wire.StoredPolicy
+	(*SnapshotPolicy)(nil), // 10: eggs.wire.SnapshotPolicy
+	(*SpanPolicy)(nil),     // 11: eggs.wire.SpanPolicy
+	(*SpanClass)(nil),      // 12: eggs.wire.SpanClass
+	(*StripePolicy)(nil),   // 13: eggs.wire.StripePolicy
+	(*InlinePolicy)(nil),   // 14: eggs.wire.InlinePolicy
+	(*FilesPolicy)(nil),    // 15: eggs.wire.FilesPolicy
+	(*VersionsPolicy)(nil), // 16: eggs.wire.VersionsPolicy
+	(*ObjectLock)(nil),     // 17: eggs.wire.ObjectLock
+	(*QuotaPolicy)(nil),    // 18: eggs.wire.QuotaPolicy
+	(*Tally)(nil),          // 19: eggs.wire.Tally
+	(*Safety)(nil),         // 20: eggs.wire.Safety
+	(*Span)(nil),           // 21: eggs.wire.Span
+	(*Location)(nil),       // 22: eggs.wire.Location
+	(*Block)(nil),          // 23: eggs.wire.Block
+	(*Certificate)(nil),    // 24: eggs.wire.Certificate
+	(*Proof)(nil),          // 25: eggs.wire.Proof
+	nil,                    // 26: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
-	6,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	24, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
-	5,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
-	8,  // 3: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	9,  // 4: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
-	11, // 5: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
-	12, // 6: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
-	16, // 7: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
-	13, // 8: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
-	14, // 9: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
-	7,  // 10: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
-	10, // 11: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	17, // 12: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	17, // 13: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	17, // 14: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	17, // 15: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	17, // 16: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	17, // 17: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	17, // 18: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	20, // 19: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 20: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	21, // 21: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	8,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
+	26, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	7,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
+	5,  // 3: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
+	10, // 4: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	11, // 5: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
+	13, // 6: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
+	14, // 7: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
+	18, // 8: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
+	15, // 9: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
+	16, // 10: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
+	9,  // 11: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
+	12, // 12: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
+	19, // 13: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	19, // 14: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	19, // 15: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	19, // 16: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	19, // 17: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	19, // 18: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	19, // 19: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	22, // 20: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 21: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	23, // 22: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -2084,7 +2275,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

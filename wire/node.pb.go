@@ -776,6 +776,7 @@ type NodeStatus struct {
 	// Since version 14.
 	Anchors       uint64      `protobuf:"varint,31,opt,name=anchors,proto3" json:"anchors,omitempty"`                        // in the shards that it leads: files with hard links, as in ShardStatAnswer
 	OldClients    *OldClients `protobuf:"bytes,32,opt,name=old_clients,json=oldClients,proto3" json:"old_clients,omitempty"` // absent if there are none
+	Volumes       *VolumeList `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                         // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1009,6 +1010,13 @@ func (x *NodeStatus) GetAnchors() uint64 {
 func (x *NodeStatus) GetOldClients() *OldClients {
 	if x != nil {
 		return x.OldClients
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetVolumes() *VolumeList {
+	if x != nil {
+		return x.Volumes
 	}
 	return nil
 }
@@ -3430,7 +3438,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
-	"\amembers\x18\x03 \x01(\fR\amembers\"\xbd\b\n" +
+	"\amembers\x18\x03 \x01(\fR\amembers\"\xee\b\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -3465,7 +3473,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\trebalance\x18\x1e \x01(\v2\x1a.eggs.wire.RebalanceStatusR\trebalance\x12\x18\n" +
 	"\aanchors\x18\x1f \x01(\x04R\aanchors\x126\n" +
 	"\vold_clients\x18  \x01(\v2\x15.eggs.wire.OldClientsR\n" +
-	"oldClients\"}\n" +
+	"oldClients\x12/\n" +
+	"\avolumes\x18! \x01(\v2\x15.eggs.wire.VolumeListR\avolumes\"}\n" +
 	"\n" +
 	"OldClients\x12\x16\n" +
 	"\x06mounts\x18\x01 \x01(\rR\x06mounts\x12\"\n" +
@@ -3730,7 +3739,8 @@ var file_wire_node_proto_goTypes = []any{
 	(*Safety)(nil),             // 51: eggs.wire.Safety
 	(*Lineage)(nil),            // 52: eggs.wire.Lineage
 	(*FactsDelta)(nil),         // 53: eggs.wire.FactsDelta
-	(*RegistrationState)(nil),  // 54: eggs.wire.RegistrationState
+	(*VolumeList)(nil),         // 54: eggs.wire.VolumeList
+	(*RegistrationState)(nil),  // 55: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
 	45, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
@@ -3755,32 +3765,33 @@ var file_wire_node_proto_depIdxs = []int32{
 	53, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
 	11, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
 	10, // 21: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	37, // 22: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
-	0,  // 23: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	15, // 24: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	15, // 25: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	15, // 26: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	19, // 27: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	18, // 28: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	45, // 29: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 30: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	45, // 31: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	45, // 32: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	17, // 33: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	45, // 34: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	45, // 35: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	45, // 36: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	37, // 37: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	46, // 38: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	54, // 39: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	41, // 40: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	44, // 41: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	41, // 42: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	54, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	37, // 23: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
+	0,  // 24: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	15, // 25: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	15, // 26: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	15, // 27: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	19, // 28: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	18, // 29: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	45, // 30: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 31: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	45, // 32: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	45, // 33: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	17, // 34: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	45, // 35: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	45, // 36: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	45, // 37: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	37, // 38: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	46, // 39: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	55, // 40: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	41, // 41: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	44, // 42: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	41, // 43: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }

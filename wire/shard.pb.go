@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -8055,6 +8055,7 @@ type ShardQuery struct {
 	//	*ShardQuery_BlocksOnDisk
 	//	*ShardQuery_GetExtents
 	//	*ShardQuery_ListStored
+	//	*ShardQuery_StatVolumes
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
 	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
@@ -8313,6 +8314,15 @@ func (x *ShardQuery) GetListStored() *ListStored {
 	return nil
 }
 
+func (x *ShardQuery) GetStatVolumes() *StatVolumes {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_StatVolumes); ok {
+			return x.StatVolumes
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -8423,6 +8433,10 @@ type ShardQuery_ListStored struct {
 	ListStored *ListStored `protobuf:"bytes,25,opt,name=list_stored,json=listStored,proto3,oneof"` // since version 15
 }
 
+type ShardQuery_StatVolumes struct {
+	StatVolumes *StatVolumes `protobuf:"bytes,27,opt,name=stat_volumes,json=statVolumes,proto3,oneof"` // since version 15
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -8469,6 +8483,8 @@ func (*ShardQuery_GetExtents) isShardQuery_Query() {}
 
 func (*ShardQuery_ListStored) isShardQuery_Query() {}
 
+func (*ShardQuery_StatVolumes) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -8496,6 +8512,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_BlocksOnDisk
 	//	*ShardAnswer_GetExtents
 	//	*ShardAnswer_ListStored
+	//	*ShardAnswer_StatVolumes
 	Answer        isShardAnswer_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8743,6 +8760,15 @@ func (x *ShardAnswer) GetListStored() *StoredBytes {
 	return nil
 }
 
+func (x *ShardAnswer) GetStatVolumes() *VolumeList {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_StatVolumes); ok {
+			return x.StatVolumes
+		}
+	}
+	return nil
+}
+
 type isShardAnswer_Answer interface {
 	isShardAnswer_Answer()
 }
@@ -8835,6 +8861,10 @@ type ShardAnswer_ListStored struct {
 	ListStored *StoredBytes `protobuf:"bytes,25,opt,name=list_stored,json=listStored,proto3,oneof"`
 }
 
+type ShardAnswer_StatVolumes struct {
+	StatVolumes *VolumeList `protobuf:"bytes,27,opt,name=stat_volumes,json=statVolumes,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -8878,6 +8908,8 @@ func (*ShardAnswer_BlocksOnDisk) isShardAnswer_Answer() {}
 func (*ShardAnswer_GetExtents) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_ListStored) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_StatVolumes) isShardAnswer_Answer() {}
 
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
@@ -11422,6 +11454,52 @@ func (x *StoredBytes) GetBytes() []uint64 {
 	return nil
 }
 
+// StatVolumes describes those of the ids that are roots of volumes in the shard. Unlike Stat it recalls no lease, so it
+// omits changes that a write-behind client has not sent yet.
+type StatVolumes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []uint64               `protobuf:"fixed64,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatVolumes) Reset() {
+	*x = StatVolumes{}
+	mi := &file_wire_shard_proto_msgTypes[128]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatVolumes) ProtoMessage() {}
+
+func (x *StatVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[128]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
+func (*StatVolumes) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+}
+
+func (x *StatVolumes) GetIds() []uint64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 // ListNarrow lists the spans that are narrower than their policy, by file and offset, those of files under construction
 // or being destroyed included.
 type ListNarrow struct {
@@ -11435,7 +11513,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11447,7 +11525,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11460,7 +11538,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -11495,7 +11573,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11507,7 +11585,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11520,7 +11598,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -11558,7 +11636,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11570,7 +11648,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11583,7 +11661,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -11626,7 +11704,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11638,7 +11716,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11651,7 +11729,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -11696,7 +11774,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11708,7 +11786,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11721,7 +11799,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -11765,7 +11843,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11777,7 +11855,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11790,7 +11868,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -11840,7 +11918,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11852,7 +11930,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11865,7 +11943,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -11898,7 +11976,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11910,7 +11988,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11923,7 +12001,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -11953,7 +12031,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11965,7 +12043,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11978,7 +12056,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -12074,7 +12152,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12086,7 +12164,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12099,7 +12177,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 type Fault struct {
@@ -12113,7 +12191,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12125,7 +12203,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12138,7 +12216,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -12171,7 +12249,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12183,7 +12261,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12196,7 +12274,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -12239,7 +12317,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12251,7 +12329,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12264,7 +12342,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -12384,7 +12462,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12396,7 +12474,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12409,7 +12487,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -13056,7 +13134,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\x9d\v\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xda\v\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -13092,10 +13170,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vget_extents\x18\x18 \x01(\v2\x15.eggs.wire.GetExtentsH\x00R\n" +
 	"getExtents\x128\n" +
 	"\vlist_stored\x18\x19 \x01(\v2\x15.eggs.wire.ListStoredH\x00R\n" +
-	"listStored\x12\x16\n" +
+	"listStored\x12;\n" +
+	"\fstat_volumes\x18\x1b \x01(\v2\x16.eggs.wire.StatVolumesH\x00R\vstatVolumes\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
 	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
-	"\x05query\"\x95\n" +
+	"\x05query\"\xd1\n" +
 	"\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
@@ -13129,7 +13208,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vget_extents\x18\x18 \x01(\v2\x12.eggs.wire.ExtentsH\x00R\n" +
 	"getExtents\x129\n" +
 	"\vlist_stored\x18\x19 \x01(\v2\x16.eggs.wire.StoredBytesH\x00R\n" +
-	"listStoredB\b\n" +
+	"listStored\x12:\n" +
+	"\fstat_volumes\x18\x1b \x01(\v2\x15.eggs.wire.VolumeListH\x00R\vstatVolumesB\b\n" +
 	"\x06answer\">\n" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -13338,7 +13418,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"ListStored\"=\n" +
 	"\vStoredBytes\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\x06R\avolumes\x12\x14\n" +
-	"\x05bytes\x18\x02 \x03(\x04R\x05bytes\"[\n" +
+	"\x05bytes\x18\x02 \x03(\x04R\x05bytes\"\x1f\n" +
+	"\vStatVolumes\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\x06R\x03ids\"[\n" +
 	"\n" +
 	"ListNarrow\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12!\n" +
@@ -13447,7 +13529,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 142)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 143)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -13579,57 +13661,59 @@ var file_wire_shard_proto_goTypes = []any{
 	(*ChangedDirs)(nil),        // 127: eggs.wire.ChangedDirs
 	(*ListStored)(nil),         // 128: eggs.wire.ListStored
 	(*StoredBytes)(nil),        // 129: eggs.wire.StoredBytes
-	(*ListNarrow)(nil),         // 130: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 131: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 132: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 133: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 134: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 135: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 136: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 137: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 138: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 139: eggs.wire.CheckShard
-	(*Fault)(nil),              // 140: eggs.wire.Fault
-	(*Faults)(nil),             // 141: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 142: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 143: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 144: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 145: eggs.wire.Confinement
-	(*Error)(nil),              // 146: eggs.wire.Error
-	(*Attr)(nil),               // 147: eggs.wire.Attr
-	(*Register)(nil),           // 148: eggs.wire.Register
-	(*Unregister)(nil),         // 149: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 150: eggs.wire.SetLocks
-	(*Evict)(nil),              // 151: eggs.wire.Evict
-	(*Registered)(nil),         // 152: eggs.wire.Registered
-	(*LocksSet)(nil),           // 153: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 154: eggs.wire.Evicted
-	(*Certificate)(nil),        // 155: eggs.wire.Certificate
-	(*Proof)(nil),              // 156: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 157: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 158: eggs.wire.Policies
-	(*Location)(nil),           // 159: eggs.wire.Location
-	(*Usage)(nil),              // 160: eggs.wire.Usage
-	(*Delegate)(nil),           // 161: eggs.wire.Delegate
-	(*TestLock)(nil),           // 162: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 163: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 164: eggs.wire.Registrations
-	(*SpanClass)(nil),          // 165: eggs.wire.SpanClass
-	(*Span)(nil),               // 166: eggs.wire.Span
-	(*Safety)(nil),             // 167: eggs.wire.Safety
+	(*StatVolumes)(nil),        // 130: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 131: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 132: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 133: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 134: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 135: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 136: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 137: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 138: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 139: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 140: eggs.wire.CheckShard
+	(*Fault)(nil),              // 141: eggs.wire.Fault
+	(*Faults)(nil),             // 142: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 143: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 144: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 145: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 146: eggs.wire.Confinement
+	(*Error)(nil),              // 147: eggs.wire.Error
+	(*Attr)(nil),               // 148: eggs.wire.Attr
+	(*Register)(nil),           // 149: eggs.wire.Register
+	(*Unregister)(nil),         // 150: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 151: eggs.wire.SetLocks
+	(*Evict)(nil),              // 152: eggs.wire.Evict
+	(*Registered)(nil),         // 153: eggs.wire.Registered
+	(*LocksSet)(nil),           // 154: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 155: eggs.wire.Evicted
+	(*Certificate)(nil),        // 156: eggs.wire.Certificate
+	(*Proof)(nil),              // 157: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 158: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 159: eggs.wire.Policies
+	(*Location)(nil),           // 160: eggs.wire.Location
+	(*Usage)(nil),              // 161: eggs.wire.Usage
+	(*Delegate)(nil),           // 162: eggs.wire.Delegate
+	(*TestLock)(nil),           // 163: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 164: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 165: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 166: eggs.wire.VolumeList
+	(*SpanClass)(nil),          // 167: eggs.wire.SpanClass
+	(*Span)(nil),               // 168: eggs.wire.Span
+	(*Safety)(nil),             // 169: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	144, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	145, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	146, // 5: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	145, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	146, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	147, // 5: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 6: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 7: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 8: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	36,  // 9: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	147, // 10: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	148, // 10: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
 	97,  // 11: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 12: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 13: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
@@ -13651,10 +13735,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	19,  // 29: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 30: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 31: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	148, // 32: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	149, // 33: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	150, // 34: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	151, // 35: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	149, // 32: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	150, // 33: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	151, // 34: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	152, // 35: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 36: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 37: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 38: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -13711,44 +13795,44 @@ var file_wire_shard_proto_depIdxs = []int32{
 	52,  // 89: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
 	50,  // 90: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
 	26,  // 91: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	152, // 92: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	153, // 93: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	154, // 94: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	153, // 92: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	154, // 93: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	155, // 94: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
 	21,  // 95: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
 	61,  // 96: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
 	83,  // 97: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
 	87,  // 98: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
 	8,   // 99: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
 	35,  // 100: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	155, // 101: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	156, // 102: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	155, // 103: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	156, // 101: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	157, // 102: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	156, // 103: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
 	16,  // 104: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	156, // 105: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	157, // 106: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	158, // 107: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	158, // 108: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	157, // 105: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	158, // 106: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	159, // 107: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	159, // 108: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
 	33,  // 109: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
 	35,  // 110: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	158, // 111: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	157, // 112: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	159, // 111: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	158, // 112: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
 	56,  // 113: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
 	56,  // 114: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
 	56,  // 115: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	157, // 116: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	157, // 117: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	155, // 118: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	156, // 119: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	158, // 116: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	158, // 117: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	156, // 118: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	157, // 119: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
 	0,   // 120: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	159, // 121: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	160, // 122: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	161, // 123: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	158, // 124: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	160, // 121: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	161, // 122: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	162, // 123: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	159, // 124: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
 	80,  // 125: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	160, // 126: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	157, // 127: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	160, // 128: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	160, // 129: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	161, // 126: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	158, // 127: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	161, // 128: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	161, // 129: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
 	96,  // 130: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
 	98,  // 131: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
 	100, // 132: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
@@ -13757,83 +13841,85 @@ var file_wire_shard_proto_depIdxs = []int32{
 	112, // 135: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
 	115, // 136: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
 	117, // 137: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	137, // 138: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	139, // 139: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	138, // 138: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	140, // 139: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
 	121, // 140: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
 	124, // 141: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
 	125, // 142: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	130, // 143: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	131, // 143: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
 	102, // 144: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	134, // 145: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	136, // 146: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	162, // 147: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	163, // 148: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	132, // 149: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	135, // 145: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	137, // 146: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	163, // 147: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	164, // 148: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	133, // 149: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
 	119, // 150: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
 	105, // 151: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
 	128, // 152: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	145, // 153: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	146, // 154: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	97,  // 155: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	99,  // 156: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	101, // 157: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	108, // 158: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	111, // 159: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	114, // 160: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	116, // 161: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	118, // 162: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	138, // 163: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	141, // 164: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	122, // 165: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	127, // 166: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	131, // 167: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	103, // 168: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	135, // 169: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	122, // 170: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	153, // 171: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	164, // 172: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	133, // 173: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	120, // 174: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	107, // 175: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	129, // 176: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	147, // 177: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	108, // 178: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	157, // 179: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	147, // 180: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	97,  // 181: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	147, // 182: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	97,  // 183: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 184: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	165, // 185: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	106, // 186: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	147, // 187: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	166, // 188: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	155, // 189: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	108, // 190: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	110, // 191: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 192: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	157, // 193: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	113, // 194: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	147, // 195: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	147, // 196: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	123, // 197: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	123, // 198: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	160, // 199: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	126, // 200: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	131, // 201: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	167, // 202: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 203: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	72,  // 204: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	140, // 205: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 206: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	143, // 207: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	144, // 208: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	146, // 209: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	210, // [210:210] is the sub-list for method output_type
-	210, // [210:210] is the sub-list for method input_type
-	210, // [210:210] is the sub-list for extension type_name
-	210, // [210:210] is the sub-list for extension extendee
-	0,   // [0:210] is the sub-list for field type_name
+	130, // 153: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	146, // 154: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	147, // 155: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	97,  // 156: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	99,  // 157: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	101, // 158: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	108, // 159: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	111, // 160: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	114, // 161: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	116, // 162: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	118, // 163: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	139, // 164: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	142, // 165: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	122, // 166: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	127, // 167: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	132, // 168: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	103, // 169: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	136, // 170: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	122, // 171: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	154, // 172: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	165, // 173: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	134, // 174: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	120, // 175: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	107, // 176: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	129, // 177: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	166, // 178: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	148, // 179: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	108, // 180: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	158, // 181: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	148, // 182: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	97,  // 183: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	148, // 184: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	97,  // 185: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 186: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	167, // 187: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	106, // 188: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	148, // 189: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	168, // 190: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	156, // 191: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	108, // 192: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	110, // 193: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	36,  // 194: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	158, // 195: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	113, // 196: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	148, // 197: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	148, // 198: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	123, // 199: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	123, // 200: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	161, // 201: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	126, // 202: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	132, // 203: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	169, // 204: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 205: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	72,  // 206: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	141, // 207: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 208: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	144, // 209: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	145, // 210: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	147, // 211: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	212, // [212:212] is the sub-list for method output_type
+	212, // [212:212] is the sub-list for method input_type
+	212, // [212:212] is the sub-list for extension type_name
+	212, // [212:212] is the sub-list for extension extendee
+	0,   // [0:212] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -13960,6 +14046,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_BlocksOnDisk)(nil),
 		(*ShardQuery_GetExtents)(nil),
 		(*ShardQuery_ListStored)(nil),
+		(*ShardQuery_StatVolumes)(nil),
 	}
 	file_wire_shard_proto_msgTypes[93].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
@@ -13984,6 +14071,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_BlocksOnDisk)(nil),
 		(*ShardAnswer_GetExtents)(nil),
 		(*ShardAnswer_ListStored)(nil),
+		(*ShardAnswer_StatVolumes)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -13991,7 +14079,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   142,
+			NumMessages:   143,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -19,7 +19,7 @@ var permissions = map[wire.Method]*rule{
 			"shard_stat files_on_disk", // the last two are for `eggs status`
 		auth.Client: "test_lock list_registrations get_extents",
 		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe " +
-			"list_colocated blocks_on_disk list_stored confinement",
+			"list_colocated blocks_on_disk list_stored stat_volumes confinement",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder client spans",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
