@@ -84,7 +84,7 @@ func (f *FS) parentAt(at string) (dir eggs.InodeID, last string, err error) {
 	slash := strings.LastIndexByte(at, '/')
 	above, last := at[:slash], at[slash+1:]
 	if above == "" {
-		return eggs.Root, last, nil
+		return client.RootOf(f.c), last, nil
 	}
 	a, err := f.findAt(above, true)
 	if err == nil && !a.ID.IsDir() {

@@ -68,6 +68,8 @@ type Attr struct {
 	Frozen  Freeze       // of a removed hard link that has become an independent file
 	Linking bool         // the coordinator is giving the file a name, which may still be refused
 
+	VolumeAttr
+
 	// Deprecated: mounts ignore it. See Links.
 	HardLink eggs.HardLink
 

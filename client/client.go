@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -80,6 +81,7 @@ type Options struct {
 // Client is a connection to a cluster. It implements Operator, and is safe for concurrent use.
 type Client struct {
 	o       Options
+	root    eggs.InodeID
 	log     *slog.Logger
 	rpc     *rpc.Client
 	blocks  *blockio.Client
@@ -188,7 +190,10 @@ func New(o Options) (*Client, error) {
 	if o.Clock == nil {
 		o.Clock = lease.BootClock()
 	}
-	c := &Client{o: o, log: o.Logger}
+	c := &Client{o: o, log: o.Logger, root: eggs.Root}
+	if o.Key != nil {
+		c.root = cmp.Or(o.Key.Holder().Volume, eggs.Root)
+	}
 	c.files.writers = map[*writer]struct{}{}
 	c.policy = policyCache{newLRU[eggs.InodeID, ownTags](maxPolicies), newLRU[eggs.InodeID, effective](maxPolicies)}
 	c.quotas = c.newQuotaCaches()

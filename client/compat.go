@@ -38,6 +38,19 @@ func (c *Client) checkLinksVersion(ctx context.Context) error {
 	return err
 }
 
+// checkVolumesVersion fails with Kind Version while a node is too old for volumes.
+func (c *Client) checkVolumesVersion(ctx context.Context) error {
+	if c.protocol() >= wire.VolumesVersion {
+		return nil
+	}
+	facts, err := c.facts(ctx)
+	if v := facts.GetProtocol(); err == nil && v < wire.VolumesVersion {
+		err = eggs.E("", eggs.Version, fmt.Sprintf(
+			"the cluster uses protocol %d, and volumes need %d: upgrade all nodes first", v, wire.VolumesVersion))
+	}
+	return err
+}
+
 // CheckObjectLocks fails with Kind Version while a node is too old for object locks and the deletion of versions.
 func (c *Client) CheckObjectLocks(ctx context.Context) error {
 	if c.protocol() >= wire.ObjectLockVersion {

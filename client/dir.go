@@ -161,7 +161,8 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	if err := eggs.CheckName(name); err != nil {
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
-	if err := c.admit(ctx, dir, "", quota.Usage{Files: 1}, nil); err != nil {
+	volume, err := c.admitNew(ctx, dir, quota.Usage{Files: 1})
+	if err != nil {
 		return Attr{}, fail("Mkdir", dir, name, err)
 	}
 	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
@@ -171,10 +172,10 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
 	t := eggs.Time(reply.Time)
-	c.policy.addNew(eggs.InodeID(reply.Id), dir)
+	c.policy.addNew(eggs.InodeID(reply.Id), dir, volume)
 	a := Attr{
 		ID: eggs.InodeID(reply.Id), Mode: o.Mode, UID: o.UID, GID: o.GID,
-		Mtime: t, Atime: t, Ctime: t, Owner: dir, Links: 2,
+		Mtime: t, Atime: t, Ctime: t, Owner: dir, Links: 2, VolumeAttr: VolumeAttr{Volume: volume},
 	}
 	if o.Mtime != 0 {
 		a, err = c.SetAttr(ctx, a.ID, SetAttr{Mtime: &o.Mtime})
@@ -258,6 +259,7 @@ func (c *Client) Unlink(ctx context.Context, dir eggs.InodeID, name string, targ
 func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target string,
 	o CreateOptions,
 ) (Attr, error) {
+	var volume eggs.InodeID
 	err := eggs.CheckName(name)
 	switch {
 	case err != nil:
@@ -266,7 +268,7 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	case len(target) > eggs.MaxSymlink:
 		err = eggs.NameTooLong
 	default:
-		err = c.admit(ctx, dir, "", quota.Usage{Bytes: int64(len(target)), Files: 1}, nil)
+		volume, err = c.admitNew(ctx, dir, quota.Usage{Bytes: int64(len(target)), Files: 1})
 	}
 	if err != nil {
 		return Attr{}, failIn("Symlink", dir, name, err)
@@ -287,7 +289,7 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	t := eggs.Time(made.Time)
 	a := Attr{
 		ID: eggs.InodeID(made.Id), Mode: 0o777, UID: o.UID, GID: o.GID,
-		Size: int64(len(target)), Mtime: t, Atime: t, Ctime: t, Symlink: target,
+		Size: int64(len(target)), Mtime: t, Atime: t, Ctime: t, Symlink: target, VolumeAttr: VolumeAttr{Volume: volume},
 	}
 	if o.Mtime != 0 {
 		a.Mtime = o.Mtime
@@ -296,8 +298,8 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 }
 
 // Rename renames an entry, within a directory or between two. A file may replace a file, and a directory an empty
-// directory. Kinds: NotExist, Exist with noReplace, IsDir, NotDir, NotEmpty, and Loop if a directory would become its
-// own descendant.
+// directory. Kinds: NotExist, Exist with noReplace, IsDir, NotDir, NotEmpty, Loop if a directory would become its
+// own descendant, and CrossDir if the directories are in different volumes.
 func (c *Client) Rename(ctx context.Context, fromDir eggs.InodeID, from string,
 	toDir eggs.InodeID, to string, noReplace bool,
 ) error {

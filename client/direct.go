@@ -134,7 +134,7 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 		return true, eggs.Conflict
 	}
 	_, err = d.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_RenameFile{RenameFile: r}})
-	return eggs.KindOf(err) == eggs.CrossDir, err // the source has become a directory
+	return eggs.KindOf(err) == eggs.CrossDir && !crossesVolumes(err), err // the source has become a directory
 }
 
 func (d *direct) setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr, error) {
@@ -157,6 +157,7 @@ func (d *direct) setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr,
 func (d *direct) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
 	msg, err := d.c.rpc.Query(ctx, eggs.GroupID(q.Shard), wire.MethodShardQuery, q, newShardAnswer, queryRefusal)
 	ans, _ := msg.(*wire.ShardAnswer)
+	d.c.hideParentIn(q, ans)
 	return ans, err
 }
 
@@ -180,6 +181,7 @@ func (d *direct) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, 
 		Refusal: shardRefusal,
 	})
 	reply, _ := msg.(*wire.ShardReply)
+	d.c.hideParent(reply.GetLease().GetAttrs()...)
 	if err == nil && len(reply.Results) != len(ch.verbs) {
 		err = eggs.E("client.Shard", eggs.Corrupt, "the answer has too few results")
 	}

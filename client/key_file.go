@@ -17,6 +17,8 @@ type KeyFileInfo struct {
 	Role     string // client or reader; "" for the cluster's own key
 	Name     string // of a key with a role
 	Rotating bool   // the file still accepts the key that is being replaced
+
+	Volume eggs.InodeID // to which the key is confined; 0: none
 }
 
 // ReadKeyFile describes the key file at path, or for "" the one that FindKeyFile names. Kinds: NotExist, Permission
@@ -32,7 +34,7 @@ func ReadKeyFile(path string) (KeyFileInfo, error) {
 	}
 	info.ID, info.Rotating = key.Young(), key.Only(key.Old()) != nil
 	if who := key.Holder(); who.Role != auth.Operator {
-		info.Role, info.Name = who.Role.String(), who.Name
+		info.Role, info.Name, info.Volume = who.Role.String(), who.Name, who.Volume
 	}
 	return info, nil
 }

@@ -18,6 +18,7 @@ type KeyInfo struct {
 	Made    eggs.Time
 	Revoked eggs.Time // 0: it is not revoked
 	State   KeyState
+	Volume  eggs.InodeID // to which it is confined; 0: none
 }
 
 // KeyState says whether nodes accept a key.
@@ -35,18 +36,32 @@ const (
 func keyInfoOf(k *wire.KeyFact, state KeyState) KeyInfo {
 	return KeyInfo{
 		ID: auth.KeyID(k.Id).String(), Name: k.Name, Role: k.Role,
-		Made: eggs.Time(k.Made), Revoked: eggs.Time(k.Revoked), State: state,
+		Made: eggs.Time(k.Made), Revoked: eggs.Time(k.Revoked), State: state, Volume: eggs.InodeID(k.Volume),
 	}
 }
 
 // MakeKey creates a key with the role client or reader, and writes its file, which must not exist. It needs the cluster
 // key. Kinds: Exist if a key has that name, Version while some nodes do not support such keys.
 func (c *Client) MakeKey(ctx context.Context, role, name, file string) (KeyInfo, error) {
-	k, err := c.makeKey(ctx, role, name, file)
+	k, err := c.makeKey(ctx, 0, role, name, file)
 	return k, fail("MakeKey", 0, name, err)
 }
 
-func (c *Client) makeKey(ctx context.Context, role, name, file string) (KeyInfo, error) {
+// MakeVolumeKey is MakeKey for a key that is confined to a volume, which it sees as "/". Kind NotExist if there is no
+// such volume.
+func (c *Client) MakeVolumeKey(ctx context.Context, volume eggs.InodeID, role, name, file string) (KeyInfo, error) {
+	err := c.checkVolumesVersion(ctx)
+	if err == nil && (!volume.IsDir() || volume == eggs.Root) {
+		err = eggs.E("", eggs.NotExist, "there is no such volume")
+	}
+	var k KeyInfo
+	if err == nil {
+		k, err = c.makeKey(ctx, volume, role, name, file)
+	}
+	return k, fail("MakeVolumeKey", volume, name, err)
+}
+
+func (c *Client) makeKey(ctx context.Context, volume eggs.InodeID, role, name, file string) (KeyInfo, error) {
 	if c.o.Key == nil {
 		return KeyInfo{}, eggs.E("", eggs.Unsupported, "the cluster key is required")
 	}
@@ -54,14 +69,16 @@ func (c *Client) makeKey(ctx context.Context, role, name, file string) (KeyInfo,
 	if err != nil {
 		return KeyInfo{}, err
 	}
-	key, err := c.o.Key.Issue(r, name)
+	key, err := c.o.Key.IssueIn(volume, r, name)
 	if err != nil {
 		return KeyInfo{}, err
 	}
 	if err := key.Create(file); err != nil {
 		return KeyInfo{}, err
 	}
-	f := &wire.KeyFact{Id: uint64(key.Holder().Key), Name: name, Role: role, Signer: c.o.Key.ID()}
+	f := &wire.KeyFact{
+		Id: uint64(key.Holder().Key), Name: name, Role: role, Signer: c.o.Key.ID(), Volume: uint64(volume),
+	}
 	if err := c.putKey(ctx, &wire.PutKey{Key: f}); err != nil {
 		return KeyInfo{}, errors.Join(err, os.Remove(file)) // no node would accept it
 	}

@@ -27,15 +27,16 @@ func (a *Attr) ContentID() eggs.InodeID { return cmp.Or(a.Frozen.Source, a.ID) }
 type Linker interface {
 	// SupportsLinks reports whether all nodes are known to support hard links.
 	SupportsLinks() bool
-	// CheckLinkQuota fails with Kind Quota if a link of the file would exceed a quota of dir. It precedes Anchor, so
-	// that a refused link leaves its source as it is.
+	// CheckLinkQuota fails with Kind Quota if a link of the file would exceed a quota of dir, and with Kind CrossDir if
+	// dir is in another volume. It precedes Anchor, so that a refused link leaves its source as it is.
 	CheckLinkQuota(ctx context.Context, file *Attr, dir eggs.InodeID) error
 	// Anchor turns a name into the first link of the file that a lookup has found there, and returns the file's anchor.
-	// The file keeps the policies that directories other than the root set for it now. Kinds: Conflict or NotExist if
-	// the name has changed, Busy if another client has locked the file, Permission if it has an object lock.
+	// The file keeps the policies that directories below the root of its volume or of the cluster set for it now.
+	// Kinds: Conflict or NotExist if the name has changed, Busy if another client has locked the file, Permission if it
+	// has an object lock.
 	Anchor(ctx context.Context, dir eggs.InodeID, name string, file *Attr) (eggs.InodeID, error)
 	// AddLink gives a file whose Anchor is set another name. Kinds: Exist if the name is taken, NotExist if the file
-	// has no name left, Quota.
+	// has no name left, Quota, CrossDir.
 	AddLink(ctx context.Context, file *Attr, dir eggs.InodeID, name string) error
 	// ResizeLink sets the size with which a link counts in the usage of its directory. It is for the name through which
 	// a new version is about to be published. Kinds: Quota, and Conflict unless the name is a link of that anchor.
@@ -103,7 +104,11 @@ func (c *Client) anchored(ctx context.Context, dir eggs.InodeID, name string, to
 // CheckLinkQuota implements Linker.
 func (c *Client) CheckLinkQuota(ctx context.Context, file *Attr, dir eggs.InodeID) error {
 	f, err := c.effective(ctx, dir)
-	if all := usageOf(file); err == nil {
+	switch all := usageOf(file); {
+	case err != nil:
+	case file.Volume != f.volume:
+		err = errLinkBetweenVolumes
+	default:
 		err = quota.Check(ctx, f.quotas, all, func() quota.Usage { return all })
 	}
 	return failIn("CheckLinkQuota", dir, "", err)
@@ -165,14 +170,17 @@ func (c *Client) ResizeLink(ctx context.Context, dir eggs.InodeID, name string, 
 	}}))
 }
 
-// policiesBelowRoot returns the tags that a directory has, or inherits from another one than the root, except for
-// quotas and versions. It bypasses the policy cache, since an anchor keeps the result.
+// policiesBelowRoot returns the tags that a directory has, or inherits from another one than the root of its volume or
+// of the cluster, except for quotas and versions. It bypasses the policy cache, since an anchor keeps the result.
 func (c *Client) policiesBelowRoot(ctx context.Context, dir eggs.InodeID) (*wire.Policies, error) {
 	all := &wire.Policies{}
 	for depth := 0; dir != eggs.Root && dir != 0 && depth < policyDepth; depth++ {
 		a, err := c.meta.stat(ctx, dir)
 		if err != nil {
 			return nil, err
+		}
+		if a.IsVolume() {
+			break
 		}
 		own := a.Policies
 		all.Snapshot, all.Span = cmp.Or(all.Snapshot, own.GetSnapshot()), cmp.Or(all.Span, own.GetSpan())

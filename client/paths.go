@@ -23,10 +23,24 @@ func (c *Client) pathsIn(ctx context.Context, dir eggs.InodeID) (map[eggs.InodeI
 	return paths, nil
 }
 
+// subdirPaths is pathsIn for the directories in dir.
+func (c *Client) subdirPaths(ctx context.Context, dir eggs.InodeID) (map[eggs.InodeID]string, error) {
+	at, err := c.PathOf(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	all, err := c.Subdirectories(ctx, dir)
+	paths := make(map[eggs.InodeID]string, len(all))
+	for _, e := range all {
+		paths[e.Target] = at + "/" + e.Name
+	}
+	return paths, err
+}
+
 // PathOf returns the path of a directory; that of the root is "". Kind NotExist if it or an ancestor is removed.
 func (c *Client) PathOf(ctx context.Context, dir eggs.InodeID) (string, error) {
 	at := ""
-	for dir != eggs.Root {
+	for dir != c.root {
 		a, err := c.direct.stat(ctx, dir)
 		if err == nil && a.Owner == 0 {
 			err = eggs.NotExist

@@ -37,16 +37,18 @@ type policyCache struct {
 }
 
 type ownTags struct {
-	tags  *wire.Policies
-	owner eggs.InodeID // the parent; of a removed directory, the last one
-	quota *quota.Cache // of its quota; nil: it has none
-	until time.Time
+	tags   *wire.Policies
+	owner  eggs.InodeID // from which it inherits: the parent, or the last one. 0 for the root of a volume
+	volume eggs.InodeID
+	quota  *quota.Cache // of its quota; nil: it has none
+	until  time.Time
 }
 
 type effective struct {
 	p            eggs.Policies
 	defaultSpans bool           // no directory sets p.Span
 	quotas       []*quota.Cache // of all quotas on the way up, nearest first
+	volume       eggs.InodeID
 	until        time.Time
 }
 
@@ -56,7 +58,7 @@ func (pc *policyCache) clear() {
 }
 
 // Policies returns the effective policies of dir: each tag of the nearest ancestor that sets it, or else the cluster's
-// default. A removed directory inherits from its last parent.
+// default. A removed directory inherits from its last parent. The root of a volume inherits nothing.
 func (c *Client) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	f, err := c.effective(ctx, dir)
 	return f.p, fail("Policies", dir, "", err)
@@ -76,7 +78,8 @@ func (c *Client) effective(ctx context.Context, dir eggs.InodeID) (effective, er
 	return c.inherit(ctx, dir, c.ownTags)
 }
 
-// inherit walks up from a directory to the root, for its policies and for every quota on the way.
+// inherit walks up from a directory to the root of its volume or of the cluster, for its policies and for every quota
+// on the way.
 func (c *Client) inherit(
 	ctx context.Context, dir eggs.InodeID, tagsOf func(context.Context, eggs.InodeID, time.Time) (ownTags, error),
 ) (effective, error) {
@@ -92,6 +95,7 @@ func (c *Client) inherit(
 		if own.until.Before(f.until) {
 			f.until = own.until
 		}
+		f.volume = own.volume
 		missing &^= applyTags(&f.p, own.tags, missing)
 		if own.quota != nil {
 			f.quotas = append(f.quotas, own.quota)
@@ -118,7 +122,7 @@ func (c *Client) ownTags(ctx context.Context, dir eggs.InodeID, now time.Time) (
 func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time) (ownTags, error) {
 	linked := c.quotas.Linked(dir)
 	a, err := c.Stat(ctx, dir) // usually cached
-	if err == nil && a.Policies.GetQuota() != nil {
+	if err == nil && (a.Policies.GetQuota() != nil || a.Policies.GetStored() != nil) {
 		a, err = c.direct.stat(ctx, dir) // usage changes without a recall
 	}
 	if err != nil {
@@ -129,15 +133,18 @@ func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time)
 	}
 	o := ownTags{
 		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.Update(reportOf(&a), linked),
-		until: now.Add(PolicyKeep),
+		volume: a.Volume, until: now.Add(PolicyKeep),
+	}
+	if a.IsVolume() {
+		o.owner = 0
 	}
 	c.policy.own.Add(dir, o)
 	return o, nil
 }
 
 // addNew caches that a new directory has no tags of its own.
-func (pc *policyCache) addNew(dir, owner eggs.InodeID) {
-	pc.own.Add(dir, ownTags{owner: owner, until: time.Now().Add(PolicyKeep)})
+func (pc *policyCache) addNew(dir, owner, volume eggs.InodeID) {
+	pc.own.Add(dir, ownTags{owner: owner, volume: volume, until: time.Now().Add(PolicyKeep)})
 }
 
 // applyTags copies those of the wanted tags that w has, and returns which.
@@ -192,8 +199,8 @@ func (c *Client) defaults() eggs.Policies {
 }
 
 // SetPolicy replaces the directory's own tags that are present in p. clear names tags that it shall inherit again. A
-// quota without limits ends the quota. Kind Version when a node of the cluster is too old for the tags files
-// or versions.
+// quota without limits ends the quota. Kind Version when a node of the cluster is too old for the tags files,
+// versions or stored. Only the root of a volume has the tag stored.
 func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Policies,
 	clear uint32,
 ) error {
@@ -207,12 +214,18 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 			return fail("SetPolicy", dir, "", err)
 		}
 	}
+	if p.GetStored() != nil {
+		if err := c.checkVolumesVersion(ctx); err != nil {
+			return fail("SetPolicy", dir, "", err)
+		}
+	}
 	_, err := c.Shard(ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_SetPolicy{
 		SetPolicy: &wire.SetPolicy{Dir: uint64(dir), Policies: p, Clear: clear},
 	}})
 	c.policy.clear()
-	if err == nil && (p.GetSnapshot() != nil || clear&tagSnapshot != 0) {
-		// This makes the garbage collectors rescan what they have retained. If it is lost, they do so within a day.
+	if err == nil && c.root == eggs.Root && (p.GetSnapshot() != nil || clear&tagSnapshot != 0) {
+		// This makes the garbage collectors rescan what they have retained. If it is lost, or the key may not send it,
+		// they do so within a day.
 		_, _ = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{
 			PutCluster: &wire.PutCluster{Policies: time.Now().UnixNano()},
 		}})

@@ -14,6 +14,10 @@ type Quota struct {
 	MaxBytes int64 // 0: no limit
 	MaxFiles int64 // files, symlinks and directories together; 0: no limit
 	Used     eggs.Usage
+
+	// Only the root of a volume has these. See Attr.Stored.
+	MaxStored int64 // 0: no limit
+	Stored    int64
 }
 
 // newQuotaCaches returns the client's view of quotas.
@@ -29,10 +33,13 @@ func (c *Client) newQuotaCaches() *quota.Caches {
 
 func reportOf(a *Attr) quota.Report {
 	q := a.Policies.GetQuota()
-	return quota.Report{Dir: a.ID, MaxBytes: int64(q.GetMaxBytes()), MaxFiles: int64(q.GetMaxFiles()), Used: a.Usage}
+	return quota.Report{
+		Dir: a.ID, MaxBytes: int64(q.GetMaxBytes()), MaxFiles: int64(q.GetMaxFiles()), Used: a.Usage,
+		MaxStored: int64(a.Policies.GetStored().GetMaxBytes()), Stored: a.Stored,
+	}
 }
 
-// Quotas returns all quotas that apply in dir: its own and those of its ancestors, nearest first.
+// Quotas returns all quotas that apply in dir: its own and those of its ancestors in its volume, nearest first.
 func (c *Client) Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error) {
 	f, err := c.effective(ctx, dir)
 	if err != nil {
@@ -54,7 +61,26 @@ func (c *Client) admit(
 	if err != nil {
 		return err
 	}
-	above := slices.DeleteFunc(slices.Clone(f.quotas), func(m *quota.Cache) bool {
+	return c.checkAbove(ctx, f.quotas, dir, name, all, counted)
+}
+
+// admitNew is admit for a new inode, which also counts in the limit stored. It returns the volume of dir.
+func (c *Client) admitNew(ctx context.Context, dir eggs.InodeID, all quota.Usage) (eggs.InodeID, error) {
+	f, err := c.effective(ctx, dir)
+	if err == nil {
+		err = quota.CheckStored(ctx, f.quotas, all.Bytes)
+	}
+	if err == nil {
+		err = c.checkAbove(ctx, f.quotas, dir, "", all, nil)
+	}
+	return f.volume, err
+}
+
+// checkAbove is admit with the quotas that apply in dir.
+func (c *Client) checkAbove(
+	ctx context.Context, quotas []*quota.Cache, dir eggs.InodeID, name string, all quota.Usage, counted []*quota.Cache,
+) error {
+	above := slices.DeleteFunc(slices.Clone(quotas), func(m *quota.Cache) bool {
 		return m.Dir == dir || slices.Contains(counted, m)
 	})
 	return quota.Check(ctx, above, all, func() quota.Usage {
@@ -89,6 +115,9 @@ func (c *Client) checkMove(ctx context.Context, from eggs.InodeID, name string, 
 	here, err := c.effective(ctx, from)
 	if err != nil {
 		return false, err
+	}
+	if here.volume != there.volume { // the coordinator would refuse it too, but a quota must not hide the cause
+		return false, errMoveBetweenVolumes
 	}
 	fromBelow = slices.ContainsFunc(here.quotas, func(m *quota.Cache) bool { return m.Dir == to })
 	enters := func(m *quota.Cache) bool { return m.Dir != to && !slices.Contains(here.quotas, m) }

@@ -47,19 +47,19 @@ func (c *Client) Restore(ctx context.Context, at string, o Restore) error {
 	if o.At != 0 {
 		tree = &timeView{c, o.At}
 	}
-	real, err := resolvePath(ctx, tree, at)
+	real, err := resolvePath(ctx, tree, c.root, at)
 	if err != nil {
 		return fail("Restore", 0, at, err)
 	}
 	at = real
 	names := split(at)
 	if r.At == 0 && len(names) > 0 {
-		r.trail, err = c.findTrail(ctx, eggs.Root, names, map[waypoint]bool{})
+		r.trail, err = c.findTrail(ctx, c.root, names, map[waypoint]bool{})
 		if err != nil && !errors.Is(err, eggs.NotExist) {
 			return fail("Restore", 0, at, err)
 		}
 	}
-	dir, live, dirs := eggs.Root, true, []eggs.InodeID{}
+	dir, live, dirs := c.root, true, []eggs.InodeID{}
 	for i, name := range names {
 		here := "/" + path.Join(names[:i+1]...)
 		var v Version

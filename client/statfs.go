@@ -9,7 +9,7 @@ import (
 
 // StatFS returns the capacity and the free space. A span needs distinct disks, so free space on one disk does not count
 // if the others are full.
-func (c *Client) StatFS(ctx context.Context) (StatFS, error) { return c.StatFSIn(ctx, eggs.Root) }
+func (c *Client) StatFS(ctx context.Context) (StatFS, error) { return c.StatFSIn(ctx, c.root) }
 
 // StatFSIn is StatFS for the span policy of a directory. It does not consider quotas.
 func (c *Client) StatFSIn(ctx context.Context, dir eggs.InodeID) (StatFS, error) {

@@ -1,10 +1,7 @@
 package client_test
 
 import (
-	"context"
-	"fmt"
 	"testing"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -15,14 +12,12 @@ import (
 // TestSuite runs the contract of client.API, which every implementation must keep, between two clients of one cluster.
 func TestSuite(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
-	a, b := w.Client(), w.Client()
-	for i, c := range fstest.Contracts {
-		t.Run(c.Says, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(bg, time.Minute)
-			defer cancel()
-			d, err := a.Mkdir(ctx, eggs.Root, fmt.Sprint("suite-", i), client.CreateOptions{Mode: 0o755})
-			must(t, err)
-			c.Test(t, &fstest.Fixture{API: a, Other: b, Dir: d.ID, Ctx: ctx})
-		})
-	}
+	fstest.Suite(t, w.Client(), w.Client())
+}
+
+// TestSuiteInVolume runs the same contract with a confined key, whose requests the nodes restrict.
+func TestSuiteInVolume(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{})
+	volume := memcluster.MakeVolume(t, w.Client(), eggs.Root, "volume", nil)
+	fstest.Suite(t, w.ConfinedClient(volume, client.Options{}), w.ConfinedClient(volume, client.Options{Lease: true}))
 }

@@ -207,7 +207,7 @@ func (p *timeView) entries(ctx context.Context, page []*wire.Entry, attrs bool) 
 
 // Walk finds the inode that an absolute path led to.
 func (p *timeView) Walk(ctx context.Context, path string) (Attr, error) {
-	return walk(ctx, p, path)
+	return walk(ctx, p, p.c.root, path)
 }
 
 // A snapshot is read-only.

@@ -85,7 +85,7 @@ func (c *Client) AllVersions(ctx context.Context, dir eggs.InodeID, name string)
 // NameOf finds the directory and the name in it that a path leads to, or led to last if directories on the way are
 // removed. Versions takes both. Kind NotExist when one of the directories is unknown, Invalid for the root.
 func (c *Client) NameOf(ctx context.Context, at string) (dir eggs.InodeID, name string, err error) {
-	real, err := resolvePath(ctx, c.direct, at)
+	real, err := resolvePath(ctx, c.direct, c.root, at)
 	if err != nil {
 		return 0, "", fail("NameOf", 0, at, err)
 	}
@@ -93,8 +93,8 @@ func (c *Client) NameOf(ctx context.Context, at string) (dir eggs.InodeID, name 
 	if len(names) == 0 {
 		return 0, "", fail("NameOf", 0, at, eggs.Invalid)
 	}
-	dir, last := eggs.Root, len(names)-1
-	dirs, err := c.findTrail(ctx, eggs.Root, names, map[waypoint]bool{})
+	dir, last := c.root, len(names)-1
+	dirs, err := c.findTrail(ctx, c.root, names, map[waypoint]bool{})
 	if err == nil {
 		return dirs[last], names[last], nil
 	}

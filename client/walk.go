@@ -14,7 +14,7 @@ const maxLinks = 40
 // Walk finds the inode of an absolute path. Symlinks on the way are followed, a last one is not. Kinds NotExist,
 // NotDir, Loop.
 func (c *Client) Walk(ctx context.Context, path string) (Attr, error) {
-	return walk(ctx, c.meta, path)
+	return walk(ctx, c.meta, c.root, path)
 }
 
 // tree is the current tree or a snapshot, as a walk needs it.
@@ -23,11 +23,11 @@ type tree interface {
 	lookup(ctx context.Context, dir eggs.InodeID, name string) (Entry, error)
 }
 
-func walk(ctx context.Context, c tree, path string) (Attr, error) {
+func walk(ctx context.Context, c tree, root eggs.InodeID, path string) (Attr, error) {
 	if !strings.HasPrefix(path, "/") {
 		return Attr{}, fail("Walk", 0, path, eggs.Invalid)
 	}
-	steps, err := walkSteps(ctx, c, path, false)
+	steps, err := walkSteps(ctx, c, root, path, false)
 	if err != nil {
 		return Attr{}, fail("Walk", 0, path, err)
 	}
@@ -36,8 +36,8 @@ func walk(ctx context.Context, c tree, path string) (Attr, error) {
 
 // resolvePath returns the equivalent path without intermediate symlinks and without "..". A component that does not
 // exist, or is not a directory, is treated as a directory, since it may have been one.
-func resolvePath(ctx context.Context, c tree, path string) (string, error) {
-	steps, err := walkSteps(ctx, c, path, true)
+func resolvePath(ctx context.Context, c tree, root eggs.InodeID, path string) (string, error) {
+	steps, err := walkSteps(ctx, c, root, path, true)
 	if err != nil {
 		return "", err
 	}
@@ -56,8 +56,8 @@ type pathStep struct {
 
 // walkSteps resolves a path from the root, and returns its components. With allowMissing it continues below names that
 // do not exist.
-func walkSteps(ctx context.Context, c tree, path string, allowMissing bool) ([]pathStep, error) {
-	steps := []pathStep{{Attr: Attr{ID: eggs.Root}}}
+func walkSteps(ctx context.Context, c tree, root eggs.InodeID, path string, allowMissing bool) ([]pathStep, error) {
+	steps := []pathStep{{Attr: Attr{ID: root}}}
 	todo := strings.Split(path, "/")
 	links := 0
 	for len(todo) > 0 {
@@ -101,8 +101,8 @@ func walkSteps(ctx context.Context, c tree, path string, allowMissing bool) ([]p
 	if len(steps) > 1 {
 		return steps, nil
 	}
-	root, err := c.stat(ctx, eggs.Root)
-	steps[0].Attr = root
+	a, err := c.stat(ctx, root)
+	steps[0].Attr = a
 	return steps, err
 }
 

@@ -107,6 +107,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	}
 	w.initContent(f)
 	w.attrs = newPendingAttrs(o)
+	w.attrs.Volume = f.volume
 	w.shareClaim(o.Continues)
 	if err := w.renew(ctx); err != nil {
 		w.leaveClaim()

@@ -15,7 +15,7 @@ import (
 type Config struct {
 	Client     client.API // must implement vfs.Backend, as a *client.Client does
 	Mountpoint string
-	Root       eggs.InodeID // the directory to show; default the file system's root
+	Root       eggs.InodeID // the directory to show; default the client's root
 	FsName     string       // the first column of df; default "eggsfs"
 	Logger     *slog.Logger // default: discard
 
@@ -92,7 +92,7 @@ const (
 
 func (c *Config) setDefaults() {
 	if c.Root == 0 {
-		c.Root = eggs.Root
+		c.Root = client.RootOf(c.Client)
 	}
 	if c.FsName == "" {
 		c.FsName = "eggsfs"

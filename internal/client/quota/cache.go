@@ -34,6 +34,9 @@ type Report struct {
 	MaxBytes int64
 	MaxFiles int64
 	Used     eggs.Usage
+
+	MaxStored int64 // of a volume
+	Stored    int64
 }
 
 // Source is the cluster.
@@ -74,7 +77,7 @@ func (cs *Caches) Update(r Report, linked Usage) *Cache {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	c, _ := cs.all.Get(r.Dir)
-	limited := r.MaxBytes > 0 || r.MaxFiles > 0
+	limited := r.MaxBytes > 0 || r.MaxFiles > 0 || r.MaxStored > 0
 	if c == nil && limited {
 		c = &Cache{Dir: r.Dir, source: cs.source, linked: linked}
 		cs.all.Add(r.Dir, c)
@@ -100,6 +103,7 @@ type Cache struct {
 	linked     Usage // by this client, ever
 	reported   Usage // the part of linked that the report includes: what it was when the report was requested
 	open       Usage // of files that are being written
+	stored     storedBase
 }
 
 func (c *Cache) linkedNow() Usage {
@@ -111,6 +115,7 @@ func (c *Cache) linkedNow() Usage {
 func (c *Cache) update(r Report, linked Usage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.rebaseStored(r)
 	c.report, c.refreshed, c.reported = r, time.Now(), linked
 }
 
@@ -171,6 +176,8 @@ func (c *Cache) exceeded(text string) error {
 	return e
 }
 
+var errClosed = eggs.E("client.Quota", eggs.Canceled, "the client is closed")
+
 // Check fails with Kind Quota if adding all would exceed one of the quotas. It refreshes a quota before it fails. Only
 // then does it call net, which returns all without what it replaces.
 func Check(ctx context.Context, quotas []*Cache, all Usage, net func() Usage) error {
@@ -180,7 +187,7 @@ func Check(ctx context.Context, quotas []*Cache, all Usage, net func() Usage) er
 func check(ctx context.Context, quotas []*Cache, all, held Usage, net func() Usage) error {
 	for _, c := range quotas {
 		if c.beginRefresh() && !c.source.Go(c.refresh) {
-			return eggs.E("client.Quota", eggs.Canceled, "the client is closed")
+			return errClosed
 		}
 		if c.check(all, held) == nil {
 			continue

@@ -13,6 +13,7 @@ type File struct {
 	quotas   []*Cache
 	replaces Usage // of the file that has the name, as far as that is known
 	held     Usage // counted as open in quotas
+	checked  int64 // the largest size of this version that the limit stored has admitted
 }
 
 // Replaced looks up the usage of the file that has the name. It returns known if that fails.
@@ -28,7 +29,14 @@ func (f *File) Move(quotas []*Cache) {
 
 // Resize counts the file with size bytes, or fails with Kind Quota. It checks nothing unless the file grows.
 func (f *File) Resize(ctx context.Context, size int64, replaced Replaced) error {
-	if all := f.growth(size); all.Bytes <= f.held.Bytes && all.Files <= f.held.Files {
+	all := f.growth(size)
+	if size > f.checked {
+		if err := CheckStored(ctx, f.quotas, all.Bytes-f.held.Bytes); err != nil {
+			return err
+		}
+		f.checked = size
+	}
+	if all.Bytes <= f.held.Bytes && all.Files <= f.held.Files {
 		f.hold(all)
 		return nil
 	}
@@ -36,7 +44,7 @@ func (f *File) Resize(ctx context.Context, size int64, replaced Replaced) error 
 }
 
 // BeforeLink checks the whole file again, since others may have used the space. It leaves the quota of the file's
-// directory to that shard.
+// directory to that shard. It ignores the limit stored, to which a link adds nothing.
 func (f *File) BeforeLink(ctx context.Context, dir eggs.InodeID, size int64, replaced Replaced) error {
 	above := slices.DeleteFunc(slices.Clone(f.quotas), func(c *Cache) bool { return c.Dir == dir })
 	return f.resize(ctx, above, size, replaced)
@@ -59,7 +67,10 @@ func (f *File) Shrink(size int64) {
 }
 
 // Release stops counting the file.
-func (f *File) Release() { f.hold(Usage{}) }
+func (f *File) Release() {
+	f.hold(Usage{})
+	f.checked = 0
+}
 
 // Rebase is Release, after which the file is the next version of one of size bytes.
 func (f *File) Rebase(size int64) {
@@ -75,7 +86,7 @@ func (f *File) Linked(size int64) {
 		c.open, c.linked = c.open.Minus(f.held), c.linked.Plus(added)
 		c.mu.Unlock()
 	}
-	f.held, f.replaces = Usage{}, Usage{size, 1}
+	f.held, f.replaces, f.checked = Usage{}, Usage{size, 1}, 0
 }
 
 // growth returns what a file of size bytes adds to the usage. One no larger than what it replaces adds nothing.

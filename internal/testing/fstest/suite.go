@@ -37,7 +37,8 @@ func Suite(t *testing.T, a, b client.API) {
 		t.Run(c.Says, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
-			d, err := a.Mkdir(ctx, eggs.Root, fmt.Sprintf("suite-%d-%d", stamp, i), client.CreateOptions{Mode: 0o755})
+			name := fmt.Sprintf("suite-%d-%d", stamp, i)
+			d, err := a.Mkdir(ctx, client.RootOf(a), name, client.CreateOptions{Mode: 0o755})
 			require.NoError(t, err)
 			c.Test(t, &Fixture{a, b, d.ID, ctx})
 		})
@@ -332,7 +333,7 @@ var Contracts = []Contract{
 			var err error
 			list, owner, end, err = r.Other.ReadDir(r.Ctx, r.Dir, after, 7, true)
 			want(t, err, eggs.Other)
-			if owner != eggs.Root || len(list) == 0 && !end {
+			if owner != client.RootOf(r.Other) || len(list) == 0 && !end {
 				t.Fatalf("owner %v, %d entries, end %v", owner, len(list), end)
 			}
 			for _, e := range list {
@@ -350,7 +351,8 @@ var Contracts = []Contract{
 		}
 	}},
 	{"many inodes are asked about at once", func(t *testing.T, r *Fixture) {
-		ids := []eggs.InodeID{r.Dir, r.Put(t, r.Dir, "f", nil), eggs.MakeInodeID(eggs.KindFile, 1<<60), eggs.Root}
+		unused := eggs.MakeInodeID(eggs.KindFile, 1<<60)
+		ids := []eggs.InodeID{r.Dir, r.Put(t, r.Dir, "f", nil), unused, client.RootOf(r.Other)}
 		got, err := r.Other.StatMany(r.Ctx, ids)
 		want(t, err, eggs.Other)
 		if len(got) != 4 || got[0].ID != ids[0] || got[1].ID != ids[1] || got[2].ID != 0 || got[3].ID != ids[3] {

@@ -18,6 +18,7 @@ func (n *Node) handlers(s *wire.Server) {
 		if err := n.leads(eggs.GroupID(r.Shard)); err != nil {
 			return nil, err
 		}
+		n.confine(ctx, r)
 		return n.w.Shard(eggs.ShardID(r.Shard)).Do(ctx, r)
 	})
 	n.handle(s, wire.MethodShardQuery, func(ctx context.Context, body []byte) (wire.Message, error) {
@@ -28,6 +29,7 @@ func (n *Node) handlers(s *wire.Server) {
 		if err := n.leads(eggs.GroupID(q.Shard)); err != nil {
 			return nil, err
 		}
+		n.confine(ctx, q)
 		return n.w.Shard(eggs.ShardID(q.Shard)).Query(ctx, q)
 	})
 	n.handle(s, wire.MethodCdc, func(ctx context.Context, body []byte) (wire.Message, error) {
@@ -38,6 +40,7 @@ func (n *Node) handlers(s *wire.Server) {
 		if err := n.leads(eggs.CDCGroup); err != nil {
 			return nil, err
 		}
+		n.confine(ctx, r)
 		return n.w.cdc.Do(ctx, r)
 	})
 	n.handle(s, wire.MethodCdcQuery, func(ctx context.Context, body []byte) (wire.Message, error) {
@@ -100,6 +103,7 @@ func (n *Node) heartbeat(ctx context.Context, body []byte) (wire.Message, error)
 	if err := q.UnmarshalVT(body); err != nil {
 		return nil, err
 	}
+	n.confine(ctx, q)
 	return raftshard.Heartbeat(ctx, q, func(id eggs.ShardID) *raftshard.Shard {
 		if n.w.Leader(id.Group()) != n.index {
 			return nil

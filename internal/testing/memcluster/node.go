@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/node/authz"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -26,6 +27,8 @@ type Node struct {
 	blocks map[net.Conn]struct{}
 
 	starting bool // closes connections that ask for blocks
+
+	exceeded sync.Map // Limits by volume; set by World.Exceed
 }
 
 // start opens the node's port and serves it.
@@ -43,6 +46,7 @@ func (n *Node) start() {
 	s := wire.NewServer(wire.ServerConfig{
 		Hello:     func() *wire.Hello { return wire.NewHello(n.w.Cluster, n.ID, "test") },
 		CloseWait: 100 * time.Millisecond,
+		Guard:     authz.GuardOf,
 	})
 	n.handlers(s)
 	n.mu.Lock()

@@ -50,8 +50,8 @@ func Put(t testing.TB, c client.API, dir eggs.InodeID, name string, size int) eg
 func Apart(t testing.TB, c client.API, dir eggs.InodeID) {
 	t.Helper()
 	for other := dir; other.Shard() == dir.Shard(); {
-		other = Mkdir(t, c, eggs.Root, "apart")
-		require.NoError(t, c.Rmdir(context.Background(), eggs.Root, "apart"))
+		other = Mkdir(t, c, client.RootOf(c), "apart")
+		require.NoError(t, c.Rmdir(context.Background(), client.RootOf(c), "apart"))
 	}
 }
 

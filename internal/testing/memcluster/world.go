@@ -257,6 +257,9 @@ func (d direct) policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, 
 		return eggs.Policies{}, cmp.Or(err, ans.GetError().AsError())
 	}
 	a := ans.GetStat().Attrs[0]
+	if a.Volume == a.Id {
+		return a.Policies.Over(eggs.Policies{}), nil
+	}
 	inherited, err := d.policies(ctx, eggs.InodeID(cmp.Or(a.Owner, a.LastOwner)))
 	return a.Policies.Over(inherited), err
 }
@@ -267,7 +270,12 @@ func (w *World) Client() *client.Client { return w.ClientWith(client.Options{}) 
 // ClientWith is Client with options of the caller. Router and Key are set here.
 func (w *World) ClientWith(o client.Options) *client.Client {
 	w.TB.Helper()
-	o.Router, o.Key = w, w.Key
+	return w.clientOf(w.Key, o)
+}
+
+func (w *World) clientOf(key *auth.Key, o client.Options) *client.Client {
+	w.TB.Helper()
+	o.Router, o.Key = w, key
 	if o.Network == nil {
 		o.Network = w.Network
 	}
