@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -18,7 +19,7 @@ import (
 	"eggsfs/wire"
 )
 
-// keysMaxAge is how old the coordinator's list of keys may be where this node has no replica of it.
+// keysMaxAge is how old the fact of a key may be where this node has no replica of the coordinator.
 const keysMaxAge = 2 * time.Second
 
 // keyList knows which restricted keys are valid, and ends connections with others.
@@ -31,16 +32,21 @@ type keyList struct {
 	writes   func() uint32 // see Node.writes
 
 	mu    sync.Mutex
-	asked []*wire.KeyFact // what the coordinator answered last
-	when  time.Time
+	asked map[auth.KeyID]askedKey       // the coordinator's recent answers
 	peers map[*authz.BlockConn]struct{} // open connections for blocks
 	rafts map[net.Conn]struct{}         // open ones of other nodes
+}
+
+// askedKey is the fact of a key, and when the coordinator sent it.
+type askedKey struct {
+	fact *wire.KeyFact
+	when time.Time
 }
 
 func (n *Node) newKeyList() *keyList {
 	return &keyList{
 		ctx: n.ctx, key: n.key, replicas: n.replicas, client: n.client, blocks: n.blocks, writes: n.writes,
-		peers: map[*authz.BlockConn]struct{}{}, rafts: map[net.Conn]struct{}{},
+		asked: map[auth.KeyID]askedKey{}, peers: map[*authz.BlockConn]struct{}{}, rafts: map[net.Conn]struct{}{},
 	}
 }
 
@@ -60,49 +66,56 @@ func keyError(who auth.Identity, f *wire.KeyFact) error {
 	return nil
 }
 
-func factOfKey(list []*wire.KeyFact, id auth.KeyID) *wire.KeyFact {
-	if i := slices.IndexFunc(list, func(k *wire.KeyFact) bool { return k.Id == uint64(id) }); i >= 0 {
-		return list[i]
-	}
-	return nil
-}
-
-// admit returns why a peer may not connect, or nil. It asks the coordinator about a key that is unknown here, since it
-// may have been made a moment ago.
+// admit returns why a peer may not connect, or nil.
 func (l *keyList) admit(who auth.Identity) error {
 	if who.Role == auth.Operator {
 		return nil
 	}
-	held := l.replicas.Group(eggs.CDCGroup) != nil // the list of a dropped replica misses later revocations
-	if f := factOfKey(l.replicas.cdcState.Keys(), who.Key); f != nil && (held || f.Revoked != 0) {
-		return keyError(who, f)
-	}
-	keys, err := l.ask(who.Key)
+	facts, err := l.lookUp([]auth.KeyID{who.Key})
 	if err != nil {
 		return &eggs.Error{Op: "node.Admit", Name: who.Name, Kind: eggs.Unavailable, Err: fmt.Errorf(
 			"whether the key is good can't be asked now: %w", err)}
 	}
-	return keyError(who, factOfKey(keys, who.Key))
+	return keyError(who, facts[who.Key])
 }
 
-// ask returns the coordinator's list. It is a moment old at most, or has that key.
-func (l *keyList) ask(key auth.KeyID) ([]*wire.KeyFact, error) {
+// lookUp returns the facts of keys, with nil for one that is not listed. It asks the coordinator, in one request, about
+// those that are unknown here, since they may have been made a moment ago. After an error these are absent.
+func (l *keyList) lookUp(ids []auth.KeyID) (map[auth.KeyID]*wire.KeyFact, error) {
+	held := l.replicas.Group(eggs.CDCGroup) != nil // the list of a dropped replica misses later revocations
+	facts := make(map[auth.KeyID]*wire.KeyFact, len(ids))
+	var unknown []uint64
 	l.mu.Lock()
-	keys, age := l.asked, time.Since(l.when)
+	for _, id := range ids {
+		if f := l.replicas.cdcState.Key(uint64(id)); f != nil && (held || f.Revoked != 0) {
+			facts[id] = f
+		} else if a := l.asked[id]; time.Since(a.when) < keysMaxAge {
+			facts[id] = a.fact
+		} else {
+			unknown = append(unknown, uint64(id))
+		}
+	}
 	l.mu.Unlock()
-	if age < keysMaxAge && factOfKey(keys, key) != nil {
-		return keys, nil
+	if len(unknown) == 0 {
+		return facts, nil
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, dialTimeout)
 	defer cancel()
-	a, err := l.client.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{}}})
+	a, err := l.client.QueryCDC(ctx, &wire.CdcQuery{
+		Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{Ids: unknown}},
+	})
 	if err != nil {
-		return nil, err
+		return facts, err
+	}
+	for _, id := range unknown {
+		facts[auth.KeyID(id)] = nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.asked, l.when = a.Keys, time.Now()
-	return a.Keys, nil
+	for _, f := range a.Keys { // an older leader lists all
+		facts[auth.KeyID(f.Id)], l.asked[auth.KeyID(f.Id)] = f, askedKey{f, time.Now()}
+	}
+	return facts, nil
 }
 
 // watch ends the connections of keys that were revoked, until ctx ends.
@@ -119,23 +132,33 @@ func (l *keyList) watch(ctx context.Context, rpc *wire.Server) {
 	}
 }
 
+// connectedKeys returns the restricted keys that have a connection.
+func (l *keyList) connectedKeys(rpc *wire.Server) []auth.KeyID {
+	keys := map[auth.KeyID]bool{}
+	for _, p := range rpc.Peers() {
+		if who := authz.PeerOf(p.Conn); who.Role != auth.Operator {
+			keys[who.Key] = true
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for p := range l.peers {
+		keys[p.Peer().Key] = true
+	}
+	return slices.Collect(maps.Keys(keys))
+}
+
 func (l *keyList) endRefused(rpc *wire.Server) {
-	verdicts := map[auth.KeyID]error{}
+	facts, _ := l.lookUp(l.connectedKeys(rpc)) // a key that can't be checked now stays connected
 	refused := func(who auth.Identity) error {
-		if who.Role == auth.Operator {
-			return nil
+		if f, known := facts[who.Key]; known && who.Role != auth.Operator {
+			return keyError(who, f)
 		}
-		err, known := verdicts[who.Key]
-		if !known {
-			if err = l.admit(who); eggs.KindOf(err) != eggs.Permission {
-				err = nil // nobody knows now
-			}
-			verdicts[who.Key] = err
-		}
-		return err
+		return nil
 	}
 	rpc.End(func(conn net.Conn) error { return cmp.Or(outdated(l.key, conn), refused(authz.PeerOf(conn))) })
 	l.mu.Lock()
+	maps.DeleteFunc(l.asked, func(_ auth.KeyID, a askedKey) bool { return time.Since(a.when) >= keysMaxAge })
 	for c := range l.rafts {
 		if outdated(l.key, c) != nil {
 			c.Close() // the other node dials again
@@ -186,15 +209,19 @@ func (l *keyList) serveBlocks(conn net.Conn) {
 	l.mu.Unlock()
 }
 
-// renew signs the certificate of a restricted key again, if that key is valid.
+// renew signs the certificate of a restricted key again, if that key is valid. A confined key renews only the keys of
+// its volume: the answer would tell it whether another one is revoked.
 func (l *keyList) renew(ctx context.Context, r *wire.RenewKey) (wire.Message, error) {
 	signer := l.key.ID()
 	who, cert, authority, err := l.key.Renew(r.Certificate)
+	if only := authz.VolumeOf(ctx); err == nil && only != 0 && who.Volume != only {
+		err = eggs.E("node.RenewKey", eggs.Permission, "a confined key can only renew the keys of its volume")
+	}
 	if err == nil {
 		err = l.admit(who)
 	}
 	if err == nil {
-		err = l.recordSigner(ctx, who, signer)
+		err = l.recordSigner(authz.Unconfined(ctx), who, signer) // it is the node's request, not the peer's
 	}
 	if err != nil {
 		return &wire.RenewKeyReply{Error: wire.ErrorOf(err)}, nil
@@ -205,7 +232,7 @@ func (l *keyList) renew(ctx context.Context, r *wire.RenewKey) (wire.Message, er
 // recordSigner tells the coordinator which cluster key has renewed a key, so that the list can show those that were not
 // renewed.
 func (l *keyList) recordSigner(ctx context.Context, who auth.Identity, signer string) error {
-	if !recordsKeySigners(l.writes()) || factOfKey(l.replicas.cdcState.Keys(), who.Key).GetSigner() == signer {
+	if !recordsKeySigners(l.writes()) || l.replicas.cdcState.Key(uint64(who.Key)).GetSigner() == signer {
 		return nil
 	}
 	fact := &wire.KeyFact{Id: uint64(who.Key), Name: who.Name, Role: who.Role.String(), Signer: signer}
