@@ -125,6 +125,20 @@ var (
 		"reads that failed with a checksum mismatch or an I/O error", "disk")
 )
 
+// Volumes. Only the coordinator's leader exports them.
+var (
+	VolumeBytes  = ofNode.gauge("volume_bytes", "size of the volume's current files", "volume", "path")
+	VolumeFiles  = ofNode.gauge("volume_files", "current files and directories of the volume", "volume", "path")
+	VolumeStored = ofNode.gauge("volume_stored_bytes",
+		"bytes that the volume stores, including deleted and unfinished files, without parity", "volume", "path")
+	VolumeBytesLimit = ofNode.gauge("volume_limit_bytes",
+		"the volume's quota of bytes; absent without one", "volume", "path")
+	VolumeFilesLimit = ofNode.gauge("volume_limit_files",
+		"the volume's quota of files; absent without one", "volume", "path")
+	VolumeStoredLimit = ofNode.gauge("volume_limit_stored_bytes",
+		"the volume's limit of stored bytes; absent without one", "volume", "path")
+)
+
 // Repair and scrubbing.
 var (
 	RepairedBlocks = ofNode.counter("upkeep_repaired_blocks_total", "blocks repaired, by copying or from parity")

@@ -23,11 +23,12 @@
 //	router         the routes and the facts
 //	enrolment      this node's record in the facts
 //	keyList        which restricted keys are valid; keyRotation replaces the cluster's key
+//	volumeLimits   which limits each volume has exceeded, for the requests of confined keys
 //	cloneDetector  other processes with this node's id
 //
-// upkeep.go and backups.go start the background maintenance. compat.go has the fallbacks for older clusters,
-// compat_link*.go those for mounts that don't know hard links, and commands.go the entry points that need no running
-// node.
+// upkeep.go, volumes.go and backups.go start the background maintenance. compat.go has the fallbacks for older
+// clusters, compat_link*.go those for mounts that don't know hard links, and commands.go the entry points that need no
+// running node.
 //
 // # Copies
 //

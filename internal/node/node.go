@@ -54,6 +54,7 @@ type Node struct {
 	router    *router
 	client    *client.Client
 	enrolment *enrolment
+	limits    *volumeLimits
 
 	// What it stores, and the work on that.
 	replicas *replicas
@@ -74,6 +75,7 @@ type tasks struct {
 	searcher *relocate.Searcher // nil unless the cluster was restored
 	safety   *safety.Monitor
 	usage    atomic.Pointer[usage.Reporter]
+	volumes  atomic.Pointer[usage.Accountant] // nil unless this node leads the coordinator
 }
 
 // newNode returns a node of which nothing is open yet. cfg has been validated.
@@ -84,6 +86,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.started, n.failed = time.Now(), make(chan error, 1)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.limits = &volumeLimits{ctx: n.ctx, stat: n.statVolume, local: n.replicas.localVolume}
 	return n
 }
 

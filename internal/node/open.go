@@ -110,11 +110,13 @@ func (n *Node) addGroups(groups []int) error {
 	}
 	if machines[eggs.CDCGroup] != nil {
 		g := n.replicas.Group(eggs.CDCGroup)
-		n.replicas.cdc.Store(cdc.New(cdc.Config{
+		c := cdc.New(cdc.Config{
 			Group: g, Machine: n.replicas.cdcState, Shards: n.client.Fenced(), Clock: n.clock.Now, Logger: n.log,
 			Policies: n.client.FreshPolicies,
-		}))
+		})
+		n.replicas.cdc.Store(c)
 		g.OnLead(n.placeReplicas)
+		g.OnLead(func(ctx context.Context) { n.accountVolumes(ctx, c) })
 	}
 	return nil
 }

@@ -6,14 +6,21 @@ import (
 	"eggsfs/internal/node/placer"
 )
 
-// placeReplicas runs the placer while this node leads the CDC. A node may lead before it serves, and only then answers
-// its own requests, so the placer waits for that.
-func (n *Node) placeReplicas(ctx context.Context) {
+// awaitServing waits until this node answers its own requests, which may be after it has begun to lead a group. It
+// returns false if ctx or the node ends first.
+func (n *Node) awaitServing(ctx context.Context) bool {
 	select {
 	case <-n.serving:
+		return true
 	case <-ctx.Done():
-		return
 	case <-n.ctx.Done():
+	}
+	return false
+}
+
+// placeReplicas runs the placer while this node leads the CDC.
+func (n *Node) placeReplicas(ctx context.Context) {
+	if !n.awaitServing(ctx) {
 		return
 	}
 	placer.Run(ctx, placer.Config{

@@ -140,7 +140,7 @@ func (n *Node) own(ctx context.Context, m wire.Method, req wire.Message) (wire.M
 // local answers a request on this node, and measures it.
 func (n *Node) local(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error) {
 	if volume := authz.VolumeOf(ctx); volume != 0 {
-		authz.Confine(req, &wire.Confinement{Volume: uint64(volume)})
+		authz.Confine(req, n.limits.confinementOf(ctx, volume, req))
 		ctx = authz.Unconfined(ctx)
 	}
 	method := methodOf(req)
@@ -253,10 +253,19 @@ func (n *Node) watchRoutes(ctx context.Context, body []byte, from *wire.Hello, s
 }
 
 // watchRecalls sends a holder of leases the recalls of all groups that this node leads.
+//
+// The recalls of registrations go to a client's id, which a confined key can learn from a lock in its volume. So such a
+// key does not replace the streams of other keys, and gets no recall of a directory in another volume.
 func (n *Node) watchRecalls(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
 	q := &wire.WatchRecalls{}
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.WatchRecalls", Kind: eggs.Invalid, Err: err}
 	}
-	return n.replicas.holders.Serve(ctx, q.Holder, send)
+	volume := authz.VolumeOf(ctx)
+	return n.replicas.holders.ServeIn(ctx, volume, q.Holder, func(r *wire.Recall) error {
+		if g := r.Registration; g != nil && volume != 0 && !n.replicas.inVolume(eggs.InodeID(g.Dir), volume) {
+			return nil
+		}
+		return send(r)
+	})
 }

@@ -91,7 +91,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	}
 	n.stats.addWork(st, n.blocks)
 	if c := n.replicas.cdc.Load(); c != nil && n.replicas.leadsCDC() {
-		st.Cdc = n.cdcStat(c)
+		st.Cdc, st.Volumes = n.cdcStat(c), n.tasks.volumes.Load().Summary()
 	}
 	st.Lineage, st.Backup = id.Lineage.Message(), n.backupStatus()
 	st.Problems = n.problems(st)

@@ -10,4 +10,10 @@
 //
 // A Reporter is an ordinary user of client, without special privileges. Reports are absolute and stamped, so two
 // reporters at one shard do no harm, and what one leaves undone another finds on the list.
+//
+// # Volumes
+//
+// Each shard knows what a volume stores in it (ListStored). An Accountant on the coordinator's leader adds that up and
+// records the total in the volume's root (ReportStored), where nodes and clients compare it with the limit. It queries
+// only the shards that have changed, so idle volumes cost one request for each metadata node in a round.
 package usage

@@ -15,7 +15,7 @@ const maxQueued = 1024
 // Streams are the connections over which a node recalls leases.
 type Streams struct {
 	mu  sync.Mutex
-	all map[uint64]chan *wire.Recall // by holder
+	all map[uint64]map[eggs.InodeID]chan *wire.Recall // by holder, and by the volume of its key
 }
 
 // Connected reports whether a holder has a stream.
@@ -29,28 +29,43 @@ func (s *Streams) Connected(holder uint64) bool {
 func (s *Streams) Recall(holder uint64, r *wire.Recall) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	select {
-	case s.all[holder] <- r:
-	default:
+	for _, queue := range s.all[holder] {
+		select {
+		case queue <- r:
+		default:
+		}
 	}
 }
 
 // Serve sends a holder its recalls until ctx ends. A later connection of the same holder takes its place.
 func (s *Streams) Serve(ctx context.Context, holder uint64, send func(wire.Message) error) error {
+	return s.ServeIn(ctx, 0, holder, func(r *wire.Recall) error { return send(r) })
+}
+
+// ServeIn is Serve for a key that is confined to a volume. It replaces only a connection of the same volume.
+func (s *Streams) ServeIn(
+	ctx context.Context, volume eggs.InodeID, holder uint64, send func(*wire.Recall) error,
+) error {
 	if holder == 0 {
 		return eggs.E("lease.WatchRecalls", eggs.Invalid, "a holder has a number")
 	}
 	queue := make(chan *wire.Recall, maxQueued)
 	s.mu.Lock()
 	if s.all == nil {
-		s.all = map[uint64]chan *wire.Recall{}
+		s.all = map[uint64]map[eggs.InodeID]chan *wire.Recall{}
 	}
-	s.all[holder] = queue
+	if s.all[holder] == nil {
+		s.all[holder] = map[eggs.InodeID]chan *wire.Recall{}
+	}
+	s.all[holder][volume] = queue
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.all[holder] == queue {
+		if s.all[holder][volume] == queue {
+			delete(s.all[holder], volume)
+		}
+		if len(s.all[holder]) == 0 {
 			delete(s.all, holder)
 		}
 	}()

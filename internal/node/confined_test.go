@@ -1,0 +1,138 @@
+package node
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
+)
+
+// This file has the parts of TestVolumes about what a confined key learns outside the requests to shards.
+
+// checkRoutesAndFacts: the cluster map and the facts name no volume and no key.
+func checkRoutesAndFacts(x, other *tenant) {
+	var seen []byte
+	err := x.conn.Stream(x.Context(), wire.MethodWatchRoutes, &wire.WatchRoutes{}, func(b []byte) error {
+		seen = bytes.Clone(b)
+		return io.EOF
+	})
+	if len(seen) == 0 {
+		x.Fatalf("no routes: %v", err)
+	}
+	answer, err := call(x, wire.MethodCdcQuery,
+		&wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}}, &wire.CdcAnswer{})
+	require.NoError(x, err)
+	facts, err := answer.MarshalVT()
+	require.NoError(x, err)
+	seen = append(seen, facts...)
+	who := other.key.Holder()
+	for what, secret := range map[string][]byte{
+		"id": binary.LittleEndian.AppendUint64(nil, uint64(other.root)), "name": []byte(who.Name),
+		"key": binary.LittleEndian.AppendUint64(nil, uint64(who.Key)),
+	} {
+		if bytes.Contains(seen, secret) {
+			x.Errorf("the routes or the facts have the %s of another volume", what)
+		}
+	}
+	if _, err := call(x, wire.MethodCdcQuery, &wire.CdcQuery{
+		Query: &wire.CdcQuery_ListVolumes{ListVolumes: &wire.ListVolumes{}},
+	}, &wire.CdcAnswer{}); !errors.Is(err, eggs.Permission) {
+		x.Errorf("ListVolumes: %v", err)
+	}
+	err = x.conn.Call(x.Context(), wire.MethodNodeStatus, &wire.GetNodeStatus{}, &wire.NodeStatus{})
+	if !errors.Is(err, eggs.Permission) {
+		x.Errorf("NodeStatus, which lists volumes: %v", err)
+	}
+}
+
+// checkOldHellos: the fallbacks for old mounts send requests with the node's own key. A confined key that claims to be
+// such a mount must not get foreign inodes from them.
+func checkOldHellos(x, other *tenant) {
+	reply, err := other.send(other.create("file"))
+	require.NoError(x, err)
+	file := eggs.InodeID(reply.Results[0].GetConstructed().GetId())
+	_, err = x.n.client.Link(x.Context(), other.dir, "file", other.dir, "link")
+	require.NoError(x, err)
+	for _, version := range []uint32{wire.ChangeableVersion, wire.LinksVersion - 1} {
+		hello := wire.NewHello(0, 0, "test")
+		hello.MinVersion, hello.MaxVersion, hello.Process = version, version, &wire.Process{MountPoint: []byte("/m")}
+		old := *x
+		old.conn = dialWith(x.T, x.n, x.key, hello)
+		if !old.exists(x.dir) || old.exists(file) || old.exists(other.dir) {
+			x.Errorf("protocol %d: Stat does not show exactly the own volume", version)
+		}
+		answer, err := call(&old, wire.MethodShardQuery, &wire.ShardQuery{
+			Shard: uint32(other.dir.Shard()), Holder: 43,
+			Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: uint64(other.dir), Name: "link"}},
+		}, &wire.ShardAnswer{})
+		if !errors.Is(err, eggs.NotExist) || answer.Answer != nil {
+			x.Errorf("protocol %d: the lookup of a foreign link returned %v: %v", version, answer, err)
+		}
+	}
+}
+
+// checkRecallStreams: a confined key can learn the id of an unconfined client from its locks. By watching that id it
+// took over the client's stream, and received the recalls of its registrations in other volumes.
+func checkRecallStreams(x, other *tenant) {
+	const id = 47
+	owner := watchRecalls(x.T, dialWith(x.T, x.n, x.n.key, wire.NewHello(0, 0, "test")), id)
+	intruder := watchRecalls(x.T, x.conn, id)
+	for _, dir := range []eggs.InodeID{other.dir, eggs.Root, x.dir} {
+		x.n.replicas.holders.Recall(id, &wire.Recall{Registration: &wire.RegistrationState{Dir: uint64(dir)}})
+	}
+	if r := <-intruder; r.GetRegistration().GetDir() != uint64(x.dir) {
+		x.Fatalf("a confined key received %v", r)
+	}
+	if r := <-owner; r.GetRegistration().GetDir() != uint64(other.dir) {
+		x.Errorf("the client received %v", r)
+	}
+}
+
+// checkListKeys: a node that checks some keys gets only those, however many there are.
+func checkListKeys(x, other *tenant) {
+	id := uint64(other.key.Holder().Key)
+	answer, err := x.n.client.QueryCDC(x.Context(), &wire.CdcQuery{
+		Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{Ids: []uint64{id, id + 1, id}}},
+	})
+	if keys := answer.GetKeys(); err != nil || len(keys) != 1 || keys[0].Id != id {
+		x.Errorf("ListKeys of one key returned %v: %v", keys, err)
+	}
+}
+
+// checkRotation: a key that is renewed stays confined, and cannot have the key of another volume renewed.
+func checkRotation(x, other *tenant) {
+	operator := open(x.T, x.n, x.n.dir.Identity().KeyFile)
+	rotated, err := operator.RotateKey(x.Context(), false)
+	require.NoError(x, err)
+	renew := func(of *tenant) (*wire.RenewKeyReply, error) {
+		return call(x, wire.MethodRenewKey,
+			&wire.RenewKey{Certificate: of.key.Outdated(rotated.New)}, &wire.RenewKeyReply{})
+	}
+	if _, err := renew(other); !errors.Is(err, eggs.Permission) {
+		x.Errorf("the renewal of another volume's key: %v", err)
+	}
+	reply, err := renew(x)
+	require.NoError(x, err)
+	x.key, err = x.key.Renewed(reply.Certificate, reply.Authority)
+	require.NoError(x, err)
+	_, err = operator.RotateKey(x.Context(), true)
+	require.NoError(x, err)
+
+	x.conn = dialWith(x.T, x.n, x.key, wire.NewHello(0, 0, "test"))
+	if !x.exists(x.dir) || x.exists(other.dir) || x.exists(eggs.Root) {
+		x.Error("the renewed key does not see exactly its volume")
+	}
+	x.must(x.create("renewed").Verbs...)
+	keys, err := operator.Keys(x.Context())
+	require.NoError(x, err)
+	for _, k := range keys {
+		if (k.State == client.KeyValid) != (k.Name == x.key.Holder().Name) {
+			x.Errorf("the key %s is %v", k.Name, k.State)
+		}
+	}
+}
