@@ -27,7 +27,8 @@ func statusCommand(o *options) *cobra.Command {
 		Long: `status queries every node and reports the cluster as healthy, degraded (everything works,
 but with reduced fault tolerance) or unavailable (some operations fail). It lists each problem
 and what is being done about it. It also counts the files that are lost, unavailable,
-degraded, below their policy, or that would not survive the loss of a node.
+degraded, below their policy, or that would not survive the loss of a node. If there are
+volumes, it shows the usage and limits of the 20 fullest.
 
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
 Otherwise: ` + exitCodes,
@@ -69,7 +70,8 @@ type statusReport struct {
 	Safety   *safetyReport   `json:"safety"` // null if the files are not counted
 	Notes    []string        `json:"notes"`
 	Backups  []statusBackup  `json:"backups"`
-	Scrub    *statusScrub    `json:"scrub"` // null if no disk scrubs itself
+	Scrub    *statusScrub    `json:"scrub"`   // null if no disk scrubs itself
+	Volumes  *statusVolumes  `json:"volumes"` // null without volumes, or without a leader of the coordinator
 	Groups   int             `json:"groups"`
 	Led      int             `json:"groups_with_leader"`
 	Capacity uint64          `json:"capacity_bytes"`
@@ -102,7 +104,7 @@ func statusJSON(st *client.ClusterStatus) statusReport {
 		Cluster: st.Cluster.String(), Health: st.Health, Groups: eggs.Groups,
 		Problems: []statusProblem{}, Nodes: statusNodes(st), Safety: safetyOf(st),
 		Notes:   append([]string{}, st.Notes...),
-		Backups: statusBackups(st), Scrub: scrubOf(st),
+		Backups: statusBackups(st), Scrub: scrubOf(st), Volumes: statusVolumesOf(st),
 	}
 	for _, p := range st.Problems {
 		r.Problems = append(r.Problems, statusProblem{What: p.What, Doing: p.Doing, Unavailable: p.Unavailable})
@@ -184,6 +186,9 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 			disks, humanize.IBytes(n.Free), humanize.IBytes(n.Memory), display.Cell(n.Host))
 	}
 	if err := w.Flush(); err != nil {
+		return err
+	}
+	if err := printStatusVolumes(out, st); err != nil {
 		return err
 	}
 	return printEvents(out, st)

@@ -200,6 +200,15 @@ groups:
         annotations:
           summary: "Missing or corrupt blocks were found during the last six hours: a disk may be failing."
           runbook_url: docs/runbook/bad-blocks.md
+      - alert: EggsVolumeNearLimit
+        expr: |-
+          max by (job, volume, path) (label_replace(eggsfs_volume_bytes / eggsfs_volume_limit_bytes, "limit", "eggsfs_volume_limit_bytes", "", "") or label_replace(eggsfs_volume_files / eggsfs_volume_limit_files, "limit", "eggsfs_volume_limit_files", "", "") or label_replace(eggsfs_volume_stored_bytes / eggsfs_volume_limit_stored_bytes, "limit", "eggsfs_volume_limit_stored_bytes", "", "")) >= 0.9
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Volume {{ $labels.path }} is at {{ $value | humanizePercentage }} of a limit."
+          runbook_url: docs/runbook/volume-full.md
       - alert: EggsUnavailable
         expr: |-
           min by (job) (eggsfs_cluster_health) == 2
@@ -213,7 +222,7 @@ groups:
       - alert: EggsDegraded
         expr: |-
           min by (job) (eggsfs_cluster_health) == 1
-          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs.+", alertname!="EggsDegraded"}
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs.+", alertname!~"Eggs(Degraded|VolumeNearLimit)"}
         for: 1h
         labels:
           severity: warning

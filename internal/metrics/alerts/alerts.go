@@ -78,14 +78,36 @@ func verdictAlerts() []Alert {
 		},
 		{
 			"EggsDegraded", "warning", "1h",
-			health + " == 1" + unlessFiring(`alertname=~"Eggs.+", alertname!="EggsDegraded"`),
+			health + " == 1" + unlessFiring(`alertname=~"Eggs.+", alertname!~"Eggs(Degraded|VolumeNearLimit)"`),
 			"The cluster has been degraded for an hour: 'eggs status' says why.", "status-not-healthy",
 		},
 	}
 }
 
 // All returns the alerts, the worst first. What follows from a cause that has an alert of its own raises no other.
-func All() []Alert { return slices.Concat(causeAlerts(), redundancyAlerts(), verdictAlerts()) }
+func All() []Alert {
+	return slices.Concat(causeAlerts(), redundancyAlerts(), []Alert{volumeAlert()}, verdictAlerts())
+}
+
+// volumeFill returns the largest fraction of a limit that each volume uses, whichever node exports it. name selects the
+// series of a metric.
+func volumeFill(name func(*metrics.Metric) string) string {
+	ratio := func(used, limit *metrics.Metric) string {
+		return fmt.Sprintf(`label_replace(%s / %s, "limit", %q, "", "")`, name(used), name(limit), limit.Name)
+	}
+	return fmt.Sprintf("max by (job, volume, path) (%s or %s or %s)",
+		ratio(metrics.VolumeBytes, metrics.VolumeBytesLimit), ratio(metrics.VolumeFiles, metrics.VolumeFilesLimit),
+		ratio(metrics.VolumeStored, metrics.VolumeStoredLimit))
+}
+
+// volumeAlert is about one group of users. It says nothing about the cluster, so it suppresses no other alert.
+func volumeAlert() Alert {
+	return Alert{
+		"EggsVolumeNearLimit", "warning", "15m",
+		fmt.Sprintf("%s >= %v", volumeFill((*metrics.Metric).String), metrics.VolumeNearLimit),
+		"Volume {{ $labels.path }} is at {{ $value | humanizePercentage }} of a limit.", "volume-full",
+	}
+}
 
 // redundancyAlerts are about redundancy that is missing while all nodes and disks answer.
 func redundancyAlerts() []Alert {

@@ -82,6 +82,10 @@ func rows() []row {
 				{total(rate(metrics.RepairedBytes)), "repaired"}, {total(rate(metrics.ScrubbedBytes)), "verified"},
 			}},
 		}},
+		{"Volumes", []chart{
+			one("The ten volumes nearest to a limit", "percentunit", "topk(10, "+volumeFill(of)+")", "{{path}}"),
+			one("The ten volumes that store most", "bytes", "topk(10, "+of(metrics.VolumeStored)+")", "{{path}}"),
+		}},
 		{"Mounts", []chart{
 			one("FUSE requests", "reqps", perSecond(metrics.MountTime, "operation"), "{{operation}}"),
 			one("FUSE latency p99", "s", p99(metrics.MountTime, "operation"), "{{operation}}"),

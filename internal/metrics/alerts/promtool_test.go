@@ -127,6 +127,7 @@ func lastingScenarios() []scenario {
 		return world{at(metrics.NodeReady, "a"): one, at(metrics.Health, "a"): health + steady}.with(pairs...)
 	}
 	fire := func(alerts ...string) []string { return alerts }
+	volume := func(m *metrics.Metric, v string) []string { return []string{at(m, "a", "7", "/ann"), v + steady} }
 	full := node("2", at(metrics.DiskFree, "a", "large"), "9e12"+steady,
 		at(metrics.DiskCapacity, "a", "large"), "9e12"+steady)
 	for _, disk := range []string{"1", "2"} {
@@ -166,6 +167,17 @@ func lastingScenarios() []scenario {
 		{"a single node holds all blocks", node("0", at(metrics.UnsafeFiles, "a", "at_risk"), one), nil},
 		{"backups fail", node("1", at(metrics.BackupFailing, "a"), one), fire("EggsBackupFailing")},
 		{"a scrub is overdue", node("1", at(metrics.ScrubOverdue, "a", "a1"), one), fire("EggsScrubOverdue")},
+		{"a volume without limits is large", node("0", volume(metrics.VolumeStored, "1e15")...), nil},
+		{
+			"a volume is below its limit",
+			node("0", volume(metrics.VolumeBytes, "89")...).with(volume(metrics.VolumeBytesLimit, "100")...), nil,
+		},
+		{
+			"a volume is near its second limit, which does not explain why the cluster is degraded",
+			node("1", slices.Concat(volume(metrics.VolumeBytes, "1"), volume(metrics.VolumeBytesLimit, "100"),
+				volume(metrics.VolumeStored, "90"), volume(metrics.VolumeStoredLimit, "100"))...),
+			fire("EggsVolumeNearLimit", "EggsDegraded"),
+		},
 		{"degraded for another reason", node("1"), fire("EggsDegraded")},
 		{"unavailable for another reason", node("2"), fire("EggsUnavailable")},
 	}

@@ -89,6 +89,7 @@ type page struct {
 	Charts  []chart
 	Metrics []metricsRow
 	Space   space
+	Volumes *volumesPanel
 
 	Nodes, Others []nodeRow // shown, and folded
 	OthersAre     string
@@ -130,7 +131,7 @@ type eventRow struct {
 }
 
 func (l *model) page() page {
-	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety()}
+	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety(), Volumes: l.volumes()}
 	l.problems(&p)
 	h := hourOf(l.st.Nodes, l.now)
 	p.Charts, p.Metrics = h.charts(), h.table()
