@@ -140,6 +140,9 @@ bench-grow: #- measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000)
 bench-leases: #- measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
 	$(GO) test -tags grow ./jepsen -run TestMeasureHolders -count=1 -v -timeout 600s
 
+bench-volumes: #- compare idle CPU time and create rate with VOLUMES (1000) volumes and without (2 minutes, as root)
+	$(GO) test -tags grow ./jepsen -run TestMeasureVolumes -count=1 -v -timeout 600s
+
 bench-small-blocks: #- put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)
 	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/blockstore/segment -run TestScale -count=1 -v -timeout 3600s
 
