@@ -6,7 +6,7 @@ declare -A package=(
   [fusermount3]=fuse3 [rsync]=rsync [git]=git [tar]=tar [setfattr]=attr
   [protoc]=protobuf-compiler [ip]=iproute2 [nft]=nftables [curl]=curl
   [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [promtool]=prometheus
-  [systemd-analyze]=systemd
+  [systemd-analyze]=systemd [smbd]=samba [setfacl]=acl
 )
 missing=()
 for c in "$@"; do

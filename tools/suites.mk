@@ -157,6 +157,11 @@ long-programs: needs #- git, SQLite, editors, numpy and others change files on a
 	@/usr/bin/python3 -c 'import h5py, numpy' 2>/dev/null || tools/needs.sh python3-h5py python3-numpy
 	$(GO) test -tags programs ./fuse -run TestPrograms -count=1 -timeout=1800s -v
 
+long-samba: needs #- SMB clients use a mount through smbd, with the share of docs/guide/samba.md (a minute, as root)
+	@tools/needs.sh smbd smbclient setfacl
+	@/usr/bin/python3 -c 'import impacket' 2>/dev/null || tools/needs.sh python3-impacket
+	$(GO) test -tags programs ./fuse -run TestSamba -count=1 -timeout=1800s -v
+
 long-programs-sharing: build #- SQLite, filelock, git, tail and others share files between two and three mounts (3 minutes, as root)
 	@$(NEEDS_SHARING)
 	@for mounts in 2 3; do for behind in false true; do \
