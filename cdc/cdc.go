@@ -44,6 +44,8 @@ type Config struct {
 
 	// Policies returns the effective policies of a directory, not from a cache. nil: no version can be deleted.
 	Policies func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+	// VolumeOf asks the shard of a removed directory for its volume. nil: a confined key can delete no version in one.
+	VolumeOf func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)
 
 	// Jitter returns how long a transaction waits where about d is right. It is also asked with d = 0 where no wait is
 	// needed. nil: a random time around d, and 0 for 0. A simulation uses it so that no two transactions go on at the
@@ -62,6 +64,7 @@ type CDC struct {
 	jitter  func(transaction uint64, d time.Duration) time.Duration
 
 	policies func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+	volumeOf func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)
 
 	engineSlot chan struct{} // holds a token while an engine runs: one at a time
 	pause      transactionPause
@@ -76,7 +79,8 @@ type CDC struct {
 func New(c Config) *CDC {
 	cdc := &CDC{
 		group: c.Group, machine: c.Machine, shards: c.Shards, clock: c.Clock, log: c.Logger, jitter: c.Jitter,
-		policies: c.Policies, engineSlot: make(chan struct{}, 1), engineChanged: make(chan struct{}),
+		policies: c.Policies, volumeOf: c.VolumeOf,
+		engineSlot: make(chan struct{}, 1), engineChanged: make(chan struct{}),
 	}
 	if cdc.log == nil {
 		cdc.log = slog.New(slog.DiscardHandler)

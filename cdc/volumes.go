@@ -205,8 +205,8 @@ func (s *steps) confinement() *wire.Confinement {
 	return nil
 }
 
-// checkInVolume fails with NotExist unless a directory is live and in the volume to which a request is confined, if it
-// is. So a confined key cannot delete versions in a removed directory.
+// checkInVolume fails with NotExist if a directory is outside the volume to which a request is confined. It may be a
+// removed one: the S3 gateway removes a directory with its last object, and deletes versions in it later.
 func (c *CDC) checkInVolume(ctx context.Context, r *wire.CdcRequest, dir uint64) error {
 	only := r.Confinement.GetVolume()
 	if only == 0 {
@@ -216,9 +216,13 @@ func (c *CDC) checkInVolume(ctx context.Context, r *wire.CdcRequest, dir uint64)
 	if err != nil {
 		return err
 	}
-	defer view.Close()
-	if volumeOf(view, dir) != only {
+	volume, live := eggs.InodeID(volumeOf(view, dir)), known(view, dir)
+	view.Close()
+	if !live && c.volumeOf != nil {
+		volume, err = c.volumeOf(ctx, eggs.InodeID(dir))
+	}
+	if err == nil && uint64(volume) != only {
 		return eggs.NotExist
 	}
-	return nil
+	return err
 }

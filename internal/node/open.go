@@ -113,6 +113,10 @@ func (n *Node) addGroups(groups []int) error {
 		c := cdc.New(cdc.Config{
 			Group: g, Machine: n.replicas.cdcState, Shards: n.client.Fenced(), Clock: n.clock.Now, Logger: n.log,
 			Policies: n.client.FreshPolicies,
+			VolumeOf: func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error) {
+				a, err := n.client.Stat(ctx, dir)
+				return a.Volume, err
+			},
 		})
 		n.replicas.cdc.Store(c)
 		g.OnLead(n.placeReplicas)

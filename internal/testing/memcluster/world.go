@@ -115,7 +115,7 @@ func New(tb testing.TB, cfg Config) *World {
 	machine := cdc.NewMachine()
 	w.cdc = cdc.New(cdc.Config{
 		Group: w.group(eggs.CDCGroup, machine), Machine: machine,
-		Shards: direct{w}, Clock: w.clock, Policies: direct{w}.policies,
+		Shards: direct{w}, Clock: w.clock, Policies: direct{w}.policies, VolumeOf: direct{w}.volumeOf,
 	})
 	tb.Cleanup(w.close)
 	w.enrol()
@@ -245,18 +245,30 @@ func (d direct) Do(ctx context.Context, r *wire.ShardRequest) (*wire.ShardReply,
 	return d.w.Shard(eggs.ShardID(r.Shard)).Do(ctx, r)
 }
 
+func (d direct) stat(ctx context.Context, dir eggs.InodeID) (*wire.Attr, error) {
+	ans, err := d.w.Shard(dir.Shard()).Query(ctx, &wire.ShardQuery{
+		Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(dir)}}},
+	})
+	if err != nil || ans.Error != nil {
+		return nil, cmp.Or(err, ans.GetError().AsError())
+	}
+	return ans.GetStat().Attrs[0], nil
+}
+
+func (d direct) volumeOf(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error) {
+	a, err := d.stat(ctx, dir)
+	return eggs.InodeID(a.GetVolume()), err
+}
+
 // policies returns the policies that a directory and its ancestors set.
 func (d direct) policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	if dir == 0 {
 		return eggs.Policies{}, nil
 	}
-	ans, err := d.w.Shard(dir.Shard()).Query(ctx, &wire.ShardQuery{
-		Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(dir)}}},
-	})
-	if err != nil || ans.Error != nil {
-		return eggs.Policies{}, cmp.Or(err, ans.GetError().AsError())
+	a, err := d.stat(ctx, dir)
+	if err != nil {
+		return eggs.Policies{}, err
 	}
-	a := ans.GetStat().Attrs[0]
 	if a.Volume == a.Id {
 		return a.Policies.Over(eggs.Policies{}), nil
 	}
