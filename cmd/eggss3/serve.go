@@ -123,7 +123,7 @@ func (s *settings) readiness(ctx context.Context, c *client.Client, server *http
 	case server.Full():
 		return errors.New("all connections are busy")
 	}
-	if _, err := c.Stat(ctx, eggs.Root); err != nil {
+	if _, err := c.Stat(ctx, c.Root()); err != nil {
 		return fmt.Errorf("the cluster does not answer: %w", err)
 	}
 	return nil

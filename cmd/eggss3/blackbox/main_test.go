@@ -35,6 +35,8 @@ type system struct {
 	*cluster.Cluster
 	dir, bin string
 	mnt      string
+	key      string // file of the key that gateways and mounts have
+	root     string // the path at which the cluster key sees their root
 	gates    [2]*gate
 	env      []string // of all clients
 }
@@ -119,12 +121,32 @@ func start() (_ *system, err error) {
 	if err := s.Start(context.Background()); err != nil {
 		return nil, err
 	}
-	m, err := s.Mount("--dir-timeout", "0s") // otherwise the kernel remembers directories for a second
+	if s.key, s.root = s.Key(), "/"; os.Getenv("EGGS_TEST_CONFINED") != "" {
+		if err := s.confine(); err != nil {
+			return nil, err
+		}
+	}
+	m, err := s.mount()
 	if err != nil {
 		return nil, err
 	}
 	s.mnt = m.Dir
 	return s, s.startGates()
+}
+
+// confine makes a volume, and a key for it with which the gateways and mounts run.
+func (s *system) confine() error {
+	s.key, s.root = filepath.Join(s.dir, "confined.key"), "/volume"
+	_, err := s.Eggs(context.Background(), "volume", "make", s.root)
+	if err == nil {
+		_, err = s.Eggs(context.Background(), "key", "make", "--role", "client", "--volume", s.root, "s3", "-o", s.key)
+	}
+	return err
+}
+
+// mount starts a mount whose kernel does not cache directories, as it otherwise does for a second.
+func (s *system) mount() (*cluster.Mount, error) {
+	return s.Mount("--dir-timeout", "0s", "--key-file", s.key)
 }
 
 func (s *system) startGates() error {
@@ -137,7 +159,7 @@ func (s *system) startGates() error {
 		return err
 	}
 	add := exec.Command(filepath.Join(s.bin, "eggss3"), "user", "add", access, "--admin", "--secret-file", file,
-		"--cluster", strings.Join(s.Addrs(), ","), "--key-file", s.Key())
+		"--cluster", strings.Join(s.Addrs(), ","), "--key-file", s.key)
 	if out, err := add.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
@@ -164,7 +186,7 @@ func (g *gate) start() (err error) {
 	g.p, err = procs.Start(procs.Command{
 		Name: g.name, Path: filepath.Join(g.s.bin, "eggss3"), Log: filepath.Join(g.s.dir, g.name+".log"),
 		Args: []string{
-			strings.Join(g.s.Addrs(), ","), "--key-file", g.s.Key(), "--listen", g.addr, "--region", region,
+			strings.Join(g.s.Addrs(), ","), "--key-file", g.s.key, "--listen", g.addr, "--region", region,
 		},
 	})
 	if err != nil {

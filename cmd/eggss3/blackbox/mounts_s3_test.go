@@ -129,7 +129,7 @@ func TestKilledBesideMounts(t *testing.T) {
 	s, err := start()
 	require.NoError(t, err)
 	defer s.close()
-	second, err := s.Mount("--dir-timeout", "0s")
+	second, err := s.mount()
 	require.NoError(t, err)
 	buckets := []string{"plain", "versioned"}
 	for _, name := range buckets {

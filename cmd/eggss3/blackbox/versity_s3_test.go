@@ -45,7 +45,7 @@ func TestVersity(t *testing.T) {
 	s, err := start()
 	require.NoError(t, err)
 	defer s.close()
-	_, err = s.Eggs(t.Context(), "policy", "set", "/", "versions=deletable")
+	_, err = s.Eggs(t.Context(), "policy", "set", s.root, "versions=deletable")
 	require.NoError(t, err)
 	expected, omitted := readExpected(t)
 	for _, v := range append(os.Environ(), s.env...) { // the settings of this machine do not count
@@ -57,7 +57,7 @@ func TestVersity(t *testing.T) {
 		}
 	}
 	t.Chdir(t.TempDir())
-	flags := fmt.Sprintf("--cluster %s --key-file %s", strings.Join(s.Addrs(), ","), s.Key())
+	flags := fmt.Sprintf("--cluster %s --key-file %s", strings.Join(s.Addrs(), ","), s.key)
 	require.NoError(t, os.WriteFile("versitygw", fmt.Appendf(nil, admin, filepath.Join(s.bin, "eggss3"), flags), 0o755))
 
 	tests := integration.GetIntTests()

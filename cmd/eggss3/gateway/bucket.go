@@ -139,6 +139,9 @@ func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if err := g.refuseVolume(ctx, name); err != nil {
+		return err
+	}
 	if err := g.ObjectLocks().checkEmpty(ctx, name, bucket); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ import (
 var bg = context.Background()
 
 // gatewayTo starts a gateway to a cluster, with a client of its own.
-func gatewayTo(w *memcluster.World, top string) *Gateway {
+func gatewayTo(w *world, top string) *Gateway {
 	return New(w.ClientWith(client.Options{Lease: true}), top, slog.New(slog.DiscardHandler))
 }
 
@@ -75,9 +75,9 @@ func TestBucketNames(t *testing.T) {
 
 // TestBuckets goes through the life of buckets, as two gateways show it.
 func TestBuckets(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
+	w := newWorld(t, memcluster.Config{})
 	c := w.Client()
-	_, err := c.Mkdir(bg, eggs.Root, "s3", client.CreateOptions{})
+	_, err := c.Mkdir(bg, w.root, "s3", client.CreateOptions{})
 	require.NoError(t, err)
 	g, other := gatewayTo(w, "/s3"), gatewayTo(w, "s3/")
 	ann, bob := auth.Account{Access: "ann", UserID: 7, GroupID: 8}, auth.Account{Access: "bob"}
@@ -160,7 +160,7 @@ func top(t *testing.T, g *Gateway) eggs.InodeID {
 
 // TestSettings: what one gateway sets, another one shows at once, and each thing has its error where nothing is set.
 func TestSettings(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
+	w := newWorld(t, memcluster.Config{})
 	g, other := gatewayTo(w, "/"), gatewayTo(w, "/")
 	const name = "bucket"
 	makeBucket(t, g, name, auth.Account{Access: "ann"})
@@ -237,7 +237,7 @@ func TestSettings(t *testing.T) {
 
 // TestSettingsTogether: of changes that two gateways make at the same time none is lost.
 func TestSettingsTogether(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
+	w := newWorld(t, memcluster.Config{})
 	all := []*Gateway{gatewayTo(w, "/"), gatewayTo(w, "/")}
 	bucket := makeBucket(t, all[0], "bucket", auth.Account{Access: "ann"})
 	const changes = 12
@@ -262,10 +262,10 @@ func TestSettingsTogether(t *testing.T) {
 
 // TestSweepSettings: a bucket that a mount removed loses its settings only when it can't come back.
 func TestSweepSettings(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
+	w := newWorld(t, memcluster.Config{})
 	g := gatewayTo(w, "/")
 	id := makeBucket(t, g, "gone", auth.Account{Access: "ann"})
-	require.NoError(t, g.c.Rmdir(bg, eggs.Root, "gone"))
+	require.NoError(t, g.c.Rmdir(bg, w.root, "gone"))
 	dir, err := g.settingsDir(bg)
 	require.NoError(t, err)
 	put(t, g.c, dir, eggs.MakeInodeID(eggs.KindDirectory, 12345).String(), "{}")
@@ -276,7 +276,7 @@ func TestSweepSettings(t *testing.T) {
 	if err != nil || len(left) != 2 {
 		t.Errorf("%+v, %v; want the settings of the removed bucket, and a directory that is being made", left, err)
 	}
-	require.NoError(t, g.c.ResurrectDir(bg, id, eggs.Root, "back"))
+	require.NoError(t, g.c.ResurrectDir(bg, id, w.root, "back"))
 	if s, err := g.set(bg, "back"); err != nil || s.owner != "ann" {
 		t.Errorf("%+v, %v", s, err)
 	}

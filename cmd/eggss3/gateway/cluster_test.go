@@ -19,7 +19,7 @@ import (
 // TestReusedMemory: the server overwrites the strings of a request when it is answered, and each object is still found,
 // by a client that answers from memory.
 func TestReusedMemory(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
+	w := newWorld(t, memcluster.Config{})
 	g := gatewayTo(w, "/")
 	makeBucket(t, g, "bucket", auth.Account{})
 	var all sync.WaitGroup

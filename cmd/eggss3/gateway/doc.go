@@ -51,6 +51,11 @@
 // The cluster deletes a version only where the operator has set the policy versions=deletable, so that a stolen key of
 // S3 can't destroy snapshots. Object locks are stored with the edges, and the shards enforce them: see docs/adr/0046.
 //
+// # Volumes
+//
+// With a confined key, the root is that of its volume. With another key, a bucket may be a volume or contain volumes.
+// Uploads are kept in their bucket, so only the latter case needs more than a rename: see volumes.go.
+//
 // # Hard links
 //
 // Each name of a linked file is an object. They share contents and tags, and a put or copy replaces only its own key. A

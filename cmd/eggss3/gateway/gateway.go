@@ -53,7 +53,7 @@ func (g *Gateway) String() string { return "EggsFS" }
 // topDir returns the directory that has the buckets.
 func (g *Gateway) topDir(ctx context.Context) (eggs.InodeID, error) {
 	if g.top == "/" {
-		return eggs.Root, nil
+		return g.c.Root(), nil
 	}
 	a, err := g.c.Walk(ctx, g.top)
 	return a.ID, err

@@ -28,7 +28,7 @@ type mount struct {
 func (s *store) mount() (m mount, backup eggs.InodeID) {
 	m = mount{s, s.w.Client()}
 	memcluster.Apart(s, m.client, s.bucket)
-	return m, memcluster.Mkdir(s, m.client, eggs.Root, "backup")
+	return m, memcluster.Mkdir(s, m.client, s.w.root, "backup")
 }
 
 func (m mount) link(fromDir eggs.InodeID, from string, toDir eggs.InodeID, to string) {
@@ -258,7 +258,7 @@ func TestDeleteLinkedVersion(t *testing.T) {
 	if other := m.attr(backup, "latest"); other.Links != 1 || read(t, s.Gateway, other.ID) != "v2" {
 		t.Errorf("the other name has %d links, or other contents", other.Links)
 	}
-	memcluster.Check(t, m.client)
+	memcluster.Check(t, m.w.operator())
 }
 
 // TestLockHardLink: a write through another name would change a locked object, so a link can be locked only once it is

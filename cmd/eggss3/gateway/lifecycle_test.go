@@ -217,7 +217,7 @@ func TestNoncurrentRuleAndSubdirectories(t *testing.T) {
 		require.NoError(t, err)
 		p := memcluster.Policy(days*lifecycle.Day, 0)
 		p.Versions = &wire.VersionsPolicy{Deletable: true}
-		require.NoError(t, s.c.SetPolicy(bg, dir.ID, p, 0))
+		require.NoError(t, s.w.operator().SetPolicy(bg, dir.ID, p, 0))
 	}
 	const tmp = "bkt/work/deep/tmp"
 	for rules, conflict := range map[string]string{ // each rule is PREFIX=DAYS

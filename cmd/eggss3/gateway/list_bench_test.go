@@ -14,7 +14,7 @@ import (
 
 // BenchmarkList reads pages of 1000 keys: of one directory, and of as many directories as keys.
 func BenchmarkList(b *testing.B) {
-	g := gatewayTo(memcluster.New(b, memcluster.Config{}), "/")
+	g := gatewayTo(newWorld(b, memcluster.Config{}), "/")
 	flat := makeBucket(b, g, "flat", auth.Account{})
 	deep := makeBucket(b, g, "deep", auth.Account{})
 	var all errgroup.Group

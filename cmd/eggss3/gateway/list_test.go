@@ -108,7 +108,7 @@ func (m *model) some(r *rand.Rand) string {
 
 // TestListsAsModel compares lists of random trees, a few names a page, with a plain sorted list of keys.
 func TestListsAsModel(t *testing.T) {
-	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
+	g := gatewayTo(newWorld(t, memcluster.Config{}), "/")
 	for run := range seed.Runs(t, 3) {
 		r := rand.New(rand.NewPCG(run, 1))
 		bucket := makeBucket(t, g, fmt.Sprint("bucket-", run), auth.Account{})
@@ -164,7 +164,7 @@ func pages(g *Gateway, bucket eggs.InodeID, q query) (got []string, err error) {
 
 // TestListObjects: what S3 says of each object, and markers that lead on from a name that XML cannot show.
 func TestListObjects(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
+	w := newWorld(t, memcluster.Config{})
 	g := gatewayTo(w, "/")
 	bucket := makeBucket(t, g, "bucket", auth.Account{Access: "ann"})
 	for _, name := range []string{"a\x01", "a\x02", "b"} {

@@ -185,10 +185,14 @@ func (g *Gateway) publish(ctx context.Context, u *upload, p place, in *s3.Comple
 		return nil, err
 	}
 	if guard.replaces != 0 {
-		return o.attr, g.replace(ctx, u, m, guard.replaces)
-	}
-	if err = g.c.Move(ctx, m); errors.Is(err, eggs.Exist) && value(in.IfNoneMatch) != "*" {
+		err = g.replace(ctx, u, m, guard.replaces)
+	} else if err = g.c.Move(ctx, m); errors.Is(err, eggs.Exist) && value(in.IfNoneMatch) != "*" {
 		err = eggs.Conflict // the condition may hold for the object that came between
+	}
+	if errors.Is(err, eggs.CrossDir) {
+		return g.copyIntoVolume(ctx, o.attr, &newObject{
+			bucket: *in.Bucket, at: p, conditions: Conditions{in.IfMatch, in.IfNoneMatch}, lock: m.ObjectLock,
+		})
 	}
 	return o.attr, err
 }

@@ -32,15 +32,15 @@ type uploads struct {
 	testing.TB
 	*Gateway
 	ctx context.Context
-	w   *memcluster.World
+	w   *world
 	dir eggs.InodeID
 }
 
 func newUploads(t testing.TB) *uploads {
-	w := memcluster.New(t, memcluster.Config{})
+	w := newWorld(t, memcluster.Config{})
 	u := &uploads{TB: t, ctx: t.Context(), w: w}
 	u.Gateway = u.gateway(client.Options{})
-	a, err := u.c.Mkdir(u.ctx, eggs.Root, "bkt", client.CreateOptions{Mode: 0o755})
+	a, err := u.c.Mkdir(u.ctx, w.root, "bkt", client.CreateOptions{Mode: 0o755})
 	u.must(err)
 	u.dir = a.ID
 	return u

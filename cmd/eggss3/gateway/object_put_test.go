@@ -67,7 +67,7 @@ func TestBrokenBodies(t *testing.T) {
 		t.Error(got)
 	}
 	s.holds("old", "old")
-	memcluster.Check(t, s.c)
+	memcluster.Check(t, s.w.operator())
 }
 
 // TestChecksums: the checksum that a client gives is verified, stored and returned.
@@ -359,7 +359,7 @@ func deleteWhilePutting(t *testing.T) {
 	if got := s.tree(); got != "" {
 		t.Error(got)
 	}
-	memcluster.Check(t, s.c)
+	memcluster.Check(t, s.w.operator())
 }
 
 func TestCopy(t *testing.T) {

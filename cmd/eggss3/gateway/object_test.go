@@ -31,7 +31,7 @@ import (
 type store struct {
 	testing.TB
 	*Gateway
-	w      *memcluster.World
+	w      *world
 	ctx    request
 	bucket eggs.InodeID
 }
@@ -39,10 +39,10 @@ type store struct {
 func newStore(t testing.TB) *store { return newStoreOf(t, memcluster.Config{}) }
 
 func newStoreOf(t testing.TB, cfg memcluster.Config) *store {
-	s := &store{TB: t, w: memcluster.New(t, cfg)}
+	s := &store{TB: t, w: newWorld(t, cfg)}
 	s.Gateway = gatewayTo(s.w, "/")
 	s.ctx = request{bg, auth.Account{Access: "ada", UserID: 7, GroupID: 8}}
-	s.bucket = memcluster.Mkdir(t, s.c, eggs.Root, "bkt")
+	s.bucket = memcluster.Mkdir(t, s.c, s.w.root, "bkt")
 	return s
 }
 
@@ -145,7 +145,7 @@ func TestObjects(t *testing.T) {
 			t.Errorf("%d: %+v %v", size, a, err)
 		}
 	}
-	memcluster.Check(t, s.c)
+	memcluster.Check(t, s.w.operator())
 }
 
 // TestMountedFile: what a mount wrote is an object.

@@ -13,7 +13,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -29,7 +28,9 @@ func versioned(t testing.TB) *store {
 	return s
 }
 
-func (s *store) setPolicy(p *wire.Policies) { require.NoError(s, s.c.SetPolicy(bg, eggs.Root, p, 0)) }
+func (s *store) setPolicy(p *wire.Policies) {
+	require.NoError(s, s.w.operator().SetPolicy(bg, s.w.root, p, 0))
+}
 
 // putVersion puts an object, and returns the id of its version.
 func (s *store) putVersion(key, contents string) string {
@@ -135,7 +136,7 @@ func TestVersionsModel(t *testing.T) {
 				t.Fatalf("after %q:\n got %v\nwant %v", steps, got, m.keys)
 			}
 		}
-		memcluster.Check(t, m.c.Client)
+		memcluster.Check(t, m.w.operator())
 		var all []types.ObjectIdentifier
 		for key, versions := range m.keys {
 			for _, v := range versions {
@@ -152,8 +153,8 @@ func TestVersionsModel(t *testing.T) {
 		}
 		require.NoError(t, m.DeleteBucket(m.ctx, "bkt"))
 		m.w.Advance(48 * time.Hour)
-		_, err = gc.NewCollector(gc.Config{Client: m.c.Client}).CollectAll(bg)
-		if n := memcluster.Count(t, m.c.Client); err != nil || n.Files+n.Transient+n.SnapshotEdges > 0 {
+		_, err = gc.NewCollector(gc.Config{Client: m.w.operator()}).CollectAll(bg)
+		if n := memcluster.Count(t, m.w.operator()); err != nil || n.Files+n.Transient+n.SnapshotEdges > 0 {
 			t.Errorf("the shards still hold %v, %v", n, err)
 		}
 	}

@@ -104,7 +104,7 @@ func read(t *testing.T, g *Gateway, file eggs.InodeID) string {
 // TestVersionsAsModel puts and deletes objects at random, while versioning is switched on and paused, and compares what
 // is listed with what S3 would say.
 func TestVersionsAsModel(t *testing.T) {
-	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
+	g := gatewayTo(newWorld(t, memcluster.Config{}), "/")
 	keys := []string{"a", "a/x", "a/y/z", "a-b", "b/c/d", "b/c/e", "b/f", "c"}
 	for run := range seed.Runs(t, 3) {
 		r := rand.New(rand.NewPCG(run, 2))
@@ -152,7 +152,7 @@ func TestVersionsAsModel(t *testing.T) {
 
 // TestUnfinishedFilesAreNoVersions: what a killed program had written on a mount is no object, and no version of one.
 func TestUnfinishedFilesAreNoVersions(t *testing.T) {
-	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
+	g := gatewayTo(newWorld(t, memcluster.Config{}), "/")
 	bucket := makeBucket(t, g, "bucket", auth.Account{})
 	require.NoError(t, g.PutBucketVersioning(bg, "bucket", types.BucketVersioningStatusEnabled))
 	put(t, g.c, bucket, "a", "whole")
@@ -172,7 +172,7 @@ func TestUnfinishedFilesAreNoVersions(t *testing.T) {
 
 // TestVersionIDsOfOthers: a client may ask for a version of another store, which is not here, or for nonsense.
 func TestVersionIDsOfOthers(t *testing.T) {
-	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
+	g := gatewayTo(newWorld(t, memcluster.Config{}), "/")
 	bucket := makeBucket(t, g, "bucket", auth.Account{})
 	put(t, g.c, bucket, "a", "x")
 	for _, id := range []string{"0000000000000001", "01G65Z755AFWAKHE12NY0CQ9FH"} {
