@@ -35,15 +35,17 @@ const (
 	loadPause = 20 * time.Millisecond
 )
 
-// TestKeysUnderLoad has two parts on one cluster, whose start costs more than either.
+// TestKeysUnderLoad has its parts on one cluster, whose start costs more than any of them.
 func TestKeysUnderLoad(t *testing.T) {
 	dir := t.TempDir()
 	c, err := whole.NewCluster(nodes, 1, dir, t.TempDir(), t.Logf)
 	require.NoError(t, err)
 	defer c.Close()
 	require.NoError(t, c.Begin())
+	makeVolume(t, c)
 	t.Run("revoke", func(t *testing.T) { revokeUnderLoad(t, c, dir) })
 	t.Run("rotate", func(t *testing.T) { rotateUnderLoad(t, c, dir) })
+	t.Run("volume", func(t *testing.T) { checkVolumeReported(t, c) })
 }
 
 // revokeUnderLoad: while others work, a key is made and revoked. Every node takes it at once, the one without a

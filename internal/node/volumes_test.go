@@ -128,12 +128,16 @@ func (x *tenant) create(name string) *wire.ShardRequest {
 	return r
 }
 
-func (x *tenant) mkdir(name string) *wire.CdcRequest {
+// transaction makes r the next request of the session with the coordinator.
+func (x *tenant) transaction(r *wire.CdcRequest) *wire.CdcRequest {
 	x.sequence++
-	return &wire.CdcRequest{
-		Session: x.cdcSession, Sequence: x.sequence, Lowest: 1,
-		Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{Dir: uint64(x.dir), Name: name}},
-	}
+	r.Session, r.Sequence, r.Lowest = x.cdcSession, x.sequence, 1
+	return r
+}
+
+func (x *tenant) mkdir(name string) *wire.CdcRequest {
+	mkdir := &wire.Mkdir{Dir: uint64(x.dir), Name: name}
+	return x.transaction(&wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: mkdir}})
 }
 
 // must sends verbs that have to succeed.
@@ -227,6 +231,18 @@ func (c limitCase) check(x, other *tenant) {
 		x.Error("a full volume cannot be read")
 	}
 	x.must(&wire.Verb{Verb: &wire.Verb_Rename{Rename: &wire.Rename{Dir: uint64(x.dir), From: "first", To: "moved"}}})
+	for _, r := range []*wire.CdcRequest{
+		{Op: &wire.CdcRequest_RenameFile{RenameFile: &wire.RenameFile{
+			FromDir: uint64(x.dir), From: "moved", ToDir: dir.Id, To: "there",
+		}}},
+		{Op: &wire.CdcRequest_RenameFile{RenameFile: &wire.RenameFile{
+			FromDir: dir.Id, From: "there", ToDir: uint64(x.dir), To: "moved",
+		}}},
+		{Op: &wire.CdcRequest_Rmdir{Rmdir: &wire.Rmdir{Dir: uint64(x.dir), Name: "dir", Target: dir.Id}}},
+	} {
+		_, err := x.transact(x.transaction(r))
+		require.NoError(x, err)
+	}
 	unlink := func(name string) {
 		x.must(&wire.Verb{Verb: &wire.Verb_Unlink{Unlink: &wire.Unlink{Dir: uint64(x.dir), Name: name}}})
 	}
@@ -246,7 +262,12 @@ func (c limitCase) check(x, other *tenant) {
 // checkVolumeMonitoring: the status and the metrics have a volume's path, usage and limits.
 func checkVolumeMonitoring(t *testing.T, n *Node) {
 	x := newTenant(t, n, "shown", &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: 100}})
+	before := n.shardIndexes(t.Context())
 	x.must(x.create("file").Verbs...)
+	after := n.shardIndexes(t.Context())
+	if len(after) != eggs.Shards || after[x.dir.Shard()] <= before[x.dir.Shard()] {
+		t.Errorf("a change in shard %d left the indexes %v, after %v", x.dir.Shard(), after, before)
+	}
 	want := &wire.VolumeStatus{
 		Id: uint64(x.root), Owner: uint64(eggs.Root), Path: []byte("/shown"), Bytes: 100, Files: 2,
 		Stored: 3<<10 + 100, MaxBytes: 100,
