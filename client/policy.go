@@ -89,6 +89,11 @@ func (c *Client) inherit(
 	at := dir
 	for range policyDepth {
 		own, err := tagsOf(ctx, at, now)
+		if at != dir && dir.IsAnchor() && eggs.KindOf(err) == eggs.NotExist {
+			// The anchor has outlived the root of its volume, which was collected when its policy kept nothing more.
+			applyTags(&f.p, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, missing)
+			break
+		}
 		if err != nil {
 			return effective{}, err
 		}

@@ -36,6 +36,9 @@ func (s *sweep) sendAllPostponed(ctx context.Context) {
 // emptyDir removes a removed directory in which nothing is left, or postpones it while its policy keeps the directory
 // itself: until then it can be restored as it was, with its mode, owner and attributes.
 func (s *sweep) emptyDir(ctx context.Context, dir *wire.Attr) error {
+	if id := eggs.InodeID(dir.Id); id.IsAnchor() { // it cannot be restored, and the root of its volume may be gone
+		return s.remove(ctx, id)
+	}
 	now, err := s.now(ctx, eggs.InodeID(dir.Id).Shard())
 	if err != nil {
 		return err

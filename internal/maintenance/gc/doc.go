@@ -53,6 +53,11 @@
 // The old versions of a file with hard links are in its anchor, and go by the anchor's policy. An anchor without names
 // goes as soon as it has no version left and no client is registered in it.
 //
+// # Volumes
+//
+// The root of a volume has a snapshot policy of its own, and inherits nothing. A removed volume goes like any removed
+// directory. Its anchors, and its files whose spans other volumes share, may outlive its root.
+//
 // # Which collector
 //
 // Each node's collector takes the shards that the node leads. Two collectors at one shard do no harm, as when
