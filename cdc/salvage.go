@@ -29,6 +29,24 @@ func DropFinished(tx statestore.Tx, oldest uint64) {
 	}
 }
 
+// DropClaimed deletes the preallocated inodes that a mkdir has claimed in an entry which this replica lacks: those for
+// which named is true. A new leader would remove them, and leave their names pointing to nothing.
+func DropClaimed(tx statestore.Tx, named func(dir uint64) bool) {
+	free := map[uint64]uint64{}
+	each(tx, prefixTransaction, func(k, v []byte) {
+		rec := &wire.CdcTransaction{}
+		if decode(v, rec); isPreallocated(rec) {
+			free[number(k)] = rec.Id
+		}
+		delete(free, rec.Spare)
+	})
+	for id, dir := range free {
+		if named(dir) {
+			tx.Delete(keyTransaction(id))
+		}
+	}
+}
+
 // Drain waits until no transaction is unfinished.
 func (c *CDC) Drain(ctx context.Context) error {
 	for c.machine.unfinished() > 0 {

@@ -54,7 +54,10 @@ func Open(replay Replay) (*State, error) {
 		view.Close()
 		s.Time, oldest, last = max(s.Time, p.Time), max(oldest, p.OldestTransaction), max(last, p.LastTransaction)
 	}
-	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) { cdc.DropFinished(tx, oldest) })
+	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) {
+		cdc.DropFinished(tx, oldest)
+		cdc.DropClaimed(tx, s.hasName())
+	})
 	if err := s.drain(machine); err != nil {
 		return nil, err
 	}
@@ -149,6 +152,17 @@ func (s *State) surveyShards() (surveys []*wire.Survey, owners map[uint64]uint64
 		}
 	}
 	return surveys, owners
+}
+
+// hasName returns a function that reports whether a directory has a name, or had one. It surveys the shards once.
+func (s *State) hasName() func(dir uint64) bool {
+	var surveys []*wire.Survey
+	return func(dir uint64) bool {
+		if surveys == nil {
+			surveys, _ = s.surveyShards()
+		}
+		return slices.ContainsFunc(surveys, func(s *wire.Survey) bool { return slices.Contains(s.LinkTargets, dir) })
+	}
 }
 
 func collect(to *[]*wire.Survey) func(*wire.Survey) error {

@@ -75,6 +75,9 @@ func history(t *testing.T) (log []entry) {
 		return reply
 	}
 	session = do(&wire.CdcRequest{Op: &wire.CdcRequest_OpenSession{OpenSession: &wire.OpenSession{}}}).Session
+	do(&wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
+		Node: &wire.NodeFact{Id: 1, Address: "a:1", Protocol: wire.MaxVersion},
+	}}})
 	root := uint64(eggs.Root)
 	mkdir := func(name string) uint64 {
 		return do(&wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{Dir: root, Name: name, Mode: 0o755}}}).Id
@@ -85,6 +88,9 @@ func history(t *testing.T) (log []entry) {
 	}}})
 	require.NoError(t, c.Drain(ctx))
 	do(&wire.CdcRequest{Op: &wire.CdcRequest_Rmdir{Rmdir: &wire.Rmdir{Dir: a, Name: "b"}}})
+	volume := &wire.Mkdir{Dir: root, Name: "volume", NewVolume: &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}}
+	inside := &wire.Mkdir{Dir: do(&wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: volume}}).Id, Name: "inside"}
+	do(&wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: inside}})
 	mkdir("c")
 	require.NoError(t, c.Drain(ctx))
 	return log
@@ -129,7 +135,8 @@ func TestUnfinishedTransactions(t *testing.T) {
 }
 
 // TestCoordinatorBehind: the survivor's coordinator may lack entries whose effects its shards have. Shards would refuse
-// its old transactions forever, and answer its new ones from memory.
+// its old transactions forever, and answer its new ones from memory. It once also removed a preallocated inode that had
+// become a directory with a name.
 func TestCoordinatorBehind(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		log := history(t)
