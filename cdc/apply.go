@@ -89,10 +89,10 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	}
 	a.expire()
 	if open, ok := r.Op.(*wire.CdcRequest_OpenSession); ok {
-		id := sessions.Of(r.Confinement.GetVolume()).Open(a.tx, a.now, open.OpenSession.GetClient())
+		id := sessions.Of(a.confinedTo(r)).Open(a.tx, a.now, open.OpenSession.GetClient())
 		return applied{reply: &wire.CdcReply{Session: id}}
 	}
-	answer, state := sessions.Of(r.Confinement.GetVolume()).Begin(a.tx, r.Session, r.Sequence, r.Lowest, a.now)
+	answer, state := sessions.Of(a.confinedTo(r)).Begin(a.tx, r.Session, r.Sequence, r.Lowest, a.now)
 	switch state {
 	case statestore.SessionAnswered:
 		reply := &wire.CdcReply{}

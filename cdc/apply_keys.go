@@ -45,7 +45,9 @@ func (a *applier) putKey(op *wire.PutKey) *wire.Error {
 			list = slices.DeleteFunc(list, func(k *wire.KeyFact) bool { return k.Id == oldest.Id })
 		}
 		have = &wire.KeyFact{Id: op.Key.Id, Name: op.Key.Name, Role: op.Key.Role, Made: int64(a.now), Signer: signer}
-		have.Volume = op.Key.Volume
+		if a.knowsVolumes() {
+			have.Volume = op.Key.Volume
+		}
 	}
 	store(a.tx, keyKey(have.Id), have)
 	list = insert(list, have)

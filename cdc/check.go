@@ -18,6 +18,8 @@ func Check(r statestore.Reader) []*wire.Fault {
 	c.parentMap()
 	c.loops()
 	c.moves()
+	c.volumeList()
+	c.volumeParents()
 	c.transactions()
 	c.factRecords()
 	return c.faults

@@ -23,6 +23,7 @@ type testCluster struct {
 	group    *fakeGroup
 	mu       sync.Mutex
 	session  uint64
+	sessions map[uint64]uint64 // those of confined keys, by volume
 	sequence uint64
 	open     map[uint64]bool // sequences without an answer
 	made     []uint64        // the directories that mkdir has created, in order
@@ -53,7 +54,7 @@ func newWorld(t *testing.T, set shardSet) *testCluster { return newWorldAt(t, se
 
 // newWorldAt makes a cluster of that version.
 func newWorldAt(t *testing.T, set shardSet, version uint32) *testCluster {
-	w := &testCluster{t: t, network: &network{shardSet: set}, open: map[uint64]bool{}}
+	w := &testCluster{t: t, network: &network{shardSet: set}, open: map[uint64]bool{}, sessions: map[uint64]uint64{}}
 	w.group = newCluster(t, 3, w.network, clock)
 	reply, err := w.try(&wire.CdcRequest{Op: &wire.CdcRequest_OpenSession{
 		OpenSession: &wire.OpenSession{Client: 7},
@@ -90,6 +91,9 @@ func (w *testCluster) number(r *wire.CdcRequest) *wire.CdcRequest {
 	defer w.mu.Unlock()
 	w.sequence++
 	r.Session, r.Sequence, r.Lowest = w.session, w.sequence, w.sequence
+	if r.Confinement != nil {
+		r.Session = w.sessions[r.Confinement.Volume]
+	}
 	w.open[w.sequence] = true
 	for q := range w.open {
 		r.Lowest = min(r.Lowest, q)
@@ -247,6 +251,7 @@ func (w *testCluster) checkInvariants() {
 	for _, f := range Check(state) {
 		w.t.Errorf("broken: %d: %s", f.Invariant, f.Text)
 	}
+	w.checkVolumes(state)
 	for _, r := range w.group.replicas {
 		if r.state.hash() != state.hash() {
 			w.t.Errorf("replica %d differs from the leader", r.id)

@@ -238,7 +238,8 @@
 // Since version 15 the CDC knows the volume of each directory in the parent map (volumes.go, docs/adr/0051). A
 // transaction begins only if all its directories are in one volume, so a directory's volume never changes. For a
 // confined request the directories of other volumes don't exist. Its steps are confined too, so the shards decide about
-// files and removed directories.
+// files and removed directories. The volume of a directory that is being resurrected is uncertain until its shard has
+// confirmed it, so transactions in that directory are answered Busy meanwhile.
 //
 // # Facts
 //

@@ -55,7 +55,7 @@ func (a *applier) reserveResurrected(op *wire.ResurrectDirectory, rec *wire.CdcT
 	parent, there := parentOf(a.tx, op.Target)
 	_, moving := a.tx.Get(keyMoving(op.Target))
 	switch {
-	case moving || there && a.m.mayRemove(op.Target, parent):
+	case moving || there && (a.m.mayRemove(op.Target, parent) || a.volumeIsUncertain(op.Target)):
 		return refusal(verb, eggs.Busy, op.Target, "", "another transaction works on the directory")
 	case there && a.hides(rec.Request, op.Target):
 		return refusal(verb, eggs.NotExist, op.Target, "", "")
@@ -143,7 +143,9 @@ func (a *applier) loop(verb string, dir, target uint64) *wire.Error {
 }
 
 func (a *applier) setParent(dir, parent, volume uint64) {
-	setVolume(a.tx, a.state, dir, volume)
+	if a.knowsVolumes() {
+		setVolume(a.tx, a.state, dir, volume)
+	}
 	a.tx.Set(keyParent(dir), encodeNumber(parent))
 	a.state.Directories++
 }

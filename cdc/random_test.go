@@ -25,6 +25,7 @@ type randomTest struct {
 	known      []uint64   // inodes in the order in which they were made
 	concurrent bool       // several operations run at the same time
 	late       []*wire.ChangedDir
+	only       uint64 // the volume to which ask has confined the last request
 }
 
 // operation is one operation. It is done on the cluster first, and then applied to a reference, which takes over what
@@ -34,6 +35,7 @@ type operation struct {
 	do    func() answer
 	apply func(m *reference, got answer) answer
 	got   answer
+	only  uint64 // the volume to which it is confined
 }
 
 // no prints an inode by its number in the order in which they were made.
@@ -108,6 +110,11 @@ func (g *randomTest) taken(dir bool) entryName {
 // ask sends a request to the CDC. When a directory can't be moved since something else has the name by now, the client
 // repeats its lookup.
 func (g *randomTest) ask(r *wire.CdcRequest) func() answer {
+	forOperators := r.GetHardUnlink() != nil || r.GetMkdir().GetNewVolume() != nil || r.GetRmdir().GetVolume()
+	if !forOperators && slices.ContainsFunc(g.known, g.m.isVolume) && rapid.IntRange(0, 2).Draw(g.t, "confined") == 2 {
+		g.only = g.one("volume", g.m.isVolume)
+		g.confined(g.only, r)
+	}
 	return func() answer {
 		reply := g.testCluster.do(r)
 		for i := 0; i < 5 && g.concurrent && r.GetRenameDirectory() != nil && kind(reply) == eggs.Conflict; i++ {
@@ -142,6 +149,22 @@ func (g *randomTest) mkdir() *operation {
 	}}
 }
 
+func (g *randomTest) makeVolume() *operation {
+	p := g.place()
+	apply := func(m *reference, got answer) answer { return m.makeVolume(p, got.id) }
+	return &operation{name: "make volume " + g.at(p), do: g.ask(makeVolume(p.dir, p.name)), apply: apply}
+}
+
+func (g *randomTest) removeVolume() *operation {
+	p := g.taken(true)
+	target := g.m.names[p]
+	if !g.m.isVolume(target) {
+		return g.makeVolume()
+	}
+	apply := func(m *reference, _ answer) answer { return m.removeVolume(p, target) }
+	return &operation{name: "remove volume " + g.at(p), do: g.ask(removeVolume(p.dir, p.name, target)), apply: apply}
+}
+
 func (g *randomTest) rmdir() *operation {
 	p, target := g.taken(true), uint64(0)
 	if target = g.m.names[p]; !isDir(target) || g.odd("whatever is there") {
@@ -151,7 +174,7 @@ func (g *randomTest) rmdir() *operation {
 	}
 	what := fmt.Sprintf("rmdir %s if it is %s", g.at(p), g.no(target))
 	return &operation{name: what, do: g.ask(rmdir(p.dir, p.name, target)), apply: func(m *reference, _ answer) answer {
-		return m.rmdir(p, target)
+		return m.rmdir(p, target, false)
 	}}
 }
 
@@ -281,10 +304,16 @@ func (g *randomTest) collectDir() *operation {
 func (g *randomTest) round(t *rapid.T) {
 	all := []func() *operation{
 		g.mkdir, g.link, g.move, g.rename, g.rmdir, g.resurrect, g.unlink, g.forgetFile, g.undelete, g.collectDir,
+		g.makeVolume, g.removeVolume, g.mkdir,
 	}
 	var ops []*operation
 	for range max(1, rapid.IntRange(-3, 3).Draw(t, "at once")) {
-		ops = append(ops, all[rapid.IntRange(0, len(all)-1).Draw(t, "operation")]())
+		g.only = 0
+		d := all[rapid.IntRange(0, len(all)-1).Draw(t, "operation")]()
+		if d.only = g.only; d.only != 0 {
+			d.name += ", confined to " + g.no(d.only)
+		}
+		ops = append(ops, d)
 	}
 	f := rapid.SampledFrom(allFaults).Draw(t, "fault")
 	step := rapid.IntRange(1, 8).Draw(t, "step")
@@ -351,6 +380,7 @@ func (g *randomTest) explain(m *reference, rest []*operation, now string, why *s
 	}
 	for i, d := range rest {
 		next := m.clone()
+		next.only = d.only
 		want := d.apply(next, d.got)
 		if !want.allows(d.got) {
 			*why = fmt.Sprintf("%s is answered: %s; it should be: %s", d.name, g.show(d.got), g.show(want))

@@ -18,6 +18,8 @@ type reference struct {
 	snapshots map[uint64]entryName // files that only snapshots have, and by which name
 	gone      map[uint64]bool      // directories that were removed
 	left      map[uint64]bool      // directories that something has left, or was replaced in
+	volumes   map[uint64]uint64    // by directory; they never change, so clones share them
+	only      uint64               // the volume to which the present operation is confined
 }
 
 type entryName struct {
@@ -44,14 +46,19 @@ func refuse(no ...eggs.Kind) answer { return answer{no: no} }
 func newReference() *reference {
 	return &reference{
 		names: map[entryName]uint64{}, snapshots: map[uint64]entryName{}, gone: map[uint64]bool{}, left: map[uint64]bool{},
+		volumes: map[uint64]uint64{},
 	}
 }
 
 func (m *reference) clone() *reference {
-	return &reference{maps.Clone(m.names), maps.Clone(m.snapshots), maps.Clone(m.gone), maps.Clone(m.left)}
+	return &reference{maps.Clone(m.names), maps.Clone(m.snapshots), maps.Clone(m.gone), maps.Clone(m.left), m.volumes, 0}
 }
 
 func isDir(id uint64) bool { return eggs.InodeID(id).IsDir() }
+
+func (m *reference) isVolume(id uint64) bool { return id != 0 && m.volumes[id] == id }
+
+func (m *reference) hides(dir uint64) bool { return m.only != 0 && m.volumes[dir] != m.only }
 
 // above finds what a directory lies in.
 func (m *reference) above(dir uint64) (parent uint64, lives bool) {
@@ -75,8 +82,11 @@ func (m *reference) full(dir uint64) bool {
 // enter says why nothing can be changed in a directory. A removed one is known for a while.
 func (m *reference) enter(dirs ...uint64) (no []eggs.Kind) {
 	for _, dir := range dirs {
-		if _, lives := m.above(dir); !lives {
+		if _, lives := m.above(dir); !lives || m.hides(dir) {
 			no = append(no, eggs.NotExist)
+		}
+		if m.volumes[dir] != m.volumes[dirs[0]] && m.only == 0 {
+			no = append(no, eggs.CrossDir)
 		}
 		if m.gone[dir] {
 			no = append(no, eggs.ReadOnly)
@@ -107,9 +117,28 @@ func (m *reference) make(p entryName, id uint64) answer {
 		no = append(no, eggs.Exist)
 	}
 	if no == nil {
-		m.names[p] = id
+		m.names[p], m.volumes[id] = id, m.volumes[p.dir]
 	}
 	return answer{id, 0, no}
+}
+
+func (m *reference) makeVolume(p entryName, id uint64) answer {
+	if m.volumes[p.dir] != 0 {
+		return refuse(append(m.enter(p.dir), eggs.Invalid)...)
+	}
+	a := m.make(p, id)
+	if a.no == nil {
+		m.volumes[id] = id
+	}
+	return a
+}
+
+// removeVolume is rmdir for the root of a volume.
+func (m *reference) removeVolume(p entryName, target uint64) answer {
+	if _, lives := m.above(target); !lives || !m.isVolume(target) {
+		return refuse(eggs.Invalid, eggs.NotExist, eggs.ReadOnly, eggs.Conflict)
+	}
+	return m.rmdir(p, target, true)
 }
 
 // link gives a new file a name that is free, or another file's.
@@ -138,7 +167,7 @@ func (m *reference) unlink(p entryName) answer {
 }
 
 // rmdir removes the directory target, or with 0 whatever directory is there.
-func (m *reference) rmdir(p entryName, target uint64) answer {
+func (m *reference) rmdir(p entryName, target uint64, volume bool) answer {
 	there := m.names[p]
 	switch no := m.enter(p.dir); {
 	case no != nil:
@@ -149,6 +178,8 @@ func (m *reference) rmdir(p entryName, target uint64) answer {
 		return refuse(eggs.Conflict)
 	case !isDir(there):
 		return refuse(eggs.NotDir)
+	case m.isVolume(there) && !volume:
+		return refuse(eggs.Permission)
 	case m.full(there):
 		return refuse(eggs.NotEmpty)
 	}
@@ -177,6 +208,8 @@ func (m *reference) rename(from, to entryName, target uint64, keep bool) answer 
 		no = append(no, eggs.Exist)
 	case isDir(target) && !isDir(there):
 		no = append(no, eggs.NotDir)
+	case isDir(target) && m.isVolume(there):
+		no = append(no, eggs.Permission)
 	case isDir(target) && m.full(there):
 		no = append(no, eggs.NotEmpty)
 	case !isDir(target) && isDir(there):
@@ -205,6 +238,11 @@ func (m *reference) resurrect(target uint64, p entryName) answer {
 		no = append(no, eggs.Conflict)
 	} else if !m.gone[target] {
 		no = append(no, eggs.NotExist)
+	}
+	if m.hides(target) {
+		no = append(no, eggs.NotExist)
+	} else if m.isVolume(target) || m.volumes[target] != m.volumes[p.dir] {
+		no = append(no, eggs.CrossDir)
 	}
 	if no == nil {
 		delete(m.gone, target)

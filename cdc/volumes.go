@@ -47,9 +47,21 @@ func (a *applier) dropVolume(dir uint64) {
 
 func (a *applier) volumeOf(dir uint64) uint64 { return volumeOf(a.tx, dir) }
 
+// knowsVolumes reports whether all replicas know volumes. Until then their fields are ignored: a leader of an earlier
+// protocol logs fields that it does not know.
+func (a *applier) knowsVolumes() bool { return a.state.Version >= wire.VolumesVersion }
+
+// confinedTo returns the only volume whose directories exist for a request, or 0 if all do.
+func (a *applier) confinedTo(r *wire.CdcRequest) uint64 {
+	if !a.knowsVolumes() {
+		return 0
+	}
+	return r.Confinement.GetVolume()
+}
+
 // hides reports whether a directory of the parent map is outside the volume to which a request is confined.
 func (a *applier) hides(r *wire.CdcRequest, dir uint64) bool {
-	only := r.Confinement.GetVolume()
+	only := a.confinedTo(r)
 	return only != 0 && a.volumeOf(dir) != only
 }
 
@@ -64,8 +76,16 @@ func volumeOfNew(id uint64, op *wire.Mkdir) uint64 {
 // checkVolumes notes the volume in which a transaction changes names, or refuses it. Busy means that the same request
 // may be tried again.
 func (a *applier) checkVolumes(r *wire.CdcRequest, rec *wire.CdcTransaction) *wire.Error {
+	if !a.knowsVolumes() {
+		return nil
+	}
 	all := resources(r, 0)
 	first := all[0]
+	for _, at := range all {
+		if at.name != "" && a.volumeIsUncertain(at.dir) {
+			return refusal("cdc.Do", eggs.Busy, at.dir, at.name, "the directory is being restored")
+		}
+	}
 	rec.Volume = a.volumeOf(first.dir)
 	if len(all) > 1 && all[1].name != "" && a.volumeOf(all[1].dir) != rec.Volume {
 		return refusal("cdc.Rename", eggs.CrossDir, first.dir, first.name, wire.BetweenVolumes)
@@ -82,6 +102,14 @@ func (a *applier) checkVolumes(r *wire.CdcRequest, rec *wire.CdcTransaction) *wi
 		}
 	}
 	return nil
+}
+
+// volumeIsUncertain reports whether the parent map has a directory only for an unfinished resurrection. It then has the
+// volume of its future parent, which its shard may yet refuse.
+func (a *applier) volumeIsUncertain(dir uint64) bool {
+	return a.state.Volumes > 0 && a.m.anyUnfinished(func(r *wire.CdcRequest) bool {
+		return r.GetResurrectDirectory().GetTarget() == dir
+	})
 }
 
 // checkVolumeLimits refuses what adds to a volume that has exceeded a limit. Moves and removals always work.
@@ -118,6 +146,9 @@ func (a *applier) checkMkdirVolume(op *wire.Mkdir, volume uint64) *wire.Error {
 
 func (a *applier) checkVolumeRemoval(op *wire.Rmdir) *wire.Error {
 	const verb = "cdc.Rmdir"
+	if op.Target != 0 && !known(a.tx, op.Target) { // another request has removed it since the lookup
+		return refusal(verb, eggs.NotExist, op.Dir, op.Name, "")
+	}
 	if op.Target == 0 || a.volumeOf(op.Target) != op.Target {
 		return refusal(verb, eggs.Invalid, op.Dir, op.Name, "the directory is not the root of a volume")
 	}
@@ -132,23 +163,25 @@ func (a *applier) checkVolumeRemoval(op *wire.Rmdir) *wire.Error {
 
 // checkKeyVolume refuses a new key for a volume that is missing, or is being removed.
 func (a *applier) checkKeyVolume(k *wire.KeyFact) *wire.Error {
-	if k.Volume == 0 {
+	if k.Volume == 0 || !a.knowsVolumes() {
 		return nil
 	}
 	if a.volumeOf(k.Volume) != k.Volume {
 		return refusal("cdc.PutKey", eggs.NotExist, k.Volume, k.Name, "there is no such volume")
 	}
-	if a.m.removesVolume(k.Volume) {
+	removes := func(r *wire.CdcRequest) bool { return r.GetRmdir().GetVolume() && r.GetRmdir().Target == k.Volume }
+	if a.m.anyUnfinished(removes) {
 		return refusal("cdc.PutKey", eggs.Conflict, k.Volume, k.Name, "the volume is being removed")
 	}
 	return nil
 }
 
-func (m *Machine) removesVolume(volume uint64) bool {
+// anyUnfinished reports whether the request of an unfinished transaction matches. It is nil for a preallocated inode.
+func (m *Machine) anyUnfinished(matches func(*wire.CdcRequest) bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.live {
-		if op := t.rec.GetRequest().GetRmdir(); op.GetVolume() && op.Target == volume {
+		if matches(t.rec.GetRequest()) {
 			return true
 		}
 	}

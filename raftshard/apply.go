@@ -162,6 +162,9 @@ type apply struct {
 // run answers the request: from memory, or by its verbs, all or none. Only
 // Unavailable is not remembered: the leader is to prepare the same request again.
 func (a *apply) run() *wire.ShardReply {
+	if !a.knowsVolumes() {
+		dropVolumeFields(a.req)
+	}
 	a.start()
 	reply, remember := a.known()
 	if reply == nil {

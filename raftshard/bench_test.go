@@ -20,6 +20,8 @@ type bench struct {
 	session  uint64
 	sequence uint64
 	ids      []uint64
+
+	confinement *wire.Confinement // of its requests and queries
 }
 
 func newBench(tb testing.TB) *bench {
@@ -35,7 +37,7 @@ func newBench(tb testing.TB) *bench {
 }
 
 func (b *bench) request(verbs ...*wire.Verb) *wire.ShardRequest {
-	r := &wire.ShardRequest{Shard: uint32(b.shard), Session: b.session, Verbs: verbs}
+	r := &wire.ShardRequest{Shard: uint32(b.shard), Session: b.session, Verbs: verbs, Confinement: b.confinement}
 	if b.session != 0 {
 		b.sequence++
 		r.Sequence, r.Lowest = b.sequence, b.sequence

@@ -37,6 +37,8 @@ func CheckWith(ctx context.Context, r statestore.Reader, shard eggs.ShardID, tem
 	c.links = newLinkChecker(c)
 	defer c.links.stubs.Close()
 	defer c.uncertified.Close()
+	c.stored = newStoredChecker(c)
+	defer c.stored.spilled.Close()
 	c.blocks, c.shapes = newBlockChecker(c), newShapeChecker(c)
 	defer c.blocks.runs.Close()
 	c.directories()
@@ -45,6 +47,7 @@ func CheckWith(ctx context.Context, r statestore.Reader, shard eggs.ShardID, tem
 	c.files()
 	c.owners()
 	c.links.finish()
+	c.stored.finish()
 	c.blocks.finish()
 	c.shapes.finish()
 	c.uncertifiedIndex()
@@ -79,8 +82,9 @@ type checker struct {
 	shapes  *shapeChecker
 	sharing *sharingChecker
 	links   *linkChecker
+	stored  *storedChecker
 
-	targets     *spill.Sorter               // edges that own files of this shard: file, size, current, locked
+	targets     *spill.Sorter               // edges that own files of this shard: file, size, flags, their volume
 	suspects    map[eggs.InodeID]*fileNames // files that disagree with those edges; at most maxFaults
 	uncertified *spill.Sorter               // lowest block, file, offset
 	blocks      *blockChecker

@@ -73,6 +73,8 @@ func (c *checker) directory(id eggs.InodeID, d *DirectoryRecord) {
 	if d.Ctime > int64(c.state.time) {
 		c.fault(4, "directory %v changed after the group's time", id)
 	}
+	c.stored.add(id, d)
+	c.volumeRoot(id, d)
 	if id.IsAnchor() {
 		c.links.anchor(id, d)
 	} else if gone := removed(id, d); gone != (d.LastOwner != 0) || gone != (d.LastTime != 0) || d.Released && !gone {
@@ -159,7 +161,7 @@ func (c *checker) edge(d *checkedDir, k, v []byte, children *spill.Sorter) {
 		c.fault(12, "%v %q: locked by transaction %d, which ended", dir, name, e.Locked)
 	}
 	if t := currentTarget(dir, name, e); c.links.edge(d.record(), t, e.Anchor) {
-		c.target(t)
+		c.target(t, d.record().GetVolume())
 	}
 }
 
@@ -203,7 +205,7 @@ func (c *checker) snapshot(d *checkedDir, k, v []byte, prev *lastSnapshot) {
 		c.fault(3, "%v %q at %d: a past edge is not older than the current one", dir, name, t)
 	}
 	if t := c.pastTarget(dir, name, s); s.Owned && c.links.edge(d.record(), t, s.Anchor) {
-		c.target(t)
+		c.target(t, d.record().GetVolume())
 	}
 }
 
@@ -248,19 +250,29 @@ func bit(set bool) uint64 {
 	return 0
 }
 
+// The flags of a record of checker.targets.
+const (
+	targetCurrent = 1 << iota
+	targetLocked
+)
+
 // target checks an owning edge whose inode is in this shard: at once if that is a directory, otherwise with the files.
-func (c *checker) target(t target) {
+// volume is that of the edge's directory.
+func (c *checker) target(t target, volume uint64) {
 	switch {
 	case !t.id.Valid():
 		c.fault(7, "%v %q: an edge to %v, which is no inode", t.dir, t.name, t.id)
 	case t.id.Shard() != c.shard:
 	case !t.id.IsDir():
-		c.targets.Add(spill.Record{uint64(t.id), t.size, bit(t.current), bit(t.locked)})
+		flags := bit(t.current)*targetCurrent | bit(t.locked)*targetLocked
+		c.targets.Add(spill.Record{uint64(t.id), t.size, flags, volume})
 	case !t.locked:
 		if d := c.dir(t.id); d == nil {
 			c.fault(7, "%v %q: points to %v, which is not there", t.dir, t.name, t.id)
 		} else if d.Owner != uint64(t.dir) {
 			c.fault(8, "%v %q: points to %v, whose owner is %x", t.dir, t.name, t.id, d.Owner)
+		} else {
+			c.inVolume(t, volume, d.Volume)
 		}
 	}
 }
@@ -288,8 +300,8 @@ func (c *checker) fileTargets(id eggs.InodeID, f *FileRecord, targets *spill.Rea
 	var names fileNames
 	for ; targets.At(uint64(id)); targets.Next() {
 		t := targets.Record
-		wrong := f == nil || f.Nameless || !fits(t[1], f)
-		if (names.add(t[2] != 0, t[3] != 0) || wrong) && len(c.suspects) < maxFaults {
+		wrong := f == nil || f.Nameless || !fits(t[1], f) || f.Volume != t[3]
+		if (names.add(t[2]&targetCurrent != 0, t[2]&targetLocked != 0) || wrong) && len(c.suspects) < maxFaults {
 			c.suspects[id] = &fileNames{}
 		}
 	}
@@ -326,6 +338,7 @@ func (c *checker) owner(t target) {
 		return
 	}
 	c.sized(t, f)
+	c.inVolume(t, c.dir(t.dir).GetVolume(), f.Volume)
 	if names.add(t.current, t.locked) {
 		c.fault(6, "%v %q: one owning edge too many of %v", t.dir, t.name, t.id)
 	}

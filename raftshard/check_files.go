@@ -82,6 +82,7 @@ func (c *checker) linked(id eggs.InodeID, f *checkedFile, k, v []byte) {
 	}
 	c.nFiles++
 	f.file = rec
+	c.stored.add(id, rec)
 	c.fileID(id)
 	c.links.file(id, rec)
 	if (id.Kind() == eggs.KindSymlink && !rec.isStub()) != (len(rec.Symlink) > 0) {
@@ -95,6 +96,7 @@ func (c *checker) transient(id eggs.InodeID, f *checkedFile, k, v []byte) {
 		return
 	}
 	c.nTransient++
+	c.stored.add(id, rec)
 	if f.exists() {
 		c.fault(14, "file %v is linked and transient", id)
 	} else {

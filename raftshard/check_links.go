@@ -15,7 +15,7 @@ const (
 // linkChecker checks anchors, stubs and the edges of links, as far as one shard can.
 type linkChecker struct {
 	c     *checker
-	stubs *spill.Sorter // anchor, state
+	stubs *spill.Sorter // anchor, state, volume
 }
 
 // The states of a stub, each of which its anchor counts.
@@ -96,12 +96,12 @@ func (x *linkChecker) file(id eggs.InodeID, f *FileRecord) {
 	case f.Stub == nil || f.Stub.Orphaned && !f.isStub():
 		return
 	case !f.isStub():
-		x.stubs.Add(spill.Record{f.Stub.Anchor, frozenStub})
+		x.stubs.Add(spill.Record{f.Stub.Anchor, frozenStub, f.Volume})
 		return
 	case f.Stub.Pending:
-		x.stubs.Add(spill.Record{f.Stub.Anchor, pendingStub})
+		x.stubs.Add(spill.Record{f.Stub.Anchor, pendingStub, f.Volume})
 	default:
-		x.stubs.Add(spill.Record{f.Stub.Anchor, namedStub})
+		x.stubs.Add(spill.Record{f.Stub.Anchor, namedStub, f.Volume})
 	}
 	if f.Size != 0 || f.Spans != 0 || f.Extents != 0 || f.References != 0 || f.Anchor != 0 || len(f.Xattrs) > 0 {
 		x.c.fault(stubInvariant, "stub %v is not frozen, and has content, attributes or an anchor of its own", id)
@@ -122,10 +122,15 @@ func (x *linkChecker) finish() {
 		id, d := u64(k[1:]), &DirectoryRecord{}
 		missing(id)
 		var found [3]uint64
+		readable := d.UnmarshalVT(v) == nil
 		for ; stubs.At(id); stubs.Next() {
 			found[stubs.Record[1]]++
+			if volume := stubs.Record[2]; readable && volume != d.Volume {
+				x.c.fault(volumeInvariant, "anchor %v is in volume %x, and has a stub in volume %x",
+					eggs.InodeID(id), d.Volume, volume)
+			}
 		}
-		if d.UnmarshalVT(v) == nil && found != [...]uint64{d.Names, d.Pending, d.Frozen} {
+		if readable && found != [...]uint64{d.Names, d.Pending, d.Frozen} {
 			x.c.fault(anchorInvariant, "anchor %v counts %d names, %d pending and %d frozen stubs; there are %d",
 				eggs.InodeID(id), d.Names, d.Pending, d.Frozen, found)
 		}

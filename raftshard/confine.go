@@ -98,6 +98,7 @@ func usesVolumesVersion(r *wire.ShardRequest) bool {
 	return r.GetConfinement() != nil || slices.ContainsFunc(r.GetSteps(), usesVolumesVersion) ||
 		slices.ContainsFunc(r.GetVerbs(), func(v *wire.Verb) bool {
 			return v.GetReportStored() != nil || v.GetSetPolicy().GetPolicies().GetStored() != nil ||
-				v.GetCreateDirectory().GetVolume()|v.GetBeginLink().GetVolume()|v.GetMakeStub().GetVolume() != 0
+				v.GetCreateDirectory().GetVolume()|v.GetBeginLink().GetVolume()|v.GetMakeStub().GetVolume() != 0 ||
+				v.GetLockDirectory().GetVolume() != 0
 		})
 }

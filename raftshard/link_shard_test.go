@@ -34,16 +34,20 @@ func newLinkShard(t *testing.T, shard eggs.ShardID) *linkShard {
 	return x
 }
 
-// mkdir creates the inode of a directory.
-func (x *linkShard) mkdir() uint64 {
+// nextDir returns the id for a directory that the next step creates.
+func (x *linkShard) nextDir() uint64 {
 	id := eggs.MakeInodeID(eggs.KindDirectory, (x.txn+1)<<20)
 	for id.Shard() != x.shard {
 		id++
 	}
-	x.step(succeeds, &wire.Verb{Verb: &wire.Verb_CreateDirectory{
-		CreateDirectory: &wire.CreateDirectory{Id: uint64(id), Owner: uint64(eggs.Root)},
-	}})
 	return uint64(id)
+}
+
+// mkdir creates the inode of a directory.
+func (x *linkShard) mkdir() uint64 {
+	id := x.nextDir()
+	x.step(succeeds, createDirVerb(&wire.CreateDirectory{Id: id, Owner: uint64(eggs.Root)}))
+	return id
 }
 
 func (x *linkShard) send(want eggs.Kind, r *wire.ShardRequest) *wire.ShardReply {
@@ -77,7 +81,7 @@ func (x *linkShard) step(kind eggs.Kind, verbs ...*wire.Verb) *wire.ShardReply {
 
 func (x *linkShard) query(q *wire.ShardQuery) *wire.ShardAnswer {
 	x.t.Helper()
-	q.Shard = uint32(x.shard)
+	q.Shard, q.Confinement = uint32(x.shard), x.confinement
 	answer, err := x.s.Query(x.t.Context(), q)
 	require.NoError(x.t, err)
 	return answer

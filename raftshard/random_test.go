@@ -27,6 +27,9 @@ func TestRandom(t *testing.T) {
 	seed.Check(t, func(rt *rapid.T) {
 		w := newRandomShard(rt, key)
 		defer w.g.mem.Close()
+		if rapid.IntRange(0, 2).Draw(rt, "in a volume") == 2 {
+			w.enterVolume()
+		}
 		steps := rapid.IntRange(20, 120).Draw(rt, "steps")
 		for i := range steps {
 			w.step(i)
@@ -59,6 +62,8 @@ type randomShard struct {
 	seq     uint64
 	txn     uint64
 	next    uint64
+
+	confinement *wire.Confinement // nil unless the run is in a volume
 
 	dirs    []uint64
 	edges   map[uint64]map[string]*namedEdge
@@ -170,6 +175,7 @@ func (w *randomShard) twice(req *wire.ShardRequest) *wire.ShardReply {
 }
 
 func (w *randomShard) send(req *wire.ShardRequest) *wire.ShardReply {
+	w.confine(req)
 	r, err := w.s.Do(context.Background(), req)
 	require.NoError(w.t, err)
 	if e := r.Error; e != nil {
@@ -312,7 +318,7 @@ func (w *randomShard) readBack(id uint64) {
 }
 
 func (w *randomShard) query(q *wire.ShardQuery) *wire.ShardAnswer {
-	q.Shard = uint32(w.shard)
+	q.Shard, q.Confinement = uint32(w.shard), w.confinement
 	a, err := w.s.Query(context.Background(), q)
 	if err != nil || a.Error != nil {
 		w.t.Fatal(err, a.Error)

@@ -254,7 +254,7 @@ func (w *randomShard) mkdir() {
 	dir, name := w.dir(), w.name()
 	w.txn++
 	w.expect("create", w.stepOf(w.txn, 1, &wire.Verb{Verb: &wire.Verb_CreateDirectory{
-		CreateDirectory: &wire.CreateDirectory{Id: uint64(id), Owner: dir, Mode: 0o755},
+		CreateDirectory: &wire.CreateDirectory{Id: uint64(id), Owner: dir, Mode: 0o755, Volume: w.confinement.GetVolume()},
 	}}), eggs.Other)
 	want := w.may(dir, name, uint64(id), true)
 	r := w.stepOf(w.txn, 2, &wire.Verb{Verb: &wire.Verb_CreateEdge{

@@ -217,6 +217,7 @@ type registeredClient struct {
 	client, session, sequence uint64
 	number                    uint64 // of its last registration
 	fenced                    bool   // its requests name that
+	confinement               *wire.Confinement
 }
 
 func (x *registeredShard) client(id uint64) *registeredClient {
@@ -235,6 +236,7 @@ func (c *registeredClient) do(kind eggs.Kind, verbs ...*wire.Verb) *wire.Result 
 	c.x.t.Helper()
 	c.sequence++
 	r := &wire.ShardRequest{Session: c.session, Sequence: c.sequence, Lowest: c.sequence, Verbs: verbs, Client: c.client}
+	r.Confinement = c.confinement
 	if c.fenced {
 		r.Registrations = []*wire.RegistrationId{c.id()}
 	}
@@ -299,8 +301,8 @@ func (c *registeredClient) testLock(l *wire.NameLocks) *wire.ShardAnswer {
 func (c *registeredClient) heartbeat() *wire.RegistrationState {
 	c.x.t.Helper()
 	id := uint32(c.x.s.id)
-	reply := Heartbeat(context.Background(), &wire.Heartbeat{Client: c.client, Shards: []uint32{id, id, eggs.Shards}},
-		func(eggs.ShardID) *Shard { return c.x.s })
+	q := &wire.Heartbeat{Client: c.client, Shards: []uint32{id, id, eggs.Shards}, Confinement: c.confinement}
+	reply := Heartbeat(context.Background(), q, func(eggs.ShardID) *Shard { return c.x.s })
 	if !slices.Equal(reply.Shards, []uint32{id}) || len(reply.Registrations) > 1 {
 		c.x.t.Fatalf("heartbeat: %v", reply)
 	}

@@ -31,7 +31,7 @@ func Revive(k, v []byte, now eggs.Time) []byte {
 	case len(k) < 2 || k[0] != tableSessions: // the formats are those of statestore.Sessions
 	case k[1] == 'n' && len(v) == 8:
 		return binary.BigEndian.AppendUint64(nil, max(u64(v), uint64(now)))
-	case k[1] == 's' && len(v) == 32:
+	case k[1] == 's' && len(v) >= 32: // that of a confined key is longer
 		v = slices.Clone(v)
 		clear(v[8:16]) // the time of its last request
 	}

@@ -33,7 +33,7 @@ func (b *bench) compose(t *testing.T, name string, verbs ...*wire.Verb) uint64 {
 // text returns the spans of one answer, each in brackets.
 func (b *bench) text(id, offset, length uint64) (text string, err error) {
 	ans, err := b.s.Query(context.Background(), &wire.ShardQuery{
-		Shard: uint32(b.shard),
+		Shard: uint32(b.shard), Confinement: b.confinement,
 		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: id, Offset: offset, Length: length}},
 	})
 	for _, s := range ans.GetGetSpans().GetSpans() {

@@ -67,6 +67,9 @@ type surveyor struct {
 	n     int
 	err   error
 	owned *spill.Sorter // files that an edge of this shard owns
+
+	hasVolumes bool                         // one of the directories is in a volume
+	last       struct{ dir, volume uint64 } // see dirVolume
 }
 
 // scan calls f for each record of a table, until emit fails. Check reports records that can't be read.
@@ -105,6 +108,7 @@ func (s *surveyor) directories() {
 			s.out.Dirs = append(s.out.Dirs, u64(k[1:]))
 			s.out.Owners = append(s.out.Owners, d.Owner)
 			if d.Volume != 0 {
+				s.hasVolumes = true
 				s.out.VolumeDirs, s.out.Volumes = append(s.out.VolumeDirs, u64(k[1:])), append(s.out.Volumes, d.Volume)
 			}
 			sum := uint64(d.LastTime)
@@ -156,6 +160,7 @@ func (s *surveyor) link(dir, target uint64, kind byte, sum uint64) {
 	s.out.LinkTargets = append(s.out.LinkTargets, target)
 	s.out.LinkKinds = append(s.out.LinkKinds, kind)
 	s.out.LinkSums = append(s.out.LinkSums, sum)
+	s.out.LinkVolumes = setLast(s.out.LinkVolumes, len(s.out.LinkDirs), s.dirVolume(dir))
 	s.add(1)
 }
 
@@ -205,6 +210,7 @@ func (s *surveyor) files() {
 		}
 		if !owned.At(id) && !f.Nameless && !f.Stub.GetOrphaned() {
 			s.out.Loose = append(s.out.Loose, id)
+			s.out.LooseVolumes = setLast(s.out.LooseVolumes, len(s.out.Loose), f.Volume)
 			s.add(1)
 		}
 	})

@@ -50,4 +50,5 @@
 // The blocks of a shard, the disks' lists and the tree go through external sorts (package spill), so the memory does
 // not grow with the cluster: at most some 150 MB. Temporary files take about 50 bytes for each block of the largest
 // shard, 60 bytes for each directory, and 20 bytes for each file that lives in another shard than its name.
+// Within a volume, directories and those files take about twice as much.
 package fsck

@@ -37,7 +37,7 @@ func (m mismatch) subject() uint64 {
 var rules = []*rule{
 	fileWithoutName, fileWithTwoNames, dangling, dirWithoutName, dirWithTwoNames, wrongOwner, removedWithName,
 	unreachable, wrongParent, unknownDir, lockedForever, unreachableRemoved, wrongCount,
-	stubWithoutLink, linkWithoutStub, endedElsewhere, pendingForever,
+	stubWithoutLink, linkWithoutStub, endedElsewhere, pendingForever, wrongVolume, wrongParentVolume,
 }
 
 func (m mismatch) record() spill.Record {

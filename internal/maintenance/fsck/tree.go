@@ -13,13 +13,16 @@ import (
 
 // What a group says about an inode. It is the second word of a record of tree.facts; the first is the inode.
 const (
-	factDir      = iota // its shard has the directory: owner, 0 if it was removed; sum, see dir_sums in wire.Survey
-	factParent          // the coordinator has the directory: owner
-	factLoose           // no name of the file's own shard owns it
-	factStub            // its shard has it as a stub that is not frozen: anchor; wire.SurveyLink_Kind
-	factEnded           // a shard lists it as an ended link: anchor; directory
-	factHardLink        // a current name is a link with this stub: anchor; directory
-	factLink            // plus wire.LinkCurrent or its like, a name points to it: directory; sum, see link_sums
+	factDir          = iota // its shard has the directory: owner, 0 if it was removed; sum, see dir_sums in wire.Survey
+	factParent              // the coordinator has the directory: owner
+	factLoose               // no name of the file's own shard owns it
+	factStub                // its shard has it as a stub that is not frozen: anchor; wire.SurveyLink_Kind
+	factEnded               // a shard lists it as an ended link: anchor; directory
+	factHardLink            // a current name is a link with this stub: anchor; directory
+	factVolume              // its shard has it in a volume: volume
+	factParentVolume        // the coordinator has the directory in a volume: volume
+	factLinkVolume          // one of the names of factLink is in a volume: volume
+	factLink                // plus wire.LinkCurrent or its like, a name points to it: directory; sum, see link_sums
 )
 
 // tree is what the groups say about each other as of one moment.
@@ -49,6 +52,7 @@ func (t *tree) take(w *wire.Survey) {
 	for _, l := range w.HardLinks {
 		t.facts.Add(hardLinkFact(l))
 	}
+	t.takeVolumes(w)
 }
 
 // takeParents takes a survey of the coordinator.
@@ -57,6 +61,7 @@ func (t *tree) takeParents(w *wire.Survey) {
 	for i, d := range w.Dirs {
 		t.facts.Add(spill.Record{d, factParent, w.Owners[i]})
 	}
+	t.addVolumes(factParentVolume, w.VolumeDirs, w.Volumes)
 }
 
 // add moves what o has to t.
@@ -78,6 +83,7 @@ type inode struct {
 	loose        bool
 	named        bool // one of the names so far is the one that it should have
 	stub         stubFacts
+	volume       volumeFacts
 	bad          *spill.Sorter
 }
 
@@ -100,11 +106,14 @@ func (t *tree) check() *spill.Sorter {
 				n.loose = true
 			case factStub, factEnded, factHardLink:
 				n.hardLink(x)
+			case factVolume, factParentVolume, factLinkVolume:
+				n.takeVolume(x[1], x[2])
 			default:
 				n.link(x[1]-factLink, x[2], x[3])
 			}
 		}
 		n.finish()
+		n.finishVolume()
 		switch {
 		case !n.there:
 		case n.id == uint64(eggs.Root):
@@ -120,6 +129,7 @@ func (t *tree) check() *spill.Sorter {
 
 // link compares a name with what the inode's own shard says. Those of a file are in other shards, or locked.
 func (n *inode) link(kind, dir, sum uint64) {
+	n.volume.names++
 	if kind == wire.LinkLocked {
 		n.report(lockedForever, dir, 0)
 	}

@@ -113,3 +113,33 @@ func TestSessionExpireLimit(t *testing.T) {
 		t.Fatalf("%d ended, want 6", n)
 	}
 }
+
+// TestSessionOwners: a caller with an owner knows only that owner's sessions, and cannot change the others. Records
+// without an owner keep the length that they have always had.
+func TestSessionOwners(t *testing.T) {
+	for opener, length := range map[uint64]int{0: 32, 1: 40} {
+		tx := sessionTx{}
+		s := table.Of(opener).Open(tx, sessionT0, 7)
+		table.Of(opener).Begin(tx, s, 1, 1, sessionT0)
+		table.Answer(tx, s, 1, []byte("secret"))
+		before := maps.Clone(tx)
+		for sequence := uint64(1); sequence <= 2; sequence++ {
+			answer, state := table.Of(2).Begin(tx, s, sequence, sequence, sessionT0+1)
+			if _, found := table.Of(2).Lookup(tx, s, sequence); found || answer != nil || state != statestore.SessionUnknown {
+				t.Errorf("another owner gets %q, %d, and finds the answer: %t", answer, state, found)
+			}
+		}
+		if !maps.EqualFunc(before, tx, bytes.Equal) {
+			t.Error("another owner has changed the session")
+		}
+		wantState(t, tx, s, 2, 1, sessionT0, statestore.SessionNew, "") // the owner 0 may use it, and does not take it
+		if answer, _ := table.Of(opener).Lookup(tx, s, 1); string(answer) != "secret" {
+			t.Errorf("its owner gets %q", answer)
+		}
+		for k, v := range tx {
+			if k[1] == 's' && len(v) != length {
+				t.Errorf("the record has %d bytes, want %d", len(v), length)
+			}
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package arch
+
+// volumeRaces are those of volumes and confined keys.
+var volumeRaces = []Race{
+	{
+		"a confined request names an id whose inode another volume creates next", "raftshard", "TestGuessedID",
+		"records.get hides the inodes of other volumes from apply",
+		cut("raftshard/apply_records.go", "r.only == 0 || chargeOf", "r.only == 0 || OFF || chargeOf"),
+	},
+	{
+		"a volume fills up between a request and its retry", "raftshard", "TestRetryInFullVolume",
+		"apply checks the limits only after it has looked for a stored answer",
+		cut("raftshard/apply.go", "case statestore.SessionAnswered:",
+			"case statestore.SessionAnswered:\n\t\tif OFF && r.Confinement.GetOverStored() {\n\t\t\tbreak\n\t\t}"),
+	},
+	{
+		"a step for a volume reaches a leader that writes an older version", "raftshard", "TestLeaderBehindVolumes",
+		"checkVolumesVersion answers Unavailable",
+		cut("raftshard/confine.go", "|| !usesVolumesVersion(p.req) {", "|| !usesVolumesVersion(p.req) || OFF {"),
+	},
+	{
+		"a confined key sends the heartbeats of a silent client", "raftshard", "TestHeartbeatUnderBorrowedID",
+		"heartbeat ignores a client that has registrations of other keys",
+		cut("raftshard/eviction.go", "|| in.registeredByOthers(client) {",
+			"|| in.registeredByOthers(client) && !OFF {"),
+	},
+	{
+		"a mkdir is logged before its parent is applied", "cdc", "TestMkdirWithUnknownVolume",
+		"checkMkdirVolume answers Busy unless the leader has named the parent's volume",
+		cut("cdc/volumes.go", "case op.Volume != volume:", "case op.Volume != volume && !OFF:"),
+	},
+	{
+		"a transaction in a directory that is being resurrected in another volume", "cdc",
+		"TestResurrectionInWrongVolume", "checkVolumes answers Busy until the resurrection is done",
+		cut("cdc/volumes.go", "&& a.volumeIsUncertain(at.dir) {", "&& a.volumeIsUncertain(at.dir) && !OFF {"),
+	},
+	{
+		"resurrections of one directory in two volumes", "cdc", "TestResurrectionInWrongVolume",
+		"reserveResurrected answers Busy until the first is done",
+		cut("cdc/parents.go", "|| a.volumeIsUncertain(op.Target))", "|| a.volumeIsUncertain(op.Target) && !OFF)"),
+	},
+	{
+		"a key is made while its volume is being removed", "cdc", "TestKeysOfRemovedVolume",
+		"checkKeyVolume refuses the key while the removal is unfinished",
+		cut("cdc/volumes.go", "if a.m.anyUnfinished(removes) {", "if a.m.anyUnfinished(removes) && !OFF {"),
+	},
+	{
+		"the root of a removed volume is collected before one of its anchors", "internal/maintenance/gc",
+		"TestAnchorOutlivesVolume", "inherit does without the missing root",
+		cut("client/policy.go", "if at != dir && dir.IsAnchor() &&", "if at != dir && dir.IsAnchor() && !OFF &&"),
+	},
+	{
+		"the coordinator is saved before a mkdir claims a preallocated inode", "internal/maintenance/salvage",
+		"TestCoordinatorBehind", "DropClaimed keeps the inode if it has a name",
+		cut("cdc/salvage.go", "if named(dir) {", "if named(dir) && !OFF {"),
+	},
+}
