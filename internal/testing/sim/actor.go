@@ -17,7 +17,8 @@ type actor struct {
 	*stream
 	w    *World
 	id   uint64
-	made uint64 // tokens
+	made uint64       // tokens
+	home eggs.InodeID // the volume in which it works; 0: none
 
 	holds  bool                      // leases: it answers queries from its cache
 	leased map[eggs.ShardID][]uint64 // ids for files
@@ -158,17 +159,22 @@ func (c *actor) lease(shard eggs.ShardID) (id uint64) {
 }
 
 // newPlace returns an unused name in any directory, which may have been removed.
-func (c *actor) newPlace() place {
-	return place{c.anyDir(), fmt.Sprintf("%d-%d", c.id, c.token()&0xffff)}
+func (c *actor) newPlace() place { return c.placeIn(c.anyDir()) }
+
+func (c *actor) placeIn(dir eggs.InodeID) place {
+	return place{dir, fmt.Sprintf("%d-%d", c.id, c.token()&0xffff)}
 }
 
-// anyDir returns a directory that exists or did. It prefers recent ones, so that clients contend.
-func (c *actor) anyDir() eggs.InodeID {
+func (c *actor) anyDir() eggs.InodeID { return c.dirOf(c.home) }
+
+// dirOf returns a directory of a volume that exists or did. It prefers recent ones, so that clients contend.
+func (c *actor) dirOf(volume eggs.InodeID) eggs.InodeID {
 	c.w.mu.Lock()
 	defer c.w.mu.Unlock()
-	n := len(c.w.dirs)
+	dirs := c.w.volumes.dirs[volume]
+	n := len(dirs)
 	if n > 5 && c.to(3) > 0 {
-		return c.w.dirs[n-1-c.to(5)]
+		return dirs[n-1-c.to(5)]
 	}
-	return c.w.dirs[c.to(n)]
+	return dirs[c.to(n)]
 }

@@ -29,7 +29,7 @@ func (c *actor) copyFile(source *file) *file {
 		return nil
 	}
 	from := &draft{id: uint64(source.id), spans: source.spans}
-	w := &writer{c: c, to: c.newPlace(), f: &file{token: c.token()}}
+	w := &writer{c: c, to: c.strayPlace(), f: &file{token: c.token()}}
 	if c.to(3) == 0 {
 		if from = c.share(from, 0, source); from == nil {
 			return nil

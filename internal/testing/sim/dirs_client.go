@@ -24,20 +24,22 @@ func (c *actor) dirsClient(changes int) {
 			a, err = c.Mkdir(ctx, dir, name, client.CreateOptions{UID: uint32(token)})
 			if c.noteCreate(token, err); err == nil {
 				c.w.mu.Lock()
-				c.w.dirs = append(c.w.dirs, a.ID)
+				c.w.volumes.dirs[c.home] = append(c.w.volumes.dirs[c.home], a.ID)
 				c.w.mu.Unlock()
 			}
 		case n < 9:
 			what = "move"
-			err = c.Rename(ctx, dir, c.dirIn(dir, name), c.anyDir(), string(rune('p'+c.to(5))), c.to(4) == 0)
+			err = c.Rename(ctx, dir, c.dirIn(dir, name), c.strayDir(), string(rune('p'+c.to(5))), c.to(4) == 0)
 		case n < 12:
 			what = "rmdir"
 			err = c.removeDir(dir, c.dirIn(dir, name))
 		case n < 14:
-			if target := c.anyDir(); target != eggs.Root {
+			if target := c.strayDir(); target != eggs.Root {
 				what = "resurrect"
 				err = c.ResurrectDir(ctx, target, dir, name)
 			}
+		case n < 15 && dir == c.home: // the policies of a volume's root stay as they are
+			c.makeOrRemoveVolume()
 		case n < 15:
 			what = "set policy"
 			err = c.setSomePolicy(dir)

@@ -20,13 +20,17 @@
 //	nemesis      deposes leaders, some without telling them; crashes nodes, which restart from their data, from a
 //	             snapshot or from nothing; sets clocks wrong; empties and retires disks
 //
+// One seed in three has two volumes (volumes.go). The clients of files, links and directories then work in those, some
+// with confined keys, and sometimes name a directory of another volume. At times a volume has exceeded its limits.
+//
 // # What is checked
 //
 // At every instant (inspect.go): the invariants of raftshard and cdc; replicas are equal; directories form no loop;
 // certified blocks are on their disks and no others are; nothing is remembered forever. Each hard link has a
 // stub that its anchor counts, and each such stub has one link or is listed as ended (inspect_links.go).
 //
-// For every entry (touched.go): it changes nothing that is leased without a recall.
+// For every entry (touched.go): it changes nothing that is leased without a recall. It changes the volume of no
+// inode and, if it is confined, no inode of another volume (volumes.go).
 //
 // For every response (repeats.go): a repeated request gets the same response.
 //

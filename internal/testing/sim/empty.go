@@ -14,8 +14,7 @@ import (
 func (w *World) empty() {
 	c := w.client(900)
 	defer c.Close()
-	c.checkError("set policy", c.SetPolicy(w.ctx, eggs.Root, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
-	c.clear(eggs.Root)
+	c.clear(eggs.Root, true)
 	for _, n := range w.nodes {
 		n.startMaintenanceEvery(20*time.Minute, false)
 	}
@@ -41,16 +40,24 @@ func (w *World) empty() {
 	w.fault(41, "%d things are left, such as %s", len(left), strings.Join(left[:min(len(left), 8)], ", "))
 }
 
-// clear removes the content of a directory.
-func (c *actor) clear(dir eggs.InodeID) {
-	c.checkError("set policy", c.SetPolicy(c.w.ctx, dir, nil, clearOf(dir)))
+// clear removes the content of a directory, and makes it keep nothing. A root, also of a volume, cannot inherit that.
+func (c *actor) clear(dir eggs.InodeID, isRoot bool) {
+	if isRoot {
+		c.checkError("set policy", c.SetPolicy(c.w.ctx, dir, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
+	} else {
+		c.checkError("set policy", c.SetPolicy(c.w.ctx, dir, nil, 1))
+	}
 	entries, _, _, err := c.ReadDir(c.w.ctx, dir, 0, 10_000, false)
 	c.checkError("list", err)
 	for _, e := range entries {
-		if e.Target.IsDir() {
-			c.clear(e.Target)
+		switch {
+		case strings.HasPrefix(e.Name, volumePrefix):
+			c.clear(e.Target, true)
+			err = c.RemoveVolume(c.w.ctx, dir, e.Name)
+		case e.Target.IsDir():
+			c.clear(e.Target, false)
 			err = c.Rmdir(c.w.ctx, dir, e.Name)
-		} else {
+		default:
 			err = c.Unlink(c.w.ctx, dir, e.Name, e.Target)
 		}
 		if err != nil && !c.w.over() {
@@ -59,20 +66,12 @@ func (c *actor) clear(dir eggs.InodeID) {
 	}
 }
 
-// clearOf returns the policy tags that a directory is to inherit again.
-func clearOf(dir eggs.InodeID) uint32 {
-	if dir == eggs.Root {
-		return 0
-	}
-	return 1
-}
-
 // left lists what still exists, except the root.
 func (w *World) left() (all []string) {
 	for _, g := range w.all() {
-		tables := "despftzjrhBlvwgbunRCGNEK"
+		tables := "despftzjrhBlvwgbunRCGNEKU"
 		if g.id == eggs.CDCGroup {
-			tables = "\x02\x03\x08"
+			tables = "\x02\x03\x08\x0a\x0b"
 		}
 		r := g.now()
 		for _, table := range []byte(tables) {

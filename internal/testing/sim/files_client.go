@@ -99,7 +99,7 @@ func (c *actor) checkFile(f *file) {
 
 // move renames a file, sometimes over another one.
 func (c *actor) move(f *file, others []*file) {
-	from, to := f.at[0], c.newPlace()
+	from, to := f.at[0], c.strayPlace()
 	var over *file
 	if g := pick(c.stream, others); g != f && c.to(3) == 0 {
 		over, to = g, g.at[0]

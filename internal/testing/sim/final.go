@@ -66,13 +66,16 @@ func (w *World) checkPolicies() {
 			return
 		}
 		var want wire.Policies
-		if eggs.InodeID(dir).IsAnchor() { // it inherits from the root
-			dirs[dir].LastOwner = uint64(eggs.Root)
+		if eggs.InodeID(dir).IsAnchor() { // it inherits from the root of its volume, or of the cluster
+			dirs[dir].LastOwner = cmp.Or(dirs[dir].Volume, uint64(eggs.Root))
 		}
 		for at := dirs[dir]; at != nil; at = dirs[cmp.Or(at.Owner, at.LastOwner)] {
 			own := record[wire.Policies](at.Policies)
 			want.Snapshot, want.Inline = cmp.Or(want.Snapshot, own.Snapshot), cmp.Or(want.Inline, own.Inline)
 			want.Stripe, want.Span = cmp.Or(want.Stripe, own.Stripe), cmp.Or(want.Span, own.Span)
+			if at == dirs[at.Volume] {
+				break
+			}
 		}
 		got, err := c.Policies(w.ctx, eggs.InodeID(dir))
 		if err != nil || int64(got.Snapshot.KeepFor) != want.Snapshot.KeepForNs ||

@@ -186,7 +186,7 @@ func (c *actor) linkTarget(mine []*linkName) place {
 	if len(mine) > 0 && c.to(6) == 0 {
 		return pick(c.stream, mine).place
 	}
-	return c.newPlace()
+	return c.strayPlace()
 }
 
 // link gives another name to the file that has a name by now. It does not look the target up first, as Client.Link
@@ -241,7 +241,7 @@ func (c *actor) overwrite(n *linkName) {
 
 // moveLink renames a name to a new one or over another, or exchanges the two.
 func (c *actor) moveLink(n, other *linkName) {
-	names, to := []*linkName{n}, c.newPlace()
+	names, to := []*linkName{n}, c.strayPlace()
 	switch {
 	case n != other && c.to(2) == 0:
 		names, to = append(names, other), other.place

@@ -121,7 +121,7 @@ func (w *World) send(ctx context.Context, l message) (wire.Message, error) {
 		r, err := w.group(l.to).receiver(w.seed.of(name, uint64(began)))
 		var answer wire.Message
 		if err == nil {
-			answer, err = r.serve(ctx, l.body)
+			answer, err = r.serve(ctx, w.confine(l))
 		}
 		if err != nil {
 			answer = nil

@@ -31,15 +31,16 @@ func (s Seed) clientCounts() clientCounts {
 
 // Report is the result of one run.
 type Report struct {
-	Seed    Seed
-	Faults  []string // broken invariants; the first one ended the run
-	Sum     uint64   // checksum of all messages with their times and outcomes
-	Events  int      // the number of messages
-	Took    time.Duration
-	Lookups int // lookups of clients that hold leases
-	Known   int // of them, cache hits
-	trace   *trace
-	history []history.Event
+	Seed     Seed
+	Faults   []string // broken invariants; the first one ended the run
+	Sum      uint64   // checksum of all messages with their times and outcomes
+	Events   int      // the number of messages
+	Took     time.Duration
+	Lookups  int // lookups of clients that hold leases
+	Known    int // of them, cache hits
+	Confined int // messages of clients that are confined to a volume
+	trace    *trace
+	history  []history.Event
 
 	oneSteps oneSteps
 }
@@ -64,6 +65,7 @@ func Run(seed Seed) *Report {
 	}
 	w.close()
 	r.Lookups, r.Known, r.oneSteps = w.lookups.all, w.lookups.known, w.oneSteps
+	r.Confined = int(w.confined.Load())
 	r.Faults, r.Sum, r.Events, r.trace = w.faults, w.trace.sum, len(w.trace.all), &w.trace
 	return r
 }
@@ -94,12 +96,12 @@ func (w *World) setUp() {
 		keep = &wire.SnapshotPolicy{KeepForNs: int64(c.next() % 3e9), KeepVersions: uint32(c.to(2))}
 	}
 	c.checkError("set policy", c.SetPolicy(w.ctx, eggs.Root, &wire.Policies{Snapshot: keep}, 0))
-	w.dirs = append(w.dirs, eggs.Root)
 	for _, name := range []string{"one", "two"} {
 		a, err := c.Mkdir(w.ctx, eggs.Root, name, client.CreateOptions{})
 		c.checkError("mkdir", err)
 		w.namesDirs = append(w.namesDirs, a.ID)
 	}
+	c.setUpVolumes()
 	for _, n := range w.nodes {
 		n.startMaintenance()
 	}
@@ -127,19 +129,28 @@ func (w *World) runClients(by clientCounts) {
 		}
 		startWith(connect, func(c *actor) { c.namesClient(w.namesDirs[i%where], operationsEach) })
 	}
-	for range by.files {
-		start(func(c *actor) { c.filesClient(operationsEach) })
+	for i := range by.files {
+		start(func(c *actor) {
+			c.settleIn(i%3, w.seed.one(2, 'V', c.id))
+			c.filesClient(operationsEach)
+		})
 	}
-	for range by.dirs {
-		start(func(c *actor) { c.dirsClient(operationsEach) })
+	for i := range by.dirs {
+		start(func(c *actor) {
+			c.settleIn(i%3, w.seed.one(2, 'V', c.id))
+			c.dirsClient(operationsEach)
+		})
 	}
 	start(func(c *actor) { c.retireDisks() })
 	name += 1 + name%2 // so that the next one writes behind
 	other := w.client(name)
 	defer other.Close()
 	startWith(w.holder, func(c *actor) { c.soleClient(other, operationsEach/4) })
-	for _, connect := range []func(uint64) *actor{w.holder, w.client, w.releasedClient} { // none writes behind
-		startWith(connect, func(c *actor) { c.linksClient(operationsEach / 2) })
+	for i, connect := range []func(uint64) *actor{w.holder, w.client, w.releasedClient} { // none writes behind
+		startWith(connect, func(c *actor) {
+			c.settleIn(0, i == 0)
+			c.linksClient(operationsEach / 2)
+		})
 	}
 	others.Go(func() { w.nemesis(ctx) })
 	others.Go(func() {

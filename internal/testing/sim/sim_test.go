@@ -59,13 +59,16 @@ func TestSeeds(t *testing.T) {
 	if *seedFlag > 0 {
 		first, n = *seedFlag, 1
 	}
-	var lookups, known atomic.Int64
+	var lookups, known, confined atomic.Int64
 	var steps [len(oneSteps{})]atomic.Int64
 	t.Cleanup(func() {
 		for i := range steps {
 			if !t.Failed() && n > 4 && steps[i].Load() == 0 {
 				t.Errorf("no transaction of kind %d ran as one step", i)
 			}
+		}
+		if !t.Failed() && n >= 50 && confined.Load() == 0 {
+			t.Error("no client was confined to a volume")
 		}
 		if !t.Failed() && 5*known.Load() < lookups.Load() {
 			t.Errorf("%d of %d lookups were answered by a lease: this says little about leases", known.Load(), lookups.Load())
@@ -79,12 +82,13 @@ func TestSeeds(t *testing.T) {
 			r := runSeed(t, seed)
 			lookups.Add(int64(r.Lookups))
 			known.Add(int64(r.Known))
+			confined.Add(int64(r.Confined))
 			for i, n := range r.oneSteps {
 				steps[i].Add(int64(n))
 			}
 			if testing.Verbose() {
-				t.Logf("%d messages in %v, which took %v; %d of %d lookups by leases; %v in one step; sum %x", r.Events,
-					r.Took, time.Since(began), r.Known, r.Lookups, r.oneSteps, r.Sum)
+				t.Logf("%d messages in %v, which took %v; %d of %d lookups by leases; %v in one step; %d confined; sum %x",
+					r.Events, r.Took, time.Since(began), r.Known, r.Lookups, r.oneSteps, r.Confined, r.Sum)
 			}
 			if len(r.Faults) > 0 {
 				t.Errorf("%s\nseed %d breaks the rules:\n%s\nagain: make sim SEED=%d", r.Trace(*traceFlag), seed,

@@ -13,6 +13,7 @@ import (
 // called before the store commits the entry.
 func (r *replica) checkTouched(data []byte) {
 	request := record[wire.ShardEntry](data).Request
+	r.checkVolumes(request)
 	asked := map[lease.Touch]bool{}
 	for _, q := range append(request.GetSteps(), request) {
 		for _, t := range lease.Touched(q.GetVerbs()) {

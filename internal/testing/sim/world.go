@@ -45,7 +45,6 @@ type World struct {
 	groups     map[eggs.GroupID]*group // created on first use
 	answers    map[answerKey]answer    // the first answer to each request
 	idleChance map[eggs.DiskID]float64 // the probability of the latest series of spans without each disk
-	dirs       []eggs.InodeID          // made by dirsClient, for all to work in
 	namesDirs  []eggs.InodeID          // only namesClient uses names in these
 	files      []*file                 // the files of filesClient
 	mayExist   map[uint64]bool         // tokens of inodes whose creation was not refused
@@ -53,6 +52,7 @@ type World struct {
 	history    []history.Event         // of the operations of namesClient
 	lost       bool                    // a client has reported losing acknowledged changes
 	links      linkModel
+	volumes    volumeModel
 	faults     []string
 	coverage
 }
@@ -61,6 +61,7 @@ type World struct {
 type coverage struct {
 	lookups  struct{ all, known int } // of holders of leases; known ones were cache hits, which took no time
 	oneSteps oneSteps
+	confined atomic.Int64 // messages of confined clients
 }
 
 // testKey is the cluster's key. It is constant, since cookies and proofs are part of messages.
@@ -81,6 +82,7 @@ func newWorld(seed Seed) *World {
 		groups: map[eggs.GroupID]*group{}, answers: map[answerKey]answer{}, idleChance: map[eggs.DiskID]float64{},
 		mayExist: map[uint64]bool{}, expired: map[uint64]bool{}, stopped: map[uint64]chan struct{}{},
 		links:    linkModel{versions: map[uint64]*linkedVersion{}, frozen: map[uint64]int64{}},
+		volumes:  newVolumeModel(),
 		keepsAll: seed.one(2, 'K'), clockLeaps: seed.one(4, 'L'),
 		faultPeriod: [...]uint64{100, 200, 300, 1000}[seed.of('M')%4],
 	}
