@@ -107,9 +107,11 @@ func (a *applier) checkVolumes(r *wire.CdcRequest, rec *wire.CdcTransaction) *wi
 // volumeIsUncertain reports whether the parent map has a directory only for an unfinished resurrection. It then has the
 // volume of its future parent, which its shard may yet refuse.
 func (a *applier) volumeIsUncertain(dir uint64) bool {
-	return a.state.Volumes > 0 && a.m.anyUnfinished(func(r *wire.CdcRequest) bool {
-		return r.GetResurrectDirectory().GetTarget() == dir
-	})
+	return a.state.Volumes > 0 && a.m.resurrects(dir)
+}
+
+func (m *Machine) resurrects(dir uint64) bool {
+	return m.anyUnfinished(func(r *wire.CdcRequest) bool { return r.GetResurrectDirectory().GetTarget() == dir })
 }
 
 // checkVolumeLimits refuses what adds to a volume that has exceeded a limit. Moves and removals always work.
@@ -251,7 +253,7 @@ func (c *CDC) checkInVolume(ctx context.Context, r *wire.CdcRequest, dir uint64)
 	}
 	volume, live := eggs.InodeID(volumeOf(view, dir)), known(view, dir)
 	view.Close()
-	if !live && c.volumeOf != nil {
+	if (!live || c.machine.resurrects(dir)) && c.volumeOf != nil { // see volumeIsUncertain
 		volume, err = c.volumeOf(ctx, eggs.InodeID(dir))
 	}
 	if err == nil && uint64(volume) != only {
