@@ -2891,6 +2891,7 @@ type ClientConnection struct {
 	Since         int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`
 	LastRequest   int64                  `protobuf:"varint,8,opt,name=last_request,json=lastRequest,proto3" json:"last_request,omitempty"` // 0: none; requests that only maintain routes and leases do not count
 	Watches       bool                   `protobuf:"varint,9,opt,name=watches,proto3" json:"watches,omitempty"`                            // the client receives its routes on this connection; each client has one such
+	Protocol      uint32                 `protobuf:"varint,10,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // max_version of its Hello. Since version 15
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2986,6 +2987,13 @@ func (x *ClientConnection) GetWatches() bool {
 		return x.Watches
 	}
 	return false
+}
+
+func (x *ClientConnection) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
 }
 
 type Ping struct {
@@ -3628,7 +3636,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\tauthority\x18\x03 \x01(\fR\tauthority\"\r\n" +
 	"\vListClients\"Q\n" +
 	"\x10ListClientsReply\x12=\n" +
-	"\vconnections\x18\x01 \x03(\v2\x1b.eggs.wire.ClientConnectionR\vconnections\"\x8a\x02\n" +
+	"\vconnections\x18\x01 \x03(\v2\x1b.eggs.wire.ClientConnectionR\vconnections\"\xa6\x02\n" +
 	"\x10ClientConnection\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1a\n" +
 	"\bsoftware\x18\x02 \x01(\tR\bsoftware\x12,\n" +
@@ -3638,7 +3646,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x04role\x18\x06 \x01(\tR\x04role\x12\x14\n" +
 	"\x05since\x18\a \x01(\x03R\x05since\x12!\n" +
 	"\flast_request\x18\b \x01(\x03R\vlastRequest\x12\x18\n" +
-	"\awatches\x18\t \x01(\bR\awatches\"\x06\n" +
+	"\awatches\x18\t \x01(\bR\awatches\x12\x1a\n" +
+	"\bprotocol\x18\n" +
+	" \x01(\rR\bprotocol\"\x06\n" +
 	"\x04Ping\"0\n" +
 	"\x04Pong\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x12\n" +

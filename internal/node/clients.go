@@ -24,6 +24,7 @@ func connectionOf(p wire.Peer) *wire.ClientConnection {
 	c := &wire.ClientConnection{
 		Address: p.Conn.RemoteAddr().String(), Software: softwareOf(p.Hello), Process: p.Hello.Process,
 		Key: uint64(who.Key), KeyName: who.Name, Role: who.Role.String(), Since: p.Since.UnixNano(),
+		Protocol: p.Hello.MaxVersion,
 	}
 	for method, at := range p.LastRequests {
 		switch {

@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
+	"eggsfs/wire"
 )
 
 // checkClientList is a part of TestRoles: the cluster key lists the clients with their keys, and no other key does.
@@ -39,7 +40,8 @@ func checkClientList(t *testing.T, n *Node) {
 		t.Fatalf("got %+v, want one client", all)
 	}
 	if c := all[0]; c.Address != "127.0.0.1" || c.Host != hostName() || c.PID != os.Getpid() || c.Role != "client" ||
-		c.MountPoint != "/mnt" || c.Version != eggs.BuildVersion || c.Since == 0 || c.LastRequest == 0 {
+		c.MountPoint != "/mnt" || c.Version != eggs.BuildVersion || c.Since == 0 || c.LastRequest == 0 ||
+		c.Protocol != wire.MaxVersion {
 		t.Errorf("got %+v", c)
 	}
 	if host := n.NodeStatus().Host; host != hostName() {
