@@ -262,7 +262,7 @@ func (o *localChange) sending() { o.holder.cache.Resend(&o.Request) }
 
 // end updates the cache from the lease in a shard's reply, which may be nil.
 func (o *localChange) end(shard eggs.ShardID, granted *wire.Lease, err error) {
-	if granted == nil {
+	if granted == nil || err != nil && o.ack != nil { // a refusal confirms the lease, but not what write-behind assumed
 		if eggs.KindOf(err) == eggs.Indeterminate { // first, so that no other goroutine leases what may still change
 			o.holder.replace()
 		}
