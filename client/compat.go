@@ -38,8 +38,8 @@ func (c *Client) checkLinksVersion(ctx context.Context) error {
 	return err
 }
 
-// checkVolumesVersion fails with Kind Version while a node is too old for volumes.
-func (c *Client) checkVolumesVersion(ctx context.Context) error {
+// CheckVolumes fails with Kind Version while a node is too old for volumes.
+func (c *Client) CheckVolumes(ctx context.Context) error {
 	if c.protocol() >= wire.VolumesVersion {
 		return nil
 	}

@@ -50,7 +50,7 @@ func (c *Client) MakeKey(ctx context.Context, role, name, file string) (KeyInfo,
 // MakeVolumeKey is MakeKey for a key that is confined to a volume, which it sees as "/". Kind NotExist if there is no
 // such volume.
 func (c *Client) MakeVolumeKey(ctx context.Context, volume eggs.InodeID, role, name, file string) (KeyInfo, error) {
-	err := c.checkVolumesVersion(ctx)
+	err := c.CheckVolumes(ctx)
 	if err == nil && (!volume.IsDir() || volume == eggs.Root) {
 		err = eggs.E("", eggs.NotExist, "there is no such volume")
 	}

@@ -135,8 +135,16 @@ func (c *Client) Anchor(ctx context.Context, dir eggs.InodeID, name string, file
 // AddLink implements Linker.
 func (c *Client) AddLink(ctx context.Context, file *Attr, dir eggs.InodeID, name string) error {
 	err := eggs.CheckName(name)
+	var f effective
 	if err == nil {
-		err = c.admit(ctx, dir, "", quota.Usage{Bytes: file.Size, Files: 1}, nil)
+		f, err = c.effective(ctx, dir)
+	}
+	switch {
+	case err != nil:
+	case file.Volume != f.volume:
+		err = errLinkBetweenVolumes
+	default:
+		err = c.checkAbove(ctx, f.quotas, dir, "", quota.Usage{Bytes: file.Size, Files: 1}, nil)
 	}
 	if err == nil {
 		v := &wire.AddLink{Dir: uint64(dir), Name: name, Anchor: uint64(file.Anchor)}

@@ -220,7 +220,7 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 		}
 	}
 	if p.GetStored() != nil {
-		if err := c.checkVolumesVersion(ctx); err != nil {
+		if err := c.CheckVolumes(ctx); err != nil {
 			return fail("SetPolicy", dir, "", err)
 		}
 	}

@@ -72,11 +72,14 @@ func (c *Client) askStatus(ctx context.Context, node eggs.NodeID, q *wire.GetNod
 }
 
 // ClusterStatus queries all nodes concurrently, and diagnoses problems from their reports. A node that does not respond
-// is listed in Silent and in Problems.
+// is listed in Silent and in Problems. Kind Permission for a confined key.
 //
 // Leadership may move between two nodes' reports, and is briefly vacant after a failure. So the nodes are queried again
 // before a group counts as leaderless.
 func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
+	if c.root != eggs.Root { // each node would refuse, and count as silent
+		return nil, eggs.E("client.ClusterStatus", eggs.Permission, "the key is confined to a volume")
+	}
 	in, err := c.collectStatus(ctx)
 	if err != nil {
 		return nil, err

@@ -55,7 +55,6 @@ func (c *Client) hideParentIn(q *wire.ShardQuery, ans *wire.ShardAnswer) {
 		return
 	}
 	c.hideParent(ans.GetStat().GetAttrs()...)
-	c.hideParent(ans.GetBrowse().GetDir())
 	if page := ans.GetReadDir(); page != nil && q.GetReadDir().GetDir() == uint64(c.root) {
 		page.Owner = 0
 	}
@@ -91,7 +90,7 @@ func (c *Client) MakeVolume(ctx context.Context, dir eggs.InodeID, name string, 
 func (c *Client) makeVolume(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions, p *wire.Policies) (
 	Attr, error,
 ) {
-	if err := cmp.Or(eggs.CheckName(name), c.checkVolumesVersion(ctx)); err != nil {
+	if err := cmp.Or(eggs.CheckName(name), c.CheckVolumes(ctx)); err != nil {
 		return Attr{}, err
 	}
 	f, err := c.inherit(ctx, dir, c.fetchTags)
@@ -129,7 +128,7 @@ func volumeTags(own *wire.Policies, parent effective) *wire.Policies {
 // RemoveVolume removes an empty volume, which cannot be undone. It needs the cluster key. Kinds: NotEmpty, Invalid if
 // the name is not the root of a volume, Conflict while a key for the volume is valid.
 func (c *Client) RemoveVolume(ctx context.Context, dir eggs.InodeID, name string) error {
-	err := c.checkVolumesVersion(ctx)
+	err := c.CheckVolumes(ctx)
 	if err == nil {
 		var e Entry
 		if e, err = c.direct.lookupName(ctx, dir, name); err == nil {
@@ -157,7 +156,7 @@ func (c *Client) Volumes(ctx context.Context) ([]VolumeInfo, error) {
 }
 
 func (c *Client) volumes(ctx context.Context) ([]VolumeInfo, error) {
-	if err := c.checkVolumesVersion(ctx); err != nil {
+	if err := c.CheckVolumes(ctx); err != nil {
 		return nil, err
 	}
 	ans, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListVolumes{ListVolumes: &wire.ListVolumes{}}})

@@ -31,6 +31,9 @@ func (w *writer) Share(src *share.Source, x share.Extent) error {
 		if err := s.endSpan(); err != nil {
 			return err
 		}
+		if !w.charged.shared {
+			w.charged.file.Share(s.start, x.Size)
+		}
 		if err := w.charge(w.ctx, s.start+x.Size, false); err != nil {
 			return w.setError(err)
 		}

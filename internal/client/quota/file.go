@@ -61,6 +61,17 @@ func (f *File) resize(ctx context.Context, quotas []*Cache, size int64, replaced
 	return err
 }
 
+// Share precedes the Resize that appends n bytes of another file at an offset. They count in quotas, but are stored
+// already.
+func (f *File) Share(offset, n int64) {
+	f.checked = max(f.checked, offset+n)
+	for _, c := range f.quotas {
+		c.mu.Lock()
+		c.stored.written += n
+		c.mu.Unlock()
+	}
+}
+
 // Shrink stops counting what is beyond size bytes.
 func (f *File) Shrink(size int64) {
 	f.hold(Usage{min(f.held.Bytes, f.growth(size).Bytes), f.held.Files})
