@@ -60,17 +60,26 @@ type Config struct {
 	SpillDir    string // for files that are written out of order or exceed TotalMemory; default SpillFolder()
 	SpillMax    int64  // bytes of all of them together, then ENOSPC; default 64 GiB
 
-	NoLinks bool // link(2) fails with EPERM
-
-	// CacheDescriptors has close(2) skip the descriptors that a process has kept open during its last files. If the
-	// process duplicates the file, and closes or replaces one of those, the file may be published too early.
-	CacheDescriptors bool
+	Semantics
 
 	CacheDir  string         // caches files that are read repeatedly; default none
 	CacheSize int64          // bytes of all cached files; default 16 GiB
 	Cluster   eggs.ClusterID // whose files they are: several clusters may share the directory
 
 	testConfig
+}
+
+// Semantics are the departures from the default behaviour of a mount.
+type Semantics struct {
+	NoLinks bool // link(2) fails with EPERM
+
+	// CacheDescriptors has close(2) skip the descriptors that a process has kept open during its last files. If the
+	// process duplicates the file, and closes or replaces one of those, the file may be published too early.
+	CacheDescriptors bool
+
+	// CrossVolumes lets programs enter the volumes below Root, which otherwise fails with EACCES. Whoever has a key for
+	// one of them can then make the mount confuse files of different volumes.
+	CrossVolumes bool
 }
 
 // testConfig is what only tests set.

@@ -128,10 +128,17 @@ func (f *fileSystem) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, from, t
 
 // OpenDir opens a directory.
 func (f *fileSystem) OpenDir(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
-	if n := f.snapshots.get(in.NodeId); n != nil {
+	n, dir := f.snapshots.get(in.NodeId), f.inode(in.NodeId)
+	if n != nil {
+		dir = n.id
+	}
+	if err := f.vfs.CheckEnter(dir); err != nil {
+		return statusOf(err)
+	}
+	if n != nil {
 		out.Fh = f.handles.add(handle{snapshot: f.newSnapshotListing(n)})
 	} else {
-		out.Fh = f.handles.add(handle{dir: f.vfs.OpenDir(f.inode(in.NodeId))})
+		out.Fh = f.handles.add(handle{dir: f.vfs.OpenDir(dir)})
 	}
 	return gofuse.OK
 }

@@ -121,7 +121,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
 		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,
-		Limits: &f.limits, NoLinks: c.NoLinks, Cache: f.cache,
+		Limits: &f.limits, NoLinks: c.NoLinks, CrossVolumes: c.CrossVolumes, Cache: f.cache,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,
 		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly,
 		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -162,14 +161,14 @@ func TestLinkedElsewhereWhileWritten(t *testing.T) {
 			f := r.open(name, flags)
 			r.write(f, "new\n")
 			move := func() error {
-				far, err := r.api.Lookup(r.Context(), eggs.Root, "far")
+				far, err := r.api.Lookup(r.Context(), r.root, "far")
 				if err == nil {
-					_, err = r.api.Link(r.Context(), eggs.Root, name, far.Target, name)
+					_, err = r.api.Link(r.Context(), r.root, name, far.Target, name)
 				}
 				if err != nil || c.keepsName {
 					return err
 				}
-				return r.api.Unlink(r.Context(), eggs.Root, name, 0)
+				return r.api.Unlink(r.Context(), r.root, name, 0)
 			}
 			if c.during {
 				r.before("Close", move)

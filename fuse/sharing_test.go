@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
@@ -37,10 +36,10 @@ func newClusterMount(t *testing.T, changeable, behind bool, change ...func(*Conf
 	p.Files = &wire.FilesPolicy{Changeable: changeable}
 	r := &clusterMount{testMount: newInMemory(t, memcluster.Config{Nodes: 3, Disks: 2})}
 	r.writeBehind = r.writeBehind || behind
-	r.ok(r.api.SetPolicy(t.Context(), eggs.Root, p, 0))
-	for far := eggs.Root; far.Shard() == eggs.Root.Shard(); far = memcluster.Mkdir(t, r.api, eggs.Root, "far") {
-		if far != eggs.Root {
-			r.ok(r.api.Rmdir(t.Context(), eggs.Root, "far"))
+	r.ok(r.api.SetPolicy(t.Context(), r.root, p, 0))
+	for far := r.root; far.Shard() == r.root.Shard(); far = memcluster.Mkdir(t, r.api, r.root, "far") {
+		if far != r.root {
+			r.ok(r.api.Rmdir(t.Context(), r.root, "far"))
 		}
 	}
 	r.mountBoth(append(change, func(c *Config) { c.pollInterval, c.DirTimeout = time.Hour, -1 })...)

@@ -155,7 +155,7 @@ func (f *fileSystem) snapshotChild(ctx context.Context, parent uint64, name stri
 	next := &snapshotNode{key: snapshotKey{parent, name}}
 	if !inSnapshot(parent) {
 		next.id = f.inode(parent)
-		return next, nil
+		return next, f.vfs.CheckEnter(next.id)
 	}
 	n := f.snapshots.get(parent)
 	switch {
@@ -172,7 +172,13 @@ func (f *fileSystem) snapshotChild(ctx context.Context, parent uint64, name stri
 		next.id, next.tree, next.when = n.id, f.client.At(at), name
 		return next, nil
 	}
+	if err := f.vfs.CheckEnter(n.id); err != nil {
+		return nil, err
+	}
 	e, err := n.tree.Lookup(ctx, n.id, name)
+	if err == nil {
+		f.vfs.NoteEntry(e.Attr)
+	}
 	next.id, next.tree, next.when = e.Target, n.tree, n.when
 	return next, err
 }

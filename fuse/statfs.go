@@ -12,15 +12,19 @@ import (
 )
 
 // showQuotas has df(1) show the size and usage of the quota that leaves the least, instead of those of the cluster. The
-// available space is also limited by the cluster's.
+// available space is also limited by the cluster's. A volume's limit stored counts as a quota.
 func showQuotas(out *gofuse.StatfsOut, quotas []client.Quota) {
 	least := uint64(math.MaxUint64)
-	for _, q := range quotas {
-		free := uint64(max(q.MaxBytes-q.Used.Bytes, 0)) / uint64(out.Bsize)
-		if q.MaxBytes > 0 && free <= least {
-			out.Blocks = max(uint64(q.MaxBytes)/uint64(out.Bsize), 1)
+	show := func(limit, used int64) {
+		free := uint64(max(limit-used, 0)) / uint64(out.Bsize)
+		if limit > 0 && free <= least {
+			out.Blocks = max(uint64(limit)/uint64(out.Bsize), 1)
 			least, out.Bfree, out.Bavail = free, free, min(free, out.Bavail)
 		}
+	}
+	for _, q := range quotas {
+		show(q.MaxStored, q.Stored)
+		show(q.MaxBytes, q.Used.Bytes)
 		files := uint64(max(q.MaxFiles-q.Used.Files-q.Used.Directories, 0))
 		if q.MaxFiles > 0 && (out.Files == 0 || files <= out.Ffree) {
 			out.Files, out.Ffree = uint64(q.MaxFiles), files

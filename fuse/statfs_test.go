@@ -25,6 +25,8 @@ func TestStatfsShowsQuota(t *testing.T) {
 		{[]client.Quota{quota(50, 60)}, [3]uint64{50, 0, 0}},
 		{[]client.Quota{quota(500, 10)}, [3]uint64{500, 490, 100}},
 		{[]client.Quota{quota(500, 10), quota(900, 700), quota(800, 0)}, [3]uint64{900, 200, 100}},
+		{[]client.Quota{{MaxBytes: 50, MaxStored: 80, Stored: 10}}, [3]uint64{50, 50, 50}},
+		{[]client.Quota{{MaxBytes: 50, MaxStored: 80, Stored: 70}}, [3]uint64{80, 10, 10}},
 	} {
 		out := &gofuse.StatfsOut{Bsize: 1, Blocks: 1000, Bfree: 100, Bavail: 100}
 		showQuotas(out, c.quotas)

@@ -56,6 +56,7 @@ type testMount struct {
 	hook          memcluster.Hook   // sees the calls of all mounts
 	writeBehind   bool
 	root          eggs.InodeID // what is mounted
+	volume        eggs.InodeID // to which the mounts are confined; 0: none
 	dir, otherDir string       // the two mount points
 	m, second     *Mounted
 	log           *lockedBuffer
@@ -107,7 +108,8 @@ func newTestMount(t *testing.T, change ...func(*Config)) *testMount {
 // newUnmounted starts a cluster in memory, and mounts nothing.
 //
 // With EGGS_TEST_CLUSTER=ADDR[,ADDR…] and EGGS_KEY_FILE it uses a new directory of a running cluster instead. With
-// EGGS_TEST_WRITE_BEHIND=1 the mounts of all tests have write-behind. Some tests apply to neither.
+// EGGS_TEST_WRITE_BEHIND=1 the mounts of all tests have write-behind. Some tests apply to neither. With
+// EGGS_TEST_VOLUME=1 the mounts of a cluster in memory have a key that is confined to a volume.
 func newUnmounted(t *testing.T) *testMount {
 	t.Helper()
 	if os.Getenv("EGGS_TEST_CLUSTER") == "" {
@@ -115,7 +117,7 @@ func newUnmounted(t *testing.T) *testMount {
 	}
 	r := newFixture(t)
 	r.api = r.connect(client.Options{})
-	r.root = memcluster.Mkdir(t, r.api, eggs.Root, fmt.Sprint("test-", time.Now().UnixNano()))
+	r.root = memcluster.Mkdir(t, r.api, r.api.Root(), fmt.Sprint("test-", time.Now().UnixNano()))
 	return r
 }
 
@@ -125,7 +127,17 @@ func newInMemory(t *testing.T, c memcluster.Config) *testMount {
 	r := newFixture(t)
 	r.world = memcluster.New(t, c)
 	r.api = r.connect(client.Options{})
+	if os.Getenv("EGGS_TEST_VOLUME") != "" {
+		r.confine()
+	}
 	return r
+}
+
+// confine makes a volume, to which the later mounts are confined. r.api keeps the cluster key.
+func (r *testMount) confine() {
+	r.Helper()
+	r.volume = memcluster.MakeVolume(r, r.api, eggs.Root, "volume", nil)
+	r.root = r.volume
 }
 
 // newFixture returns a testMount without a cluster.
@@ -164,7 +176,13 @@ func (r *testMount) connect(o client.Options) *client.Client {
 // newClient returns a client for one more mount.
 func (r *testMount) newClient() *memcluster.Hooked {
 	r.Helper()
-	c := r.connect(client.Options{Lease: true, WriteBehind: r.writeBehind})
+	o := client.Options{Lease: true, WriteBehind: r.writeBehind, Logger: r.logger()}
+	var c *client.Client
+	if r.volume != 0 {
+		c = r.world.ConfinedClient(r.volume, o)
+	} else {
+		c = r.connect(o)
+	}
 	r.clients = append(r.clients, c)
 	return r.hook.Wrap(c)
 }

@@ -32,7 +32,9 @@ is empty or was first truncated to zero length. Opening with O_TRUNC, as "cp" an
 creates a new version that replaces the old one on close.
 
 The key is searched for in --key-file, $EGGS_KEY_FILE,
-$XDG_CONFIG_HOME/eggsfs/cluster.key and /etc/eggsfs/cluster.key.
+$XDG_CONFIG_HOME/eggsfs/cluster.key and /etc/eggsfs/cluster.key. With a key that is confined
+to a volume, that volume is the root. With other keys, entering a volume fails with EACCES,
+unless SUBDIR is in that volume or --cross-volumes is given.
 
 While the cluster is unreachable, programs wait and then go on, as on a hard NFS mount
 (-o hard). They can be killed. With --timeout, or -o soft for 30 s, a request fails after
@@ -116,6 +118,8 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.Var(size(&m.SpillMax, 64<<30), "spill-max", "total size limit of spilled files")
 	f.Var(size(new(int64), 256<<20), "change-max", "ignored: changeable files have no size limit")
 	f.BoolVar(&m.NoLinks, "no-links", false, "make link(2) fail with EPERM")
+	f.BoolVar(&m.CrossVolumes, "cross-volumes", false,
+		"allow entering the volumes below the mounted directory; this trusts all their keys")
 	f.BoolVar(&m.CacheDescriptors, "cache-descriptors", false,
 		"close(2) skips a program's long-lived descriptors; with dup(2) it may publish early")
 	f.StringVar(&m.CacheDir, "cache-dir", "",

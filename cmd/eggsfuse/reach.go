@@ -70,7 +70,8 @@ func (s *settings) try(ctx context.Context) (client.API, error) {
 		shown = c.At(s.at)
 	}
 	root, err := shown.Walk(ctx, "/"+s.subdir)
-	for s.subdir == "" && s.at == 0 && eggs.KindOf(err) == eggs.NotExist && ctx.Err() == nil {
+	mayAppear := s.subdir == "" && s.at == 0 && client.RootOf(c) == eggs.Root
+	for mayAppear && eggs.KindOf(err) == eggs.NotExist && ctx.Err() == nil {
 		time.Sleep(newPause) // the cluster has just been made, and its root is about to be
 		root, err = shown.Walk(ctx, "/")
 	}

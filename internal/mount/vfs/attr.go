@@ -76,6 +76,9 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 	if len(name) > eggs.MaxName {
 		return Entry{}, eggs.NameTooLong
 	}
+	if err := fs.CheckEnter(dir); err != nil {
+		return Entry{}, err
+	}
 	at := dentry{dir, name}
 	if err := fs.unsettled.settle(ctx, at); err != nil {
 		return Entry{}, err
@@ -99,6 +102,7 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 		return Entry{}, err
 	}
 	if e.Target.IsDir() {
+		fs.NoteEntry(e.Attr)
 		fs.names.put(e.Target, at) // for paths in the log
 		fs.paths.show(e.Target, at, c.PID)
 		return fs.entry(e.Attr), nil

@@ -128,6 +128,9 @@ func (fs *FS) Rename(
 	if len(newName) > eggs.MaxName {
 		return eggs.NameTooLong
 	}
+	if err := fs.checkOneVolume(ctx, oldDir, newDir); err != nil {
+		return err
+	}
 	if noReplace {
 		defer func() { err = fs.refusals.noteRename(ctx, c, from, to, err) }()
 	}

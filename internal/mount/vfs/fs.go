@@ -3,6 +3,7 @@ package vfs
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -75,9 +76,10 @@ type Config struct {
 	Limits    *spool.Limits    // memory and disk space for unpublished content
 	Cache     *filecache.Cache // published files are read through it; default none
 
-	NoLinks    bool        // link(2) fails
-	LocalLocks bool        // locks exclude only the processes of this mount; default: those of all mounts
-	ReadOnly   func() bool // the mount is read-only now, and so has local locks; default: it is not
+	CrossVolumes bool        // show what is in the volumes below Root
+	NoLinks      bool        // link(2) fails
+	LocalLocks   bool        // locks exclude only the processes of this mount; default: those of all mounts
+	ReadOnly     func() bool // the mount is read-only now, and so has local locks; default: it is not
 
 	// How long the kernel may cache files, absent names and directories; default not at all.
 	FileTimeout, NegativeTimeout, DirTimeout time.Duration
@@ -123,6 +125,8 @@ type FS struct {
 	paths     *pathCheck
 	unsettled unsettled
 	refusals  refusals
+
+	closedVolumes sync.Map // the roots that CheckEnter refuses, each with an *atomic.Bool: that has been logged
 
 	cacheHits, cacheMisses atomic.Uint64
 	sawLinks               atomic.Bool // a file with hard links may be open

@@ -30,6 +30,9 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 		return Entry{}, eggs.Exist
 	}
 	if f := fs.inodes.file(node); f != nil {
+		if err := fs.checkOneVolume(fs.ctx, f.info().at.dir, dir); err != nil {
+			return Entry{}, err
+		}
 		if err := f.publishForLink(); err != nil {
 			return Entry{}, err
 		}

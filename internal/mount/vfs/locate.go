@@ -81,7 +81,7 @@ func (f *file) becomeOrphan(how orphan) {
 }
 
 // searchVersion searches for the file whose first version is first: in a directory, and then in those around it below
-// the mount point, the nearest first. Nothing in the cluster leads from a file to its name.
+// the mount point and in the same volume, the nearest first. Nothing in the cluster leads from a file to its name.
 func (fs *FS) searchVersion(ctx context.Context, dir, first eggs.InodeID) (dentry, *client.Attr, error) {
 	dirs, names := []eggs.InodeID{dir}, 0
 	add := func(id eggs.InodeID) {
@@ -98,7 +98,9 @@ func (fs *FS) searchVersion(ctx context.Context, dir, first eggs.InodeID) (dentr
 				if e.Attr != nil && nodeOf(e.Attr) == first {
 					return dentry{dirs[i], e.Name}, e.Attr, nil
 				}
-				add(e.Target)
+				if e.Attr == nil || !e.Attr.IsVolume() {
+					add(e.Target)
+				}
 			}
 			if names += len(page); names >= maxSearched {
 				return dentry{}, nil, nil
@@ -111,7 +113,9 @@ func (fs *FS) searchVersion(ctx context.Context, dir, first eggs.InodeID) (dentr
 		if err != nil && eggs.KindOf(err) != eggs.NotExist {
 			return dentry{}, nil, err
 		}
-		add(cmp.Or(a.Owner, a.LastOwner))
+		if !a.IsVolume() {
+			add(cmp.Or(a.Owner, a.LastOwner))
+		}
 	}
 	return dentry{}, nil, nil
 }

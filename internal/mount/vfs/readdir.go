@@ -137,6 +137,7 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 			return Entry{}, false
 		}
 	} else {
+		fs.NoteEntry(&a)
 		fs.paths.show(a.ID, dentry{l.id, e.Name}, 0)
 	}
 	return Entry{fs.attr(&a, left), left}, true

@@ -25,7 +25,7 @@ type Ceiling struct {
 // LargeTypes has the ceilings of structs that exceed MaxFields. A ceiling may be lowered but not raised, and must be
 // removed once the struct is within the limit.
 var LargeTypes = map[string]Ceiling{
-	"fuse.Config":                   {35, "a field per option of a mount"},
+	"fuse.Config":                   {34, "a field per option of a mount"},
 	"internal/raft/raftgroup.Group": {35, "the state of one replica; not split yet"},
 	"internal/raft/raftgroup.peer":  {33, "connection and failure detector share a lock"},
 }
