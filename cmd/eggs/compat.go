@@ -3,12 +3,15 @@ package main
 // This file has what the commands do with nodes and clusters of older protocols.
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -38,6 +41,43 @@ func printUncountedFiles(out io.Writer, st *client.ClusterStatus) {
 	if st.NewestFacts().Protocol != 0 { // otherwise no node has the facts, and a problem says why
 		fmt.Fprintf(out, "files: not counted until all nodes are upgraded to protocol %d\n", wire.SafetyVersion)
 	}
+}
+
+// checkHasVolumes fails with Kind Version if the cluster is too old for volumes. It ignores other errors.
+func checkHasVolumes(ctx context.Context, c *client.Client) error {
+	if err := c.CheckVolumes(ctx); errors.Is(err, eggs.Version) {
+		return err
+	}
+	return nil
+}
+
+// warnOfOldMounts lists the connected mounts that know no volumes, and so enter them as if with --cross-volumes.
+func warnOfOldMounts(ctx context.Context, c *client.Client) {
+	all, unanswered, err := c.ConnectedClients(ctx)
+	fmt.Fprint(display.Stderr, oldMountsWarning(all))
+	if err != nil || len(unanswered) > 0 {
+		fmt.Fprintln(display.Stderr, "warning: not all nodes have listed their clients: check with 'eggs clients' "+
+			"that no mount is older than volumes")
+	}
+}
+
+// oldMountsWarning returns lines about the clients that are or may be such mounts, or "".
+func oldMountsWarning(all []client.ConnectedClient) string {
+	list := ""
+	for _, x := range all {
+		switch {
+		case x.Protocol >= wire.VolumesVersion:
+		case x.MountPoint != "":
+			list += fmt.Sprintf("  %s on %s (pid %d)\n", quoted(x.MountPoint), quoted(cmp.Or(x.Host, x.Address)), x.PID)
+		case x.Program == "":
+			list += fmt.Sprintf("  a client at %s that does not say whether it is a mount\n", x.Address)
+		}
+	}
+	if list == "" {
+		return ""
+	}
+	return "warning: these mounts are older than volumes. If one of them enters this volume, the key's holder can " +
+		"make it confuse files with those of other volumes. Upgrade them:\n" + list
 }
 
 // whyNoClients says why a node did not list its clients. An old one does not know the request.

@@ -100,6 +100,9 @@ func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
 		if q.MaxBytes > 0 {
 			left = max(q.MaxBytes-q.Used.Bytes, 0)
 		}
+		if q.MaxStored > 0 {
+			left = min(left, max(q.MaxStored-q.Stored, 0))
+		}
 		if q.MaxFiles > 0 && q.Used.Files+q.Used.Directories >= q.MaxFiles {
 			left = 0
 		}

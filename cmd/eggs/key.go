@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 func keyCommand(o *options) *cobra.Command {
@@ -27,7 +28,7 @@ administer the cluster. Pass the key file with --key-file or EGGS_KEY_FILE.
 }
 
 func keyMakeCommand(o *options) *cobra.Command {
-	var role, file string
+	var role, file, volume string
 	cmd := &cobra.Command{
 		Use: "make NAME", Short: "create a key file for a mount or a program", Args: args(cobra.ExactArgs(1)),
 		Long: `make writes a new key file, readable only by you. Name the key after the machine or
@@ -36,8 +37,11 @@ program that will use it, so that you know which one to revoke.
   client   reads, writes, removes and undeletes files
   reader   reads files and lists directories
 
+With --volume the key reaches only that volume, and sees it as /.
+
 ` + exitCodes,
-		Example: "  eggs key make --role reader ci -o ci.key\n  eggs --key-file ci.key ls /",
+		Example: "  eggs key make --role reader ci -o ci.key\n  eggs --key-file ci.key ls /\n" +
+			"  eggs key make --role client --volume /tenants/ann ann",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if role != "client" && role != "reader" {
 				return usageError{fmt.Errorf("--role %s: must be client or reader", role)}
@@ -48,6 +52,9 @@ program that will use it, so that you know which one to revoke.
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				to := cmp.Or(file, a[0]+".key")
+				if cmd.Flags().Changed("volume") { // an empty value must not make a key for the whole tree
+					return makeVolumeKey(ctx, o, c, volume, role, a[0], to)
+				}
 				k, err := c.MakeKey(ctx, role, a[0], to)
 				if err == nil {
 					o.say("key %s of role %s is in %s; copy it to the machine that needs it", k.Name, k.Role, to)
@@ -57,8 +64,46 @@ program that will use it, so that you know which one to revoke.
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "", "client or reader")
+	cmd.Flags().StringVar(&volume, "volume", "", "path of the volume to confine the key to")
 	cmd.Flags().StringVarP(&file, "output", "o", "", "output file (default NAME.key)")
 	return cmd
+}
+
+// makeVolumeKey makes a key that is confined to the volume at p.
+func makeVolumeKey(ctx context.Context, o *options, c *client.Client, p, role, name, file string) error {
+	volume, err := volumeAt(ctx, c, p)
+	if err != nil {
+		return cmp.Or(checkHasVolumes(ctx, c), err)
+	}
+	if _, err := c.MakeVolumeKey(ctx, volume, role, name, file); err != nil {
+		return err
+	}
+	o.say("key %s of role %s for volume %s is in %s; copy it to the machine that needs it", name, role, quoted(p), file)
+	if role == "client" {
+		warnOfOldMounts(ctx, c)
+	}
+	return nil
+}
+
+// sortKeys sorts keys by name, and those with one name by age.
+func sortKeys(keys []client.KeyInfo) []client.KeyInfo {
+	slices.SortFunc(keys, func(x, y client.KeyInfo) int {
+		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.Made, y.Made))
+	})
+	return keys
+}
+
+// volumePaths returns the paths of the volumes, if one of the keys is confined.
+func volumePaths(ctx context.Context, c *client.Client, keys []client.KeyInfo) (map[eggs.InodeID]string, error) {
+	if !slices.ContainsFunc(keys, func(k client.KeyInfo) bool { return k.Volume != 0 }) {
+		return nil, nil
+	}
+	volumes, err := c.Volumes(ctx)
+	paths := map[eggs.InodeID]string{}
+	for _, v := range volumes {
+		paths[v.ID] = v.Path
+	}
+	return paths, err
 }
 
 // keyRow is a line of `eggs key list`.
@@ -69,6 +114,10 @@ type keyRow struct {
 	Made    string `json:"made"`
 	Revoked string `json:"revoked,omitempty"`
 	State   string `json:"state"`
+
+	// Of a confined key. A removed volume has no path.
+	VolumeID string `json:"volume_id,omitempty"`
+	Volume   string `json:"volume,omitempty"`
 }
 
 func keyListCommand(o *options) *cobra.Command {
@@ -82,18 +131,24 @@ func keyListCommand(o *options) *cobra.Command {
   revoked    nodes refuse it
   unknown    created by an earlier release; a later rotation may have invalidated it
 
+VOLUME is the path of the volume to which a key is confined, or its id if it was removed.
+
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			keys, err := c.Keys(ctx)
 			if err != nil {
 				return err
 			}
-			slices.SortFunc(keys, func(x, y client.KeyInfo) int {
-				return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.Made, y.Made))
-			})
+			paths, err := volumePaths(ctx, c, keys)
+			if err != nil {
+				return err
+			}
 			rows := []keyRow{}
-			for _, k := range keys {
-				r := keyRow{k.Name, k.Role, k.ID, k.Made.String(), "", string(k.State)}
+			for _, k := range sortKeys(keys) {
+				r := keyRow{Name: k.Name, Role: k.Role, ID: k.ID, Made: k.Made.String(), State: string(k.State)}
+				if k.Volume != 0 {
+					r.VolumeID, r.Volume = k.Volume.String(), paths[k.Volume]
+				}
 				if k.Revoked != 0 {
 					r.Revoked = k.Revoked.String()
 				}
@@ -102,14 +157,14 @@ func keyListCommand(o *options) *cobra.Command {
 			if o.json() {
 				return printJSON(rows)
 			}
-			w := newTable(stdout, "NAME\tROLE\tID\tMADE\tREVOKED\tSTATE")
+			w := newTable(stdout, "NAME\tROLE\tID\tMADE\tREVOKED\tSTATE\tVOLUME")
 			for i, r := range rows {
 				if r.Revoked != "" {
 					r.Revoked = keys[i].Revoked.Std().Format(time.DateTime)
 				}
 				r.Made = keys[i].Made.Std().Format(time.DateTime)
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Role, r.ID, r.Made,
-					cmp.Or(r.Revoked, "-"), r.State)
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Role, r.ID, r.Made,
+					cmp.Or(r.Revoked, "-"), r.State, printed(cmp.Or(r.Volume, r.VolumeID, "-")))
 			}
 			return w.Flush()
 		}),

@@ -37,6 +37,7 @@ type item struct {
 	// Only in the output of stat.
 	Ino    uint64 `json:"inode,omitempty"`  // st_ino on mounts
 	Anchor string `json:"anchor,omitempty"` // of a file with hard links
+	Volume string `json:"volume,omitempty"` // the id of its root
 
 	inode   eggs.InodeID
 	special uint32 // eggs.Special.Type

@@ -110,7 +110,7 @@ cluster (status, gc, …). Paths are absolute within the file system.
 		SilenceErrors: true,
 		Version:       eggs.BuildVersion,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if !usesSettings(cmd) {
+			if o.command = topLevel(cmd); !usesSettings(o.command) {
 				return nil
 			}
 			return o.applySettings(cmd.Flags().Changed)
@@ -138,12 +138,9 @@ cluster (status, gc, …). Paths are absolute within the file system.
 	return root
 }
 
-// usesSettings reports whether the settings file is read before a command runs. A command that parses its own flags
-// reads it afterwards, and the help must work with a broken file.
+// usesSettings reports whether the settings file is read before a command below the root runs. One that parses its own
+// flags reads it afterwards, and the help must work with a broken file.
 func usesSettings(cmd *cobra.Command) bool {
-	for cmd.Parent().HasParent() {
-		cmd = cmd.Parent()
-	}
 	return !cmd.DisableFlagParsing && !slices.Contains([]string{"help", "completion", "version"}, cmd.Name())
 }
 

@@ -22,6 +22,7 @@ A file that is replaced becomes a snapshot. The rename is atomic: the name
 always exists, and a reader sees either the old content or the new.
 A directory moves in one step, regardless of its size.
 If FROM and TO are hard links to one file, FROM is removed.
+Nothing moves between volumes: use 'eggs cp' and 'eggs rm'.
 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {

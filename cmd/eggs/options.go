@@ -25,7 +25,8 @@ type options struct {
 	quiet   bool
 	timeout time.Duration
 
-	settings string // path of the settings file
+	settings string         // path of the settings file
+	command  *cobra.Command // the one below the root that is running
 }
 
 func (o *options) addFlags(f *pflag.FlagSet) {
@@ -92,7 +93,14 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 	if k := eggs.KindOf(err); k == eggs.Unavailable || k == eggs.Timeout {
 		err = noAnswer(o.cluster, err)
 	}
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+	if err := o.checkKeyScope(c); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
 }
 
 // clientCommand is what a command does with its arguments and a connection to the cluster.

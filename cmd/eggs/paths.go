@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"path"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
@@ -19,8 +20,9 @@ func walkTo(ctx context.Context, tree client.API, p string) (string, client.Attr
 	return p, a, err
 }
 
-// eachFile calls f with the file a at p, or with each file below it. Since f may be slow, it looks up each path again,
-// and skips those that were removed since their directory was listed.
+// eachFile calls f with the file a at p, or with each file below it. Since f may be slow, it looks up each name again,
+// and skips those that were removed since their directory was listed. It does not resolve paths again: a directory may
+// have been replaced by a symlink.
 func eachFile(ctx context.Context, c *client.Client, p string, a client.Attr, f func(string, client.Attr) error) error {
 	if a.ID.Kind() == eggs.KindFile {
 		return f(p, a)
@@ -29,9 +31,9 @@ func eachFile(ctx context.Context, c *client.Client, p string, a client.Attr, f 
 		if e.ID.Kind() != eggs.KindFile {
 			return nil
 		}
-		a, err := c.Walk(ctx, e.Path)
-		if err == nil && a.ID.Kind() == eggs.KindFile {
-			err = f(e.Path, a)
+		now, err := c.Lookup(ctx, e.Dir, path.Base(e.Path))
+		if err == nil && now.Attr.ID.Kind() == eggs.KindFile {
+			err = f(e.Path, *now.Attr)
 		}
 		return fspath.UnlessGone(err)
 	}}.Below(ctx, a.ID, p)

@@ -80,9 +80,14 @@ The quota is enforced immediately in DIR itself, and within seconds in its subdi
 which report their usage about once per second. Setting a quota below the current usage
 removes nothing.
 
+The root of a volume inherits neither tags nor quotas, and has one more limit:
+
+  stored=SIZE         bytes that the volume stores, including deleted and unfinished files
+  stored=none
+
 A file with hard links keeps the policies that its directory had at its first link, since its
-names can be anywhere. Set them through any name. It inherits from the root, and has neither
-quotas nor the tag versions.
+names can be anywhere. Set them through any name. It inherits from the root of its volume or of
+the cluster, and has neither quotas nor the tag versions.
 
 ` + exitCodes,
 		Example: `  eggs policy set /scratch snapshot=0
@@ -95,24 +100,32 @@ quotas nor the tag versions.
 				return usageError{err}
 			}
 			return withDir(o, func(ctx context.Context, c *client.Client, dir client.Attr, _ []string) error {
-				if err := checkDisks(policies.Span, c.Routes().Disks); err != nil {
-					return usageError{err}
-				}
-				if text := lossWarning(policies.Span, c.Routes().Disks); text != "" {
-					o.say("%s", text)
+				if err := o.checkSpans(c, policies.Span); err != nil {
+					return err
 				}
 				policies.Quota = limit.over(dir.Policies.GetQuota())
 				err := c.SetPolicy(ctx, dir.ID, policies, clear)
 				if err == nil && policies.Span != nil && dir.Usage.Files > 0 {
 					o.say("note: existing files keep their layout; 'eggs rewrite' applies the policy to them")
 				}
-				if dir.ID.IsAnchor() {
+				if dir.ID.IsAnchor() || dir.Volume != 0 || policies.Stored != nil {
 					return errorAt(a[0], err)
 				}
 				return err
 			})(cmd, a)
 		},
 	}
+}
+
+// checkSpans refuses a span policy that the disks cannot store, and warns of one that does not survive a failure.
+func (o *options) checkSpans(c *client.Client, p *wire.SpanPolicy) error {
+	if err := checkDisks(p, c.Routes().Disks); err != nil {
+		return usageError{err}
+	}
+	if text := lossWarning(p, c.Routes().Disks); text != "" {
+		o.say("%s", text)
+	}
+	return nil
 }
 
 // withDir is withClient for a command whose first argument is a directory. For a file with hard links it passes the
@@ -166,8 +179,13 @@ func parsePolicies(list []string) (p *wire.Policies, clear uint32, limit limits,
 		switch {
 		case name == "quota" || name == "files" && !fileKinds[value]:
 			err = limit.parse(name, value)
+		case name == "stored":
+			var n uint64
+			n, err = parseLimit(name, value)
+			p.Stored = &wire.StoredPolicy{MaxBytes: n}
 		case !ok:
-			err = fmt.Errorf("policy: %q is none of snapshot, span, inline, cell, quota, files, versions", name)
+			err = fmt.Errorf("policy: %q is none of snapshot, span, inline, cell, quota, stored, files, versions",
+				name)
 		case value == "inherit":
 			clear |= t.clear
 		default:

@@ -21,6 +21,8 @@ type quotaLine struct {
 	MaxBytes  int64     `json:"max_bytes,omitempty"`
 	MaxFiles  int64     `json:"max_files,omitempty"`
 	Used      usageLine `json:"used"`
+	MaxStored int64     `json:"max_stored_bytes,omitempty"` // of a volume
+	Stored    int64     `json:"stored_bytes,omitempty"`
 }
 
 func (q quotaLine) String() string {
@@ -33,7 +35,14 @@ func (q quotaLine) String() string {
 		parts = append(parts, fmt.Sprintf("%s of %s files", humanize.Comma(q.Used.Files+q.Used.Directories),
 			humanize.Comma(q.MaxFiles)))
 	}
-	return strings.Join(parts, ", ") + " used below " + quoted(q.Path)
+	text := strings.Join(parts, ", ") + " used"
+	if q.MaxStored > 0 {
+		stored := humanize.IBytes(uint64(q.Stored)) + " of " + humanize.IBytes(uint64(q.MaxStored)) + " stored"
+		if text += ", " + stored; len(parts) == 0 {
+			text = stored
+		}
+	}
+	return text + " below " + quoted(q.Path)
 }
 
 // quotasOf lists the quotas that apply to a directory.
@@ -55,7 +64,9 @@ func quotasOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID)
 	for _, q := range all {
 		at := cmp.Or(paths[q.Dir], "directory "+q.Dir.String())
 		lines = append(lines, quotaLine{
-			fieldOf(at), q.MaxBytes, q.MaxFiles, usageLine{q.Used.Bytes, q.Used.Files, q.Used.Directories},
+			fieldOf(at), q.MaxBytes, q.MaxFiles,
+			usageLine{q.Used.Bytes, q.Used.Files, q.Used.Directories},
+			q.MaxStored, q.Stored,
 		})
 	}
 	return lines, nil
@@ -64,13 +75,11 @@ func quotasOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID)
 // limits are the limits of a quota to set. Those that are nil stay as they are.
 type limits struct{ bytes, files *uint64 }
 
-// parse reads the value of quota=SIZE or files=NUMBER. The value none lifts the limit.
-func (l *limits) parse(tag, value string) error {
-	var n uint64
-	var err error
+// parseLimit reads the value of quota=SIZE, stored=SIZE or files=NUMBER. The value none lifts the limit, and is 0.
+func parseLimit(tag, value string) (n uint64, err error) {
 	switch {
 	case value == "none":
-	case tag == "quota":
+	case tag != "files":
 		n, err = humanize.ParseBytes(value)
 	default:
 		n, err = strconv.ParseUint(value, 10, 63)
@@ -80,7 +89,16 @@ func (l *limits) parse(tag, value string) error {
 		if tag == "files" {
 			also = ", and files=changeable or write-once says what programs may do with them"
 		}
-		return fmt.Errorf("policy: %s: %q is no limit; %s=none lifts it%s", tag, value, tag, also)
+		return 0, fmt.Errorf("policy: %s: %q is no limit; %s=none lifts it%s", tag, value, tag, also)
+	}
+	return n, nil
+}
+
+// parse reads the value of quota=SIZE or files=NUMBER.
+func (l *limits) parse(tag, value string) error {
+	n, err := parseLimit(tag, value)
+	if err != nil {
+		return err
 	}
 	if tag == "quota" {
 		l.bytes = &n

@@ -116,7 +116,7 @@ func snapshotsOfDir(ctx context.Context, c *client.Client, dir eggs.InodeID, p s
 		items = slices.DeleteFunc(versionItems(versions, p, false), func(v versionItem) bool {
 			return v.ID == dir.String() // the directory itself, before it was renamed and back
 		})
-	} else if dir != eggs.Root {
+	} else if dir != c.Root() {
 		return nil, err
 	}
 	below, err := snapshotsIn(ctx, c, dir, p)

@@ -22,6 +22,9 @@ func statCommand(o *options) *cobra.Command {
 				if i.Ino = a.Ino(); a.Anchor != 0 {
 					i.Anchor = a.Anchor.String()
 				}
+				if a.Volume != 0 {
+					i.Volume = a.Volume.String()
+				}
 				if a.ID.IsDir() {
 					i.Usage = &usageLine{a.Usage.Bytes, a.Usage.Files, a.Usage.Directories}
 					if i.Quotas, err = quotasOf(ctx, c, p, a.ID); err != nil {
@@ -52,6 +55,9 @@ func printStat(o *options, i item, a client.Attr) error {
 	}
 	if i.Owner != "" {
 		fmt.Fprintf(w, "parent\t%s\n", i.Owner)
+	}
+	if i.Volume != "" {
+		fmt.Fprintf(w, "volume\t%s\n", i.Volume)
 	}
 	if i.Symlink != "" {
 		fmt.Fprintf(w, "target\t%s\n", printed(i.Symlink))

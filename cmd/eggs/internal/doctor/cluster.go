@@ -26,6 +26,10 @@ const (
 
 // checkCluster checks the nodes' status reports.
 func (cfg Config) checkCluster(ctx context.Context, c *client.Client) (all findings) {
+	if c.Root() != eggs.Root {
+		all.add(OK, "", "the key is confined to a volume, so the state of the cluster is not checked")
+		return all
+	}
 	st, err := c.ClusterStatus(ctx)
 	if err != nil {
 		all.add(Fail, "the log of the node that answers says what it waits for",

@@ -25,7 +25,7 @@ type library struct {
 var dirOptions = client.CreateOptions{Mode: 0o755}
 
 func (l *library) prepare(ctx context.Context) error {
-	top, err := l.c.Mkdir(ctx, eggs.Root, l.name, dirOptions)
+	top, err := l.c.Mkdir(ctx, l.c.Root(), l.name, dirOptions)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (l *library) prepare(ctx context.Context) error {
 
 // find looks up what an earlier run made.
 func (l *library) find(ctx context.Context) error {
-	top, err := l.c.Lookup(ctx, eggs.Root, l.name)
+	top, err := l.c.Lookup(ctx, l.c.Root(), l.name)
 	if err != nil {
 		return err
 	}
@@ -164,7 +164,7 @@ func (l *library) close(keep bool) error {
 	}
 	err := l.c.RemoveAll(context.Background(), l.top)
 	if err == nil {
-		err = l.c.Rmdir(context.Background(), eggs.Root, l.name)
+		err = l.c.Rmdir(context.Background(), l.c.Root(), l.name)
 	}
 	return errors.Join(err, l.c.Close())
 }

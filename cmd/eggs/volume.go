@@ -1,0 +1,199 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"eggsfs"
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/eggs"
+)
+
+func volumeCommand(o *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "volume", Short: "create, list and remove volumes", Args: args(cobra.NoArgs),
+		Long: `A volume is a directory tree with its own policies and limits. A key made with
+'eggs key make --volume' reaches only that tree, and sees it as /. Files and directories
+cannot be moved or hard-linked between volumes. These commands need the cluster key.
+
+` + exitCodes,
+	}
+	cmd.AddCommand(volumeMakeCommand(o), volumeListCommand(o), volumeRemoveCommand(o))
+	return cmd
+}
+
+func volumeMakeCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use: "make PATH [TAG=VALUE…]", Short: "create a volume", Args: args(cobra.MinimumNArgs(1)),
+		Long: `make creates the directory PATH as the root of a new volume. PATH must not exist, and must
+not be inside another volume. The tags are those of 'eggs policy set'. For the other tags the
+volume gets the values that apply in its parent now; it does not follow later changes there.
+
+Set stored=SIZE if you don't trust the volume's users: unlike a quota, it also counts
+deleted and unfinished files.
+
+` + exitCodes,
+		Example: "  eggs volume make /tenants/ann quota=1TiB files=1000000 stored=2TiB",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			policies, _, limit, err := parsePolicies(a[1:]) // TAG=inherit is what a missing tag means
+			if err != nil {
+				return usageError{err}
+			}
+			policies.Quota = limit.over(nil)
+			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+				if err := o.checkSpans(c, policies.Span); err != nil {
+					return err
+				}
+				dir, name, err := entryAt(ctx, c, a[0])
+				if err != nil {
+					return err
+				}
+				root, err := c.MakeVolume(ctx, dir, name, client.CreateOptions{Mode: 0o755}, policies)
+				if err != nil {
+					return errorAt(a[0], err)
+				}
+				if o.json() {
+					return printJSON(volumeRowOf(client.VolumeInfo{
+						ID: root.ID, Path: a[0], MaxStored: int64(policies.Stored.GetMaxBytes()),
+						MaxBytes: int64(policies.Quota.GetMaxBytes()), MaxFiles: int64(policies.Quota.GetMaxFiles()),
+					}, nil))
+				}
+				o.say("volume %s is created; 'eggs key make --role client --volume %[1]s NAME' makes a key for it",
+					quoted(a[0]))
+				return nil
+			})(cmd, a)
+		},
+	}
+}
+
+// entryAt returns the directory that the last name of a path is in, and that name.
+func entryAt(ctx context.Context, c *client.Client, p string) (eggs.InodeID, string, error) {
+	fsys := eggsfs.New(c).WithContext(ctx)
+	name, err := fspath.EntryName(fsys, p)
+	if err != nil {
+		return 0, "", err
+	}
+	parent := path.Dir("/" + name)
+	dir, err := fspath.Attr(fsys, parent)
+	if err == nil && !dir.ID.IsDir() {
+		err = errorAt(parent, eggs.NotDir)
+	}
+	return dir.ID, path.Base(name), err
+}
+
+// volumeAt returns the volume whose root has a path. It does not follow a symlink at the end.
+func volumeAt(ctx context.Context, c *client.Client, p string) (eggs.InodeID, error) {
+	p, a, err := walkTo(ctx, c, p)
+	switch {
+	case errors.Is(err, eggs.NotExist):
+		return 0, withAdvice(err, "there is no such volume; 'eggs volume make' creates one")
+	case err == nil && !a.IsVolume():
+		return 0, withAdvice(errorAt(p, eggs.Invalid), "it is not the root of a volume; see 'eggs volume list'")
+	}
+	return a.ID, err
+}
+
+// volumeRow is a line of `eggs volume list`.
+type volumeRow struct {
+	pathField
+	ID        string    `json:"id"`
+	MaxBytes  int64     `json:"max_bytes,omitempty"`
+	MaxFiles  int64     `json:"max_files,omitempty"`
+	MaxStored int64     `json:"max_stored_bytes,omitempty"`
+	Used      usageLine `json:"used"`
+	Stored    int64     `json:"stored_bytes"`
+	Keys      []string  `json:"keys"` // the names of those that are not revoked
+}
+
+func volumeRowOf(v client.VolumeInfo, keys []string) volumeRow {
+	return volumeRow{
+		pathField: fieldOf(v.Path), ID: v.ID.String(), MaxBytes: v.MaxBytes, MaxFiles: v.MaxFiles,
+		MaxStored: v.MaxStored, Used: usageLine{v.Usage.Bytes, v.Usage.Files, v.Usage.Directories}, Stored: v.Stored,
+		Keys: append([]string{}, keys...),
+	}
+}
+
+func volumeListCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "list volumes with their usage, limits and keys", Args: args(cobra.NoArgs),
+		Long: `list shows what each volume uses, followed by the limit if it has one. FILES includes symlinks
+and directories. STORED also counts deleted and unfinished files, and is updated every 10 s.
+
+` + exitCodes,
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+			volumes, err := c.Volumes(ctx)
+			if err != nil {
+				return err
+			}
+			keys, err := c.Keys(ctx)
+			if err != nil {
+				return err
+			}
+			names := map[eggs.InodeID][]string{}
+			for _, k := range sortKeys(keys) {
+				if k.Revoked == 0 {
+					names[k.Volume] = append(names[k.Volume], k.Name)
+				}
+			}
+			rows := []volumeRow{}
+			for _, v := range volumes {
+				rows = append(rows, volumeRowOf(v, names[v.ID]))
+			}
+			if o.json() {
+				return printJSON(rows)
+			}
+			return printVolumes(stdout, rows)
+		}),
+	}
+}
+
+func printVolumes(out io.Writer, rows []volumeRow) error {
+	size := func(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
+	of := func(format func(int64) string, used, limit int64) string {
+		if limit == 0 {
+			return format(used)
+		}
+		return format(used) + " of " + format(limit)
+	}
+	w := newTable(out, "USED\tFILES\tSTORED\tKEYS\tPATH")
+	for _, r := range rows {
+		keys := "-"
+		if len(r.Keys) > 0 {
+			keys = strings.Join(r.Keys, ",")
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", of(size, r.Used.Bytes, r.MaxBytes),
+			of(humanize.Comma, r.Used.Files+r.Used.Directories, r.MaxFiles), of(size, r.Stored, r.MaxStored),
+			keys, printed(r.Path))
+	}
+	return w.Flush()
+}
+
+func volumeRemoveCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use: "remove PATH", Short: "remove an empty volume", Args: args(cobra.ExactArgs(1)),
+		Long: `remove removes a volume that is empty, and whose keys are all revoked. A removed volume
+cannot be undeleted.
+
+` + exitCodes,
+		Example: "  eggs key revoke ann\n  eggs volume remove /tenants/ann",
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			dir, name, err := entryAt(ctx, c, a[0])
+			if err != nil {
+				return err
+			}
+			if err := c.RemoveVolume(ctx, dir, name); err != nil {
+				return errorAt(a[0], err)
+			}
+			o.say("volume %s is removed", quoted(a[0]))
+			return nil
+		}),
+	}
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
+)
+
+// TestVolumeCommands follows a volume from its creation to its removal, with the cluster key and with its own.
+func TestVolumeCommands(t *testing.T) {
+	s, key := newCommandScript(t), filepath.Join(t.TempDir(), "ann.key")
+	makeKey := "key make --role client -o " + key + " ann --volume"
+	s.run(exitOK, "volume list -o json", "[]")
+	s.run(exitNotFound, "volume make /t/ann", "/t: does not exist")
+	s.run(exitOK, "mkdir /t")
+	s.run(exitUsage, "volume make /t/ann stored=0", `stored: "0" is no limit`)
+	s.run(exitOK, "volume make /t/ann quota=1MiB files=100 stored=2MiB snapshot=1h")
+	s.run(exitOK, "volume make /t/bob -o json", `"path": "/t/bob"`)
+	s.run(exitFailure, "volume make /t/ann", "/t/ann: exists already")
+	s.run(exitFailure, "volume make /t/ann/x", "/t/ann/x: invalid: a volume cannot be inside another volume")
+	s.run(exitNotFound, makeKey+" /t/no", "/t/no: does not exist: there is no such volume")
+	s.run(exitFailure, makeKey+" /t", "/t: invalid: it is not the root of a volume")
+	s.run(exitUsage, makeKey+"=", "an empty path")
+	s.run(exitOK, makeKey+" /t/ann")
+	s.run(exitOK, "key list", "valid /t/ann")
+	s.run(exitOK, "policy set /t/ann stored=3MiB")
+	s.run(exitOK, "volume list", "0 B of 1.0 MiB 0 of 100 0 B of 3.0 MiB ann /t/ann 0 B 0 0 B - /t/bob")
+	s.run(exitFailure, "policy set /t stored=1MiB", "/t: invalid: only the root of a volume")
+	s.run(exitFailure, "policy set /t/ann snapshot=inherit", "/t/ann: invalid: the root of a volume must have")
+
+	ann := s
+	ann.flags = []string{s.flags[0], s.flags[1], "--key-file", key}
+	local := filepath.Join(t.TempDir(), "f")
+	require.NoError(t, os.WriteFile(local, []byte("text"), 0o600))
+	for _, line := range []string{
+		"mkdir /d", "put " + local + " /d", "cp -r /d /e", "ln /d/f /g", "chmod -R 700 /e", "rm -r /e", "undelete /e",
+		"rm -r /e", "snapshots /", "du /", "find /", "explain -r /", "locks", "policy set /d snapshot=0",
+	} {
+		ann.run(exitOK, line)
+	}
+	ann.run(exitOK, "cat /../g", "text")
+	ann.run(exitOK, "df", "quota of /")
+	ann.run(exitOK, "policy get /d", "of 100 files used, 0 B of 3.0 MiB stored below /")
+	ann.run(exitPermission, "policy set / snapshot=0", "cannot change the policies of its volume's root")
+	ann.run(exitPermission, "policy set / stored=none")
+	for _, line := range []string{"status", "gc", "transient-files", "node list", "volume list", "key list"} {
+		ann.run(exitPermission, line, "concerns the whole cluster, and this key is confined to a volume")
+	}
+
+	s.run(exitFailure, "mv /t/ann/g /t/bob", wire.BetweenVolumes)
+	s.run(exitFailure, "ln /t/ann/g /t/bob", "a hard link cannot be in another volume")
+	s.run(exitOK, "cp /t/ann/g /t/bob")
+	s.run(exitPermission, "rm -r /t/bob", "use 'eggs volume remove'")
+	s.run(exitFailure, "volume remove /t/ann", "the key ann is confined to the volume: revoke it first")
+	s.run(exitOK, "key revoke ann")
+	s.run(exitFailure, "volume remove /t/ann", "/t/ann: directory not empty")
+	s.run(exitOK, "rm -r /t/ann/d /t/ann/g")
+	s.run(exitOK, "volume remove /t/ann")
+	s.run(exitOK, "key list -o json", `"volume_id"`)
+}
+
+// TestEachFileFollowsNoSymlink: a directory is replaced by a symlink during the walk. eachFile resolved each path
+// again, and so visited the files that the symlink led to.
+func TestEachFileFollowsNoSymlink(t *testing.T) {
+	s, ctx := newCommandScript(t), t.Context()
+	dirs := map[string]eggs.InodeID{}
+	for _, dir := range []string{"top", "secret"} {
+		dirs[dir] = memcluster.Mkdir(t, s.c, eggs.Root, dir)
+		memcluster.Put(t, s.c, dirs[dir], "a", len(dir))
+		memcluster.Put(t, s.c, dirs[dir], "b", len(dir))
+	}
+	var sizes []int64
+	require.NoError(t, eachFile(ctx, s.c, "/top", s.attr("/top"), func(_ string, a client.Attr) error {
+		if sizes = append(sizes, a.Size); len(sizes) == 1 {
+			s.run(exitOK, "mv /top /moved")
+			s.run(exitOK, "ln -s /secret /top")
+		}
+		return nil
+	}))
+	if len(sizes) != 2 || sizes[1] != int64(len("top")) {
+		t.Errorf("visited files of the sizes %v", sizes)
+	}
+}
+
+// TestOldMountsWarning: the warning names the mounts that know no volumes and the clients that may be such, only.
+func TestOldMountsWarning(t *testing.T) {
+	harmless := []client.ConnectedClient{
+		{Program: "eggsfuse", MountPoint: "/new", Protocol: wire.VolumesVersion},
+		{Program: "eggss3", Protocol: wire.LinksVersion},
+	}
+	if text := oldMountsWarning(harmless); text != "" {
+		t.Errorf("without old mounts: %s", text)
+	}
+	text := oldMountsWarning(append(harmless,
+		client.ConnectedClient{Program: "eggsfuse", MountPoint: "/old", Host: "h", Protocol: wire.LinksVersion},
+		client.ConnectedClient{Address: "10.0.0.9", Protocol: 3}))
+	if strings.Count(text, "\n") != 3 || !strings.Contains(text, "/old on h") || !strings.Contains(text, "10.0.0.9") {
+		t.Errorf("with two old clients: %s", text)
+	}
+}
