@@ -32,8 +32,15 @@ func newChangeable(t *testing.T, change ...func(*Config)) *testMount {
 // allowChanges sets the policy through each client, so that none has the old one in its cache.
 func (r *testMount) allowChanges(allow bool) {
 	r.Helper()
+	p := &wire.Policies{Files: &wire.FilesPolicy{Changeable: allow}}
+	if r.volume != 0 {
+		r.ok(r.api.SetPolicy(r.Context(), r.root, p, 0))
+	}
 	for _, c := range r.clients {
-		r.ok(c.SetPolicy(r.Context(), r.root, &wire.Policies{Files: &wire.FilesPolicy{Changeable: allow}}, 0))
+		// A confined key may not set it on the volume's root. The attempt still clears the cache.
+		if err := c.SetPolicy(r.Context(), r.root, p, 0); r.volume == 0 || eggs.KindOf(err) != eggs.Permission {
+			r.ok(err)
+		}
 	}
 }
 

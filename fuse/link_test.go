@@ -238,7 +238,7 @@ func TestLinksShareLocks(t *testing.T) {
 // TestLinkKeepsPolicies: a linked file stays changeable or write-once, whichever name it is opened by.
 func TestLinkKeepsPolicies(t *testing.T) {
 	r := newClusterMount(t, false, false)
-	far, err := r.api.Walk(t.Context(), "/far")
+	far, err := r.api.Walk(t.Context(), r.clusterPath("far"))
 	r.ok(err)
 	r.ok(r.api.SetPolicy(t.Context(), far.ID, &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}, 0))
 	r.sh(`echo 1 > far/log; ln far/log log; echo 2 >> log; test "$(cat "$O/far/log" | xargs)" = '1 2'
@@ -248,7 +248,7 @@ func TestLinkKeepsPolicies(t *testing.T) {
 // TestLinkUsage: each name counts, and a write is checked against the quota of the name through which it comes.
 func TestLinkUsage(t *testing.T) {
 	r := newClusterMount(t, true, false)
-	far, err := r.api.Walk(t.Context(), "/far")
+	far, err := r.api.Walk(t.Context(), r.clusterPath("far"))
 	r.ok(err)
 	r.ok(r.api.SetPolicy(t.Context(), far.ID, &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: 1000}}, 0))
 	r.sh(`head -c 400 /dev/zero > a; ln a far/b; head -c 300 /dev/zero >> far/b`)

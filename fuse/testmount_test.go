@@ -140,6 +140,14 @@ func (r *testMount) confine() {
 	r.root = r.volume
 }
 
+// clusterPath returns the path by which r.api finds a name in the mounted directory.
+func (r *testMount) clusterPath(name string) string {
+	r.Helper()
+	dir, err := r.api.PathOf(r.Context(), r.root)
+	r.ok(err)
+	return dir + "/" + name
+}
+
 // newFixture returns a testMount without a cluster.
 func newFixture(t *testing.T) *testMount {
 	t.Helper()
