@@ -19,6 +19,19 @@ func options(mode fs.FileMode) client.CreateOptions {
 	return client.CreateOptions{Mode: bitsOf(mode), UID: uint32(os.Getuid()), GID: uint32(os.Getgid())}
 }
 
+// fileOptions is options for a file whose caller names no permissions.
+func fileOptions() client.CreateOptions {
+	o := options(0o666)
+	o.Umask = 0o022
+	return o
+}
+
+// keepAccess gives a replacement the mode and owner of the old file. Its ACL follows with the extended attributes.
+func keepAccess(o *client.CreateOptions, old *client.Attr) {
+	o.Mode, o.UID, o.GID = old.Mode&^(syscall.S_ISUID|syscall.S_ISGID), old.UID, old.GID
+	o.Umask, o.NoInherit = 0, true
+}
+
 // Mkdir makes a directory. Its permissions are perm, whatever the umask is.
 func (f *FS) Mkdir(name string, perm fs.FileMode) error {
 	return f.fail("mkdir", name, f.mkdir(name, perm))

@@ -1,8 +1,6 @@
 package eggsfs
 
 import (
-	"syscall"
-
 	"eggsfs/client"
 	"eggsfs/eggs"
 )
@@ -34,7 +32,7 @@ func (f *FS) copy(oldname, newname string) error {
 	}
 	o := options(modeOf(source.Mode).Perm())
 	if o.Unregistered = true; old != nil {
-		o.Mode, o.UID, o.GID = old.Mode&^(syscall.S_ISUID|syscall.S_ISGID), old.UID, old.GID
+		keepAccess(&o, old)
 	}
 	w, err := c.CreateCopy(f.ctx, &source, dir, last, o)
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"sync"
-	"syscall"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -37,9 +36,9 @@ type Writer struct {
 var _ io.WriteCloser = (*Writer)(nil)
 
 // Create begins a file. If there is one of that name, [Writer.Close] replaces its content, and the file keeps its
-// permissions and owner. A new file has the permissions 0644. Until Close or Abort its directory is not empty. Of a
-// file with hard links it replaces only this name.
-func (f *FS) Create(name string) (*Writer, error) { return f.create(name, options(0o644)) }
+// permissions and owner. A new file has the permissions 0644, or those of its directory's default ACL. Until Close or
+// Abort its directory is not empty. Of a file with hard links it replaces only this name.
+func (f *FS) Create(name string) (*Writer, error) { return f.create(name, fileOptions()) }
 
 // CreateExclusive is Create that fails with [fs.ErrExist] if the name is taken, also by a file that another caller has
 // begun with CreateExclusive. So of many callers one succeeds.
@@ -48,7 +47,7 @@ func (f *FS) CreateExclusive(name string) (*Writer, error) {
 	if err != nil {
 		return nil, f.fail("create", name, err)
 	}
-	o := options(0o644)
+	o := fileOptions()
 	o.Exclusive = true
 	return f.writer(name, dir, last, o)
 }
@@ -74,7 +73,7 @@ func (f *FS) create(name string, o client.CreateOptions) (*Writer, error) {
 		return nil, f.fail("create", name, err)
 	}
 	if old != nil {
-		o.Mode, o.UID, o.GID = old.Mode&^(syscall.S_ISUID|syscall.S_ISGID), old.UID, old.GID
+		keepAccess(&o, old)
 	}
 	w, err := f.writer(name, dir, last, o)
 	if err == nil && old != nil {

@@ -1,6 +1,24 @@
 package cdc
 
-import "eggsfs/wire"
+import (
+	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
+	"eggsfs/wire"
+)
+
+// validateMkdir also makes sure that the shard accepts the new inode's attributes: that step must not be refused.
+func validateMkdir(op *wire.Mkdir) *wire.Error {
+	const verb = "cdc.Mkdir"
+	for _, x := range op.GetXattrs() {
+		if !acl.IsName(x.GetName()) {
+			return refusal(verb, eggs.Invalid, op.Dir, op.Name, "a new directory can have only ACLs as attributes")
+		}
+		if _, err := acl.Parse(x.Value); err != nil {
+			return refusal(verb, eggs.KindOf(err), op.Dir, op.Name, x.Name+" is malformed or has too many entries")
+		}
+	}
+	return validateName(verb, op.GetDir(), op.GetName())
+}
 
 // mkdir creates the inode, and then the edge, which makes the directory exist. If the edge is refused, it removes the
 // inode. See "mkdir" in doc.go.
@@ -42,7 +60,7 @@ func (s *steps) createInode(id uint64, op *wire.Mkdir) (no *wire.Error, ok bool)
 func createDirectory(id uint64, op *wire.Mkdir) *wire.Verb {
 	return &wire.Verb{Verb: &wire.Verb_CreateDirectory{CreateDirectory: &wire.CreateDirectory{
 		Id: id, Owner: op.Dir, Mode: op.Mode, Uid: op.Uid, Gid: op.Gid, Delegate: op.Delegate,
-		Volume: volumeOfNew(id, op), Policies: op.NewVolume,
+		Volume: volumeOfNew(id, op), Policies: op.NewVolume, Xattrs: op.Xattrs,
 	}}}
 }
 

@@ -17,7 +17,7 @@ func validate(r *wire.CdcRequest) *wire.Error {
 	case *wire.CdcRequest_OpenSession:
 		return nil
 	case *wire.CdcRequest_Mkdir:
-		return validateName("cdc.Mkdir", op.Mkdir.GetDir(), op.Mkdir.GetName())
+		return validateMkdir(op.Mkdir)
 	case *wire.CdcRequest_Rmdir:
 		return validateRmdir(op.Rmdir)
 	case *wire.CdcRequest_RenameFile:

@@ -190,10 +190,10 @@ func (m *Machine) anyUnfinished(matches func(*wire.CdcRequest) bool) bool {
 	return false
 }
 
-// checkVolumesVersion is checkRegistrationVersion for the fields of volumes.
+// checkVolumesVersion is checkRegistrationVersion for volumes and ACLs.
 func checkVolumesVersion(r *wire.CdcRequest, version uint32) error {
 	uses := r.Confinement != nil || r.GetMkdir().GetNewVolume() != nil || r.GetRmdir().GetVolume() ||
-		r.GetPutKey().GetKey().GetVolume() != 0
+		r.GetPutKey().GetKey().GetVolume() != 0 || len(r.GetMkdir().GetXattrs()) > 0
 	if !uses || version >= wire.VolumesVersion {
 		return nil
 	}

@@ -36,7 +36,7 @@ type Config struct {
 // Attr holds the attributes of an inode. For a directory, Size is 0 and Owner is the parent.
 type Attr struct {
 	ID        eggs.InodeID
-	Mode      uint32 // permission bits, 07777
+	Mode      uint32 // permission bits, 07777; with an AccessACL the group bits are its mask
 	UID, GID  uint32
 	Size      int64
 	Mtime     eggs.Time
@@ -104,6 +104,10 @@ type CreateOptions struct {
 	Mode, UID, GID uint32
 	Mtime          eggs.Time
 	Exclusive      bool // O_EXCL, decided now, cluster-wide: Kind Exist
+	// A new file or directory inherits the DefaultACL of its directory, limited by Mode. Without one, it gets Mode less
+	// the bits of Umask. NoInherit ignores that ACL, for a version or an exact copy of a file.
+	Umask     uint32
+	NoInherit bool
 	// IfAbsent makes Close fail with Kind Exist if the name is taken or reserved. Unlike Exclusive it reserves nothing,
 	// so the first writer to finish wins.
 	IfAbsent  bool
@@ -220,7 +224,8 @@ type Writer interface {
 	ReadAt(p []byte, off int64) (int, error)
 	// SetAttr changes what the file will have at Close.
 	SetAttr(s SetAttr)
-	// SetXattrs replaces all extended attributes that the file will have at Close.
+	// SetXattrs replaces all extended attributes that the file will have at Close. An inherited ACL stays unless x has
+	// the key AccessACL, whose value may be empty. Close fails if that is malformed.
 	SetXattrs(x map[string][]byte)
 	// Attr is what the file would be if closed now; after Close, what it was then.
 	Attr() Attr

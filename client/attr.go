@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
@@ -30,7 +31,8 @@ func attrOf(a *wire.Attr) Attr {
 		return Attr{}
 	}
 	return Attr{
-		ID: eggs.InodeID(a.Id), Mode: a.Mode, UID: a.Uid, GID: a.Gid, Size: int64(a.Size),
+		ID: eggs.InodeID(a.Id), Mode: acl.Of(a.Xattrs, acl.StoredAccess).Mode(a.Mode),
+		UID: a.Uid, GID: a.Gid, Size: int64(a.Size),
 		Mtime: eggs.Time(a.Mtime), Atime: eggs.Time(a.Atime), Ctime: eggs.Time(a.Ctime),
 		Owner: eggs.InodeID(a.Owner), Symlink: string(a.Symlink), Xattrs: visibleXattrs(a.Xattrs),
 		Holes: fileattr.HolesOf[Hole](a), First: fileattr.FirstOf(a), Lineage: lineageOf(a),
@@ -53,6 +55,9 @@ func (s SetAttr) apply(a *Attr, now eggs.Time) {
 		if v != nil {
 			*to = *v
 		}
+	}
+	if l := acl.Of(a.Xattrs, acl.Access); l != nil && s.Mode != nil {
+		a.Xattrs = acl.With(a.Xattrs, acl.Access, l.Chmod(a.Mode))
 	}
 	for to, v := range map[*eggs.Time]*eggs.Time{&a.Mtime: s.Mtime, &a.Atime: s.Atime} {
 		if v != nil {
@@ -139,8 +144,11 @@ func (c *Client) SetAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (a Att
 }
 
 // SetXattr sets one extended attribute. With create it fails with Kind Exist if the attribute exists, and with replace
-// with Kind NotExist if it does not.
+// with Kind NotExist if it does not. For ACLs see AccessACL.
 func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool) error {
+	if acl.IsName(name) {
+		return fail("SetXattr", id, name, c.setACL(ctx, id, name, value))
+	}
 	return fail("SetXattr", id, name, c.onVersion(ctx, id, func(id eggs.InodeID) error {
 		return c.setXattr(ctx, id, name, value, create, replace)
 	}))
@@ -164,6 +172,13 @@ func (c *Client) setXattr(ctx context.Context, id eggs.InodeID, name string, val
 
 // RemoveXattr removes one extended attribute. Kind NotExist.
 func (c *Client) RemoveXattr(ctx context.Context, id eggs.InodeID, name string) error {
+	if acl.IsName(name) {
+		err := c.setACL(ctx, id, name, nil)
+		if eggs.KindOf(err) == eggs.Version { // nothing has an ACL then
+			_, err = c.meta.stat(ctx, id)
+		}
+		return fail("RemoveXattr", id, name, err)
+	}
 	return fail("RemoveXattr", id, name, c.onVersion(ctx, id, func(id eggs.InodeID) error {
 		return c.apply(ctx, id, removeXattrVerb(id, name))
 	}))

@@ -195,7 +195,10 @@ func New(o Options) (*Client, error) {
 		c.root = cmp.Or(o.Key.Holder().Volume, eggs.Root)
 	}
 	c.files.writers = map[*writer]struct{}{}
-	c.policy = policyCache{newLRU[eggs.InodeID, ownTags](maxPolicies), newLRU[eggs.InodeID, effective](maxPolicies)}
+	c.policy = policyCache{
+		newLRU[eggs.InodeID, ownTags](maxPolicies), newLRU[eggs.InodeID, effective](maxPolicies),
+		&defaultACLs{byDir: newLRU[eggs.InodeID, seenACL](maxPolicies)},
+	}
 	c.quotas = c.newQuotaCaches()
 	c.rpc = rpc.New(rpc.Config{
 		Router: o.Router, Invalidate: func() { invalidate(o.Router) }, Cluster: o.Cluster, Dial: o.Dial,

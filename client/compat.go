@@ -38,15 +38,22 @@ func (c *Client) checkLinksVersion(ctx context.Context) error {
 	return err
 }
 
+// CheckACLs fails with Kind Version while a node is too old for ACLs.
+func (c *Client) CheckACLs(ctx context.Context) error { return c.checkVolumesProtocol(ctx, "ACLs") }
+
 // CheckVolumes fails with Kind Version while a node is too old for volumes.
 func (c *Client) CheckVolumes(ctx context.Context) error {
+	return c.checkVolumesProtocol(ctx, "volumes")
+}
+
+func (c *Client) checkVolumesProtocol(ctx context.Context, feature string) error {
 	if c.protocol() >= wire.VolumesVersion {
 		return nil
 	}
 	facts, err := c.facts(ctx)
 	if v := facts.GetProtocol(); err == nil && v < wire.VolumesVersion {
 		err = eggs.E("", eggs.Version, fmt.Sprintf(
-			"the cluster uses protocol %d, and volumes need %d: upgrade all nodes first", v, wire.VolumesVersion))
+			"the cluster uses protocol %d, and %s need %d: upgrade all nodes first", v, feature, wire.VolumesVersion))
 	}
 	return err
 }

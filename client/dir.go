@@ -34,6 +34,7 @@ func (c *Client) lookupAt(ctx context.Context, dir eggs.InodeID, name string, at
 	if w.GetTarget() == 0 {
 		return Entry{}, eggs.NotExist
 	}
+	c.policy.acls.note(w.Attr)
 	return entryOf(w), nil
 }
 
@@ -165,16 +166,21 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	if err != nil {
 		return Attr{}, fail("Mkdir", dir, name, err)
 	}
+	p, err := c.inherited(ctx, dir, o, true)
+	if err != nil {
+		return Attr{}, failIn("Mkdir", dir, name, err)
+	}
 	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
-		Dir: uint64(dir), Name: name, Mode: o.Mode, Uid: o.UID, Gid: o.GID,
+		Dir: uint64(dir), Name: name, Mode: p.Mode, Uid: o.UID, Gid: o.GID, Xattrs: p.namedValues(),
 	}}})
 	if err != nil {
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
 	t := eggs.Time(reply.Time)
 	c.policy.addNew(eggs.InodeID(reply.Id), dir, volume)
+	c.policy.acls.add(eggs.InodeID(reply.Id), p.ACLs[DefaultACL], t)
 	a := Attr{
-		ID: eggs.InodeID(reply.Id), Mode: o.Mode, UID: o.UID, GID: o.GID,
+		ID: eggs.InodeID(reply.Id), Mode: p.Mode, UID: o.UID, GID: o.GID, Xattrs: p.ACLs,
 		Mtime: t, Atime: t, Ctime: t, Owner: dir, Links: 2, VolumeAttr: VolumeAttr{Volume: volume},
 	}
 	if o.Mtime != 0 {
@@ -199,7 +205,8 @@ func (c *Client) rmdirExpecting(ctx context.Context, dir eggs.InodeID, name stri
 	return failIn("Rmdir", dir, name, err)
 }
 
-// RmdirPlain is Rmdir, but fails with Kind Conflict if the directory has extended attributes, policies or a quota.
+// RmdirPlain is Rmdir, but fails with Kind Conflict if the directory has policies, a quota, or extended attributes
+// other than ACLs.
 func (c *Client) RmdirPlain(ctx context.Context, dir eggs.InodeID, name string) error {
 	return failIn("Rmdir", dir, name, c.rmdir(ctx, &wire.Rmdir{
 		Dir: uint64(dir), Name: name, Target: uint64(c.meta.cachedDir(dir, name)), Plain: true,

@@ -33,6 +33,9 @@ func (d *direct) statShard(ctx context.Context, shard eggs.ShardID, ids []uint64
 	ans, err := d.c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(shard), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: ids}},
 	})
+	for _, a := range ans.GetStat().GetAttrs() {
+		d.c.policy.acls.note(a)
+	}
 	return ans.GetStat().GetAttrs(), err
 }
 

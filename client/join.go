@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -58,6 +59,10 @@ func (c *Client) join(ctx context.Context, dir eggs.InodeID, name string, parts 
 	if err := eggs.CheckName(name); err != nil {
 		return Attr{}, err
 	}
+	permissions, err := c.inherited(ctx, dir, o.CreateOptions, false)
+	if err != nil {
+		return Attr{}, err
+	}
 	last := int64(-1)
 	for stuck := 0; ; {
 		if a, done, err := c.joined(ctx, dir, name, parts); done || err != nil {
@@ -65,7 +70,7 @@ func (c *Client) join(ctx context.Context, dir eggs.InodeID, name string, parts 
 		}
 		j, err := c.beginJoin(ctx, dir, name, parts)
 		if err == nil {
-			err = j.run(ctx, o)
+			err = j.run(ctx, o, permissions)
 		}
 		switch eggs.KindOf(err) {
 		case eggs.NotExist, eggs.Conflict, eggs.Exist, eggs.ReadOnly: // another client may be joining them too
@@ -181,7 +186,7 @@ func (j *joinTarget) next() []Part {
 }
 
 // run joins the parts and links the file with the last of them, in one request if that is enough.
-func (j *joinTarget) run(ctx context.Context, o JoinOptions) error {
+func (j *joinTarget) run(ctx context.Context, o JoinOptions, permissions Permissions) error {
 	at := int64(0)
 	for at < j.size && len(j.parts) > 0 {
 		// The sizes alone may agree with those of other parts. A part that the file has is gone from the directory.
@@ -208,7 +213,7 @@ func (j *joinTarget) run(ctx context.Context, o JoinOptions) error {
 		}
 		j.parts = j.parts[len(some):]
 		if len(j.parts) == 0 {
-			verbs = append(verbs, j.linkVerbs(o)...)
+			verbs = append(verbs, j.linkVerbs(o, permissions)...)
 		} else if !j.recorded {
 			verbs = append(verbs, j.recordVerb())
 		}
@@ -230,17 +235,18 @@ func (j *joinTarget) recordVerb() *wire.Verb {
 }
 
 // linkVerbs give the file its attributes and its name.
-func (j *joinTarget) linkVerbs(o JoinOptions) []*wire.Verb {
+func (j *joinTarget) linkVerbs(o JoinOptions, p Permissions) []*wire.Verb {
 	set := &wire.SetAttr{
-		Id: uint64(j.id), Cookie: j.cookie, Set: setMode | setUID | setGID, Mode: o.Mode, Uid: o.UID, Gid: o.GID,
+		Id: uint64(j.id), Cookie: j.cookie, Set: setMode | setUID | setGID, Mode: p.Mode, Uid: o.UID, Gid: o.GID,
 	}
 	if o.Mtime != 0 {
 		set.Set, set.Mtime = set.Set|setMtime, int64(o.Mtime)
 	}
-	verbs := []*wire.Verb{setAttrVerb(set)}
+	xattrs := maps.Collect(maps.All(p.ACLs))
 	if o.Xattrs != nil {
-		verbs = append(verbs, xattrVerbs(uint64(j.id), j.cookie, o.Xattrs(j.id))...)
+		maps.Copy(xattrs, o.Xattrs(j.id))
 	}
+	verbs := append([]*wire.Verb{setAttrVerb(set)}, xattrVerbs(uint64(j.id), j.cookie, xattrs)...)
 	if j.recorded {
 		verbs = append(verbs, removeXattrVerb(j.dir, joinXattr))
 	}

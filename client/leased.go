@@ -119,6 +119,12 @@ func (l *leased) cachedEntry(dir eggs.InodeID, name string) (Entry, bool) {
 	return entryFrom(e), true
 }
 
+// cachedAttr returns the attributes of an inode if a valid lease covers them.
+func (l *leased) cachedAttr(id eggs.InodeID) (Attr, bool) {
+	a, state, _ := l.holder.Load().cache.Attr(uint64(id))
+	return a, state == lease.Hit
+}
+
 // stat leases a directory to get its attributes. A file's attributes are cached only if its directory is leased.
 func (l *leased) stat(ctx context.Context, id eggs.InodeID) (a Attr, err error) {
 	h := l.holder.Load()

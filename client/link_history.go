@@ -108,7 +108,7 @@ func (c *Client) restoreCopy(ctx context.Context, dir eggs.InodeID, a *Attr, as 
 	}
 	w, err := c.CreateCopy(ctx, a, dir, as, CreateOptions{
 		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Special: a.Special,
-		IfAbsent: !replace, Unregistered: true,
+		IfAbsent: !replace, Unregistered: true, NoInherit: true,
 	})
 	if err != nil {
 		return err

@@ -34,6 +34,7 @@ const (
 type policyCache struct {
 	own       *lru.Cache[eggs.InodeID, ownTags]
 	effective *lru.Cache[eggs.InodeID, effective]
+	acls      *defaultACLs
 }
 
 type ownTags struct {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/wire"
 )
 
@@ -16,13 +17,15 @@ type pendingAttrs struct {
 	mtimeSent, atimeSent bool              // Construct carried an explicit time
 	changed              uint32            // which of setMode, setUID and setGID have changed since Construct
 	sent                 map[string][]byte // the extended attributes that the shard has: see requestLink
+	inherited            acl.ACL           // the access ACL with which it was created
+	aclErr               error             // why the ACL that it was given is refused
 }
 
-func newPendingAttrs(o CreateOptions) pendingAttrs {
+func newPendingAttrs(o CreateOptions, p Permissions) pendingAttrs {
 	now := eggs.TimeOf(time.Now())
-	return pendingAttrs{mtimeSet: o.Mtime != 0, Attr: Attr{
-		Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: cmp.Or(o.Mtime, now), Atime: now, Ctime: now, Transient: true,
-		Special: o.Special, HardLink: o.HardLink,
+	return pendingAttrs{mtimeSet: o.Mtime != 0, inherited: acl.Of(p.ACLs, acl.Access), Attr: Attr{
+		Mode: p.Mode, UID: o.UID, GID: o.GID, Mtime: cmp.Or(o.Mtime, now), Atime: now, Ctime: now, Transient: true,
+		Special: o.Special, HardLink: o.HardLink, Xattrs: p.ACLs,
 	}}
 }
 
@@ -55,9 +58,12 @@ func (a *pendingAttrs) linked(t eggs.Time) {
 	}
 }
 
-// construct returns the Construct verb with the current attributes, and marks them as sent.
+// construct returns the Construct verb with the current attributes, and marks them as sent. The ACL follows with the
+// link.
 func (a *pendingAttrs) construct(dir eggs.InodeID, name string) *wire.Verb {
-	v := &wire.Construct{Id: uint64(a.ID), Mode: a.Mode, Uid: a.UID, Gid: a.GID, Dir: uint64(dir), Name: name}
+	v := &wire.Construct{
+		Id: uint64(a.ID), Mode: a.ModeWithoutACL(), Uid: a.UID, Gid: a.GID, Dir: uint64(dir), Name: name,
+	}
 	if a.mtimeSet {
 		v.Mtime = int64(a.Mtime)
 	}

@@ -122,7 +122,7 @@ func (c *Client) finish(
 	r := c.reads.NewReader(u.ID, cookie, int64(ans.GetGetSpans().GetSize()))
 	defer r.Close()
 	w, err := c.create(ctx, dir, name, CreateOptions{
-		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Exclusive: !replace,
+		Mode: a.ModeWithoutACL(), UID: a.UID, GID: a.GID, Mtime: a.Mtime, Exclusive: !replace, NoInherit: true,
 	})
 	if err != nil {
 		return 0, err

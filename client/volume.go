@@ -97,8 +97,13 @@ func (c *Client) makeVolume(ctx context.Context, dir eggs.InodeID, name string, 
 	if err != nil {
 		return Attr{}, err
 	}
+	permissions, err := c.inherited(ctx, dir, o, true)
+	if err != nil {
+		return Attr{}, err
+	}
 	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
-		Dir: uint64(dir), Name: name, Mode: o.Mode, Uid: o.UID, Gid: o.GID, NewVolume: volumeTags(p, f),
+		Dir: uint64(dir), Name: name, Mode: permissions.Mode, Uid: o.UID, Gid: o.GID, NewVolume: volumeTags(p, f),
+		Xattrs: permissions.namedValues(),
 	}}})
 	if err != nil {
 		return Attr{}, err

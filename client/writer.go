@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -90,6 +89,10 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	if err != nil {
 		return nil, err
 	}
+	permissions, err := c.inherited(ctx, dir, o, false)
+	if err != nil {
+		return nil, err
+	}
 	w := &writer{keepOpen: o.KeepOpen, keptAlive: time.Now(), transientFile: transientFile{c: c, fileState: fileState{
 		dir: dir, shard: dir.Shard(), name: name, mustReplace: o.Replaces, ifAbsent: o.IfAbsent, freeSince: o.FreeSince,
 		version: versionOptions{o.ObjectLock, o.Origin},
@@ -106,7 +109,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 		return nil, err
 	}
 	w.initContent(f)
-	w.attrs = newPendingAttrs(o)
+	w.attrs = newPendingAttrs(o, permissions)
 	w.attrs.Volume = f.volume
 	w.shareClaim(o.Continues)
 	if err := w.renew(ctx); err != nil {
@@ -199,7 +202,7 @@ func (w *writer) SetAttr(s SetAttr) {
 func (w *writer) SetXattrs(x map[string][]byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.attrs.Xattrs = maps.Clone(x)
+	w.attrs.setXattrs(x)
 }
 
 // Rename changes the name that Close will give.
@@ -224,7 +227,7 @@ func (w *writer) keepAlive() {
 			return nil // an empty request keeps the session
 		}
 		return []*wire.Verb{setAttrVerb(&wire.SetAttr{
-			Id: uint64(w.id), Cookie: w.cookie, Set: setMode, Mode: w.attrs.Mode,
+			Id: uint64(w.id), Cookie: w.cookie, Set: setMode, Mode: w.attrs.ModeWithoutACL(),
 		})}
 	})
 	if err != nil {

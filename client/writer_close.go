@@ -43,6 +43,9 @@ func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, err error)
 	if err := w.checkIdentityFits(); err != nil {
 		return 0, err
 	}
+	if err := w.checkACL(ctx); err != nil {
+		return 0, err
+	}
 	stop := context.AfterFunc(ctx, w.cancel) // cancels the uploads
 	defer stop()
 	if reserved := w.spans.reserved; reserved != nil {

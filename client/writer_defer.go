@@ -33,7 +33,9 @@ func (w *writer) LinkErr() error {
 func (w *writer) mayDeferLink() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
+	xattrs := w.storedXattrs()
+	onlyACL := len(xattrs) == 1 && xattrs[AccessACL] != nil // checkACL has accepted it
+	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(xattrs) > 0 && !onlyACL || w.conditional()
 	mayBeRejected = mayBeRejected || w.version != (versionOptions{}) || w.isForeign() || w.content.queue.Len() > 0
 	mayBeRejected = mayBeRejected || w.dir.IsAnchor()
 	mayBeRejected = mayBeRejected || w.hasReservedName() && w.c.registrations.Acknowledge(w.dir, w.claim) == nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/fileattr"
 )
 
@@ -50,13 +51,21 @@ func (f *transientFile) storedXattrs() map[string][]byte {
 	return all
 }
 
-// visibleXattrs removes the hidden attributes, except for the one that Join needs.
+// visibleXattrs removes the hidden attributes, except for the one that Join needs, and renames the ACLs.
 func visibleXattrs(all map[string][]byte) map[string][]byte {
-	own := func(name string, _ []byte) bool { return strings.HasPrefix(name, fileattr.Prefix) && name != joinXattr }
+	own := func(name string, _ []byte) bool { // before protocol 15 an ACL's name could have any value
+		return strings.HasPrefix(name, fileattr.Prefix) && name != joinXattr || acl.IsName(name)
+	}
 	for name := range all {
 		if own(name, nil) {
 			shown := maps.Clone(all)
 			maps.DeleteFunc(shown, own)
+			if value := all[acl.StoredAccess]; value != nil {
+				shown[acl.Access] = value
+			}
+			if value := all[acl.StoredDefault]; value != nil {
+				shown[acl.Default] = value
+			}
 			return shown
 		}
 	}

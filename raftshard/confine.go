@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -85,7 +86,7 @@ func (s scope) registeredByOthers(client uint64) bool {
 	})
 }
 
-// checkVolumesVersion is checkObjectLockVersion for the fields of volumes.
+// checkVolumesVersion is checkObjectLockVersion for volumes and ACLs.
 func (p *preparation) checkVolumesVersion() error {
 	if p.entry.Version >= wire.VolumesVersion || !usesVolumesVersion(p.req) {
 		return nil
@@ -99,6 +100,7 @@ func usesVolumesVersion(r *wire.ShardRequest) bool {
 		slices.ContainsFunc(r.GetVerbs(), func(v *wire.Verb) bool {
 			return v.GetReportStored() != nil || v.GetSetPolicy().GetPolicies().GetStored() != nil ||
 				v.GetCreateDirectory().GetVolume()|v.GetBeginLink().GetVolume()|v.GetMakeStub().GetVolume() != 0 ||
-				v.GetLockDirectory().GetVolume() != 0
+				v.GetLockDirectory().GetVolume() != 0 || len(v.GetCreateDirectory().GetXattrs()) > 0 ||
+				acl.IsName(v.GetSetXattr().GetName())
 		})
 }

@@ -2,6 +2,7 @@ package raftshard
 
 import (
 	"fmt"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -37,6 +38,9 @@ func (a *apply) createDirectory(v *wire.CreateDirectory) (*wire.Result, error) {
 	d := &DirectoryRecord{
 		Owner: v.Owner, Mode: v.Mode & 0o7777, Uid: v.Uid, Gid: v.Gid,
 		Ctime: t, Mtime: t, Atime: t, Volume: v.Volume,
+	}
+	if err := initACLs(id, d, v.Xattrs); err != nil {
+		return nil, err
 	}
 	if isVolumeRoot(id, d) {
 		if err := initVolume(id, d, v.Policies); err != nil {
@@ -80,7 +84,7 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 	if a.hasKeys(tableEdge, id) {
 		return nil, fail(eggs.NotEmpty, id, "", "")
 	}
-	if v.Plain && a.entry.Version >= wire.NameOrderVersion && !plain(d) {
+	if v.Plain && a.entry.Version >= wire.NameOrderVersion && !a.plain(d) {
 		return nil, fail(eggs.Conflict, id, "", "somebody has set the directory up")
 	}
 	if _, e := lockedBefore(a); v.Time == 0 && e.GetTarget() == v.Dir {
@@ -103,8 +107,9 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 }
 
 // plain reports whether a directory has nothing but its names, owner and permissions.
-func plain(d *DirectoryRecord) bool {
-	return len(d.Xattrs) == 0 && len(d.Policies) == 0 && d.MaxBytes == 0 && d.MaxFiles == 0
+func (a *apply) plain(d *DirectoryRecord) bool {
+	hasXattrs := slices.ContainsFunc(d.Xattrs, func(x *Xattr) bool { return !isStoredACL(x) || !a.knowsVolumes() })
+	return !hasXattrs && len(d.Policies) == 0 && d.MaxBytes == 0 && d.MaxFiles == 0
 }
 
 // removedDir returns a directory that is removed, and that no other transaction has locked to resurrect it.

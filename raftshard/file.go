@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"hash/crc32"
 	"math"
-	"sort"
+	"slices"
+	"strings"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -326,7 +327,11 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 		return nil, err
 	}
 	if v.Set&setMode != 0 {
-		*at.mode = v.Mode & 0o7777
+		if a.knowsVolumes() {
+			at.chmod(v.Mode & 0o7777)
+		} else {
+			*at.mode = v.Mode & 0o7777
+		}
 	}
 	if v.Set&setUID != 0 {
 		*at.uid = v.Uid
@@ -369,9 +374,12 @@ func (a *apply) setXattr(v *wire.SetXattr) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if a.isACL(v) {
+		at.setCtime(0)
+		return nil, at.setACL(id, v)
+	}
 	all := *at.xattrs
-	i := sort.Search(len(all), func(i int) bool { return all[i].Name >= v.Name })
-	there := i < len(all) && all[i].Name == v.Name
+	i, there := findXattr(all, v.Name)
 	switch {
 	case there && v.Create:
 		return nil, fail(eggs.Exist, id, v.Name, "")
@@ -392,6 +400,11 @@ func (a *apply) setXattr(v *wire.SetXattr) (*wire.Result, error) {
 	*at.xattrs = all
 	at.setCtime(0)
 	return nil, nil
+}
+
+// findXattr returns the position that a name has or would have among sorted attributes.
+func findXattr(all []*Xattr, name string) (i int, there bool) {
+	return slices.BinarySearchFunc(all, name, func(x *Xattr, name string) int { return strings.Compare(x.Name, name) })
 }
 
 func checkSymlink(target []byte) error {
