@@ -39,7 +39,7 @@ var releases = []release{
 // In a second upgrade, mounts of all releases and of this checkout use the same directories: O_EXCL has one winner,
 // rmdir(2) works, appended lines are kept, and locks block nobody who can't see them.
 //
-// A third upgrade is about hard links: see linksDuringUpgrade.
+// Two more upgrades are about hard links and volumes: see linksDuringUpgrade and volumesDuringUpgrade.
 //
 // It starts from each release in turn, or from the one that EGGS_UPGRADE_FROM names.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -59,6 +59,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 		t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
 		t.Run("sharing-"+r.commit, func(t *testing.T) { shareDuringUpgrade(t, r, built) })
 		t.Run("links-"+r.commit, func(t *testing.T) { linksDuringUpgrade(t, r) })
+		t.Run("volumes-"+r.commit, func(t *testing.T) { volumesDuringUpgrade(t, r) })
 	}
 }
 
