@@ -150,8 +150,8 @@ long-s3: needs #- run the long tests of the S3 gateway, including versitygw's su
 	$(GO) test -C $(S3) -tags s3 ./blackbox -count=1 -timeout=3600s -v
 
 long-s3-confined: #- run the tests of the S3 gateway, and the suite s3, with a key that is confined to a volume (minutes)
-	EGGS_TEST_CONFINED=1 $(GO) test -C $(S3) ./gateway -count=1 -timeout=3600s
-	@EGGS_TEST_CONFINED=1 $(MAKE) --no-print-directory long-s3
+	EGGS_TEST_VOLUME=1 $(GO) test -C $(S3) ./gateway -count=1 -timeout=3600s
+	@EGGS_TEST_VOLUME=1 $(MAKE) --no-print-directory long-s3
 
 long-e2e: needs #- copy whole trees in, kill nodes, compare byte by byte, remove, look for leftovers (minutes)
 	$(GO) test -tags e2e ./jepsen -run 'FullTrees' -count=1 -timeout=3600s -v

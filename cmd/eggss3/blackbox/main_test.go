@@ -121,7 +121,7 @@ func start() (_ *system, err error) {
 	if err := s.Start(context.Background()); err != nil {
 		return nil, err
 	}
-	if s.key, s.root = s.Key(), "/"; os.Getenv("EGGS_TEST_CONFINED") != "" {
+	if s.key, s.root = s.Key(), "/"; os.Getenv("EGGS_TEST_VOLUME") != "" {
 		if err := s.confine(); err != nil {
 			return nil, err
 		}

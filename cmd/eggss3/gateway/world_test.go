@@ -17,10 +17,10 @@ type world struct {
 	operator func() *client.Client // has the cluster key
 }
 
-// newWorld starts a cluster. With EGGS_TEST_CONFINED=1 its clients are confined to a volume.
+// newWorld starts a cluster. With EGGS_TEST_VOLUME=1 its clients are confined to a volume.
 func newWorld(t testing.TB, cfg memcluster.Config) *world {
 	w := newUnconfined(t, cfg)
-	if os.Getenv("EGGS_TEST_CONFINED") != "" {
+	if os.Getenv("EGGS_TEST_VOLUME") != "" {
 		w.root = memcluster.MakeVolume(t, w.operator(), eggs.Root, "volume", nil)
 	}
 	return w
