@@ -17,5 +17,5 @@ func accountOf(ctx context.Context) auth.Account {
 // owned returns the options for a file or directory that belongs to the account of a request.
 func owned(ctx context.Context, mode uint32) client.CreateOptions {
 	a := accountOf(ctx)
-	return client.CreateOptions{Mode: mode, UID: uint32(a.UserID), GID: uint32(a.GroupID)}
+	return client.CreateOptions{Mode: mode, UID: uint32(a.UserID), GID: uint32(a.GroupID), Umask: umask}
 }

@@ -113,14 +113,21 @@ func (g *Gateway) createBucket(ctx context.Context, name string, owner auth.Acco
 	if err := g.sweepSettings(ctx, dir); err != nil {
 		g.log.Warn("settings of buckets that are gone were left", "err", err)
 	}
+	permissions, err := g.c.Inherited(ctx, top, client.CreateOptions{Mode: dirMode, Umask: umask}, true)
+	if err != nil {
+		return err
+	}
 	made := draft + rand.Text()
 	a, err := g.c.Mkdir(ctx, dir, made, client.CreateOptions{
-		Mode: 0o755, UID: uint32(owner.UserID), GID: uint32(owner.GroupID),
+		Mode: permissions.Mode, UID: uint32(owner.UserID), GID: uint32(owner.GroupID), NoInherit: true,
 	})
 	if err != nil {
 		return err
 	}
-	if err = g.writeSettings(ctx, dir, a.ID, s, 0); err == nil && s.versioningNow() != "" {
+	if err = g.replaceXattrs(ctx, &a, permissions.ACLs, false); err == nil {
+		err = g.writeSettings(ctx, dir, a.ID, s, 0)
+	}
+	if err == nil && s.versioningNow() != "" {
 		err = g.ObjectLocks().store(ctx, a.ID, lockConfiguration{})
 	}
 	if err == nil {

@@ -57,6 +57,8 @@ func (l leftovers) removeDirs(ctx context.Context, c cluster) error {
 }
 
 // isPlainDir reports whether an entry is a directory that is not an object, and has no settings of its own.
+// POSIX ACLs count as its permissions.
 func isPlainDir(e client.Entry) bool {
-	return e.Target.IsDir() && e.Attr != nil && len(e.Attr.Xattrs) == 0 && e.Attr.Policies.SizeVT() == 0
+	a := e.Attr
+	return e.Target.IsDir() && a != nil && len(a.Xattrs) == len(posixACLs(a)) && a.Policies.SizeVT() == 0
 }

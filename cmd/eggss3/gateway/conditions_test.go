@@ -107,7 +107,7 @@ func TestCompleteInterruptedWhileStaged(t *testing.T) {
 		u.must(err)
 		what, err := u.plan(u.ctx, up, in)
 		u.must(err)
-		_, err = u.join(u.ctx, up, what)
+		_, err = u.join(u.ctx, up, place{name: "a"}, what)
 		u.must(err)
 		u.must(u.c.Rename(u.ctx, up.dir, uploadObject, u.dir, stagedPrefix+up.id, false))
 		if l, err := u.list(u.ctx, u.dir, query{most: 10}); err != nil || l.count() != 1 {

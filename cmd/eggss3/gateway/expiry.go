@@ -61,7 +61,7 @@ func (l Lifecycles) applyAt(ctx context.Context, bucket client.Entry, file eggs.
 	}
 	x := &expiry{
 		Lifecycles: l, name: bucket.Name, bucket: bucket.Target, from: file, now: now,
-		dirs: client.CreateOptions{Mode: dirMode, UID: a.UID, GID: a.GID},
+		dirs: client.CreateOptions{Mode: dirMode, UID: a.UID, GID: a.GID, Umask: umask},
 	}
 	if x.rules, err = lifecycle.Parse(text); err != nil {
 		return &eggs.Error{Op: "gateway.expire", Inode: file, Kind: eggs.Corrupt, Err: err}

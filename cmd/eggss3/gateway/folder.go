@@ -13,9 +13,6 @@ import (
 	"eggsfs/eggs"
 )
 
-// dirMode is the mode of the directories that lead to an object.
-const dirMode = 0o755
-
 // putFolder makes a directory an object. Kind NotExist or ReadOnly when it was removed meanwhile.
 func (g *Gateway) putFolder(ctx context.Context, o *newObject) (*client.Attr, error) {
 	bucket, err := g.bucket(ctx, o.bucket)
@@ -77,11 +74,11 @@ func (g *Gateway) replaceXattrs(ctx context.Context, a *client.Attr, x map[strin
 }
 
 // prune removes the last of some directories below a bucket, and those above it, as long as they are empty: S3 knows no
-// empty directories. It keeps one with another owner or mode than o, with which the next put would create it.
+// empty directories. It keeps one with other permissions than the next put would give it with o.
 func (g *Gateway) prune(ctx context.Context, bucket eggs.InodeID, dirs []string, o client.CreateOptions) {
 	for n := len(dirs) - 1; n >= 0; n-- {
 		dir, e, err := g.at(ctx, bucket, place{dirs: dirs[:n], name: dirs[n]})
-		if a := e.Attr; err != nil || a == nil || a.Mode != o.Mode || a.UID != o.UID || a.GID != o.GID {
+		if err != nil || e.Attr == nil || !g.c.isAsCreated(ctx, dir, e.Attr, o) {
 			return
 		}
 		if !g.removeEmpty(ctx, dir, dirs[n]) {

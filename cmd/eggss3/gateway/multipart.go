@@ -161,7 +161,7 @@ func (g *Gateway) beginUpload(
 	var dir eggs.InodeID
 	var err error
 	for range uploadTries {
-		dir, err = g.makeParent(ctx, bucket, place{dirs: []string{hidden, id}}, owned(ctx, 0o755))
+		dir, err = g.makeParent(ctx, bucket, place{dirs: []string{hidden, id}}, owned(ctx, dirMode))
 		if !isGone(err) { // otherwise the last upload of the bucket ended just now
 			break
 		}
@@ -209,7 +209,7 @@ func like[T any](*T) *T { return new(T) }
 
 // writeSmall writes a file of a few bytes, unless there is one: Kind Exist.
 func (g *Gateway) writeSmall(ctx context.Context, dir eggs.InodeID, name string, b []byte, x map[string][]byte) error {
-	o := owned(ctx, 0o644)
+	o := ofUpload(ctx)
 	o.IfAbsent, o.Unregistered = true, true
 	return g.c.writeSmall(ctx, dir, name, o, b, x)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -261,8 +262,8 @@ func (g *Gateway) readJSON(ctx context.Context, file eggs.InodeID, v any) error 
 	return nil
 }
 
-// join makes one file of the parts, with the attributes of the object.
-func (g *Gateway) join(ctx context.Context, u *upload, what *plan) (*client.Attr, error) {
+// join makes one file of the parts, with the attributes of the object, and the permissions of a file at its place.
+func (g *Gateway) join(ctx context.Context, u *upload, at place, what *plan) (*client.Attr, error) {
 	e, err := g.c.Lookup(ctx, u.dir, uploadObject)
 	if err == nil && e.Attr != nil {
 		return e.Attr, nil
@@ -274,13 +275,26 @@ func (g *Gateway) join(ctx context.Context, u *upload, what *plan) (*client.Attr
 	if err != nil {
 		return nil, err
 	}
+	permissions, err := g.c.permissionsAt(ctx, u.bucket, at)
+	if err != nil {
+		return nil, err
+	}
+	x := maps.Collect(maps.All(head.Attr.Xattrs))
+	delete(x, client.AccessACL) // setfacl -R may have given it one
+	if maps.Copy(x, permissions.ACLs); len(permissions.ACLs) > 0 {
+		if err := checkXattrSize(x); err != nil {
+			return nil, err
+		}
+	}
+	options := ofUpload(ctx)
+	options.Mode, options.Umask = permissions.Mode, 0
 	parts := make([]client.Part, len(what.Parts))
 	for i, p := range what.Parts {
 		parts[i] = client.Part{Name: partName(p.Number), ID: p.ID, Size: p.Size}
 	}
 	a, err := g.c.Join(ctx, u.dir, uploadObject, parts, client.JoinOptions{
-		CreateOptions: owned(ctx, 0o644),
-		Xattrs:        func(id eggs.InodeID) map[string][]byte { return what.xattrs(id, u.id, head.Attr) },
+		CreateOptions: options,
+		Xattrs:        func(id eggs.InodeID) map[string][]byte { return what.xattrs(id, u.id, x) },
 	})
 	if again(err) {
 		err = errors.Join(err, g.dropStalePlan(ctx, u, what))

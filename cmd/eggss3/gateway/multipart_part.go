@@ -94,7 +94,7 @@ func (g *Gateway) storePart(
 		return unlessGone(err)
 	})
 	o := &newObject{at: place{name: partName(number)}, xattrs: map[string][]byte{}, body: b}
-	options := owned(ctx, 0o644)
+	options := ofUpload(ctx)
 	options.Unregistered = true // a part that is on its way must not keep its upload from being aborted
 	a, err := g.writeIn(ctx, u.dir, o, io.MultiReader(b, last), options)
 	switch {

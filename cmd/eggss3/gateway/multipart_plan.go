@@ -157,12 +157,9 @@ func (w *plan) fits(parts []types.CompletedPart) bool {
 	return true
 }
 
-// xattrs returns the attributes of the object with this inode. head has those that the client asked for.
-func (w *plan) xattrs(id eggs.InodeID, upload string, head *client.Attr) map[string][]byte {
-	x := maps.Clone(head.Xattrs)
-	if x == nil {
-		x = make(map[string][]byte)
-	}
+// xattrs returns the attributes of the object with this inode. given are those that do not describe the contents.
+func (w *plan) xattrs(id eggs.InodeID, upload string, given map[string][]byte) map[string][]byte {
+	x := maps.Collect(maps.All(given))
 	x[etagAttr] = validFor(id, w.ETag)
 	x[checksumAttr] = validFor(id, w.Sum.String())
 	x[partsAttr] = validFor(id, upload)

@@ -175,7 +175,7 @@ func TestPartSizes(t *testing.T) {
 		if got := what.sizes(); got != want {
 			t.Errorf("%s, and not %s", got, want)
 		}
-		a := &client.Attr{ID: id, Size: sum, Xattrs: what.xattrs(id, "u", &client.Attr{})}
+		a := &client.Attr{ID: id, Size: sum, Xattrs: what.xattrs(id, "u", nil)}
 		if by, got := partsOf(a); by != "u" || !slices.Equal(got, sizes) {
 			t.Errorf("%s: %s %v", want, by, got)
 		}
@@ -188,7 +188,7 @@ func TestPartSizes(t *testing.T) {
 	for i := range 2000 {
 		many.Parts = append(many.Parts, planPart{Size: int64(i)})
 	}
-	a := &client.Attr{ID: id, Xattrs: many.xattrs(id, "u", &client.Attr{})}
+	a := &client.Attr{ID: id, Xattrs: many.xattrs(id, "u", nil)}
 	if by, sizes := partsOf(a); by != "u" || sizes != nil {
 		t.Errorf("%s %v", by, sizes)
 	}

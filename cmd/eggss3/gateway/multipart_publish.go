@@ -42,7 +42,7 @@ func (g *Gateway) assemble(ctx context.Context, u *upload, p place, what *plan) 
 	if o, err := g.staged(ctx, u, p); o != nil || err != nil {
 		return o, err
 	}
-	a, err := g.join(ctx, u, what)
+	a, err := g.join(ctx, u, p, what)
 	return &assembled{attr: a, dir: u.dir, name: uploadObject}, err
 }
 

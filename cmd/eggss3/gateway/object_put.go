@@ -206,11 +206,12 @@ func (g *Gateway) write(ctx context.Context, o *newObject, from io.Reader) (*cli
 // hold when it appears. It returns an S3 error.
 func (o *newObject) options(ctx context.Context, old client.Entry) (client.CreateOptions, error) {
 	guard, err := o.conditions.check(old)
-	options := owned(ctx, 0o644)
+	options := owned(ctx, fileMode)
 	options.IfAbsent, options.Replaces, options.Unregistered = guard.absent, guard.replaces, o.body.length <= heldBody
 	options.ObjectLock, o.replacesLink = o.lock, guard.replaces != 0 && old.Anchor != 0
 	if r := o.restores; r != nil {
 		options.Mode, options.UID, options.GID, options.Mtime = r.of.Mode, r.of.UID, r.of.GID, r.of.Mtime
+		options.Umask, options.NoInherit = 0, true
 		options.Origin, options.Replaces, options.FreeSince = r.origin, r.replaces, r.freeSince
 	}
 	return options, err
@@ -224,14 +225,17 @@ func (g *Gateway) writeIn(
 	var err error
 	if o.source != nil {
 		w, err = g.c.CreateCopy(ctx, o.source, dir, o.at.name, options)
-	} else if w, err = g.c.Create(ctx, dir, o.at.name, options); err == nil {
+	} else {
+		w, err = g.c.Create(ctx, dir, o.at.name, options)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err = o.countInherited(w.Attr()); err == nil && o.source == nil {
 		o.read = true
 		buf := copyBuffers.Get().(*[copySize]byte)
 		_, err = io.CopyBuffer(w, from, buf[:])
 		copyBuffers.Put(buf)
-	}
-	if w == nil {
-		return nil, err
 	}
 	id := w.ID()
 	if err == nil && o.replacesLink {

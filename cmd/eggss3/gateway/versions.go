@@ -330,7 +330,7 @@ func reuseDir(ctx context.Context, c cluster, dir eggs.InodeID, name string, o c
 		return 0, err
 	}
 	a := last[0].Attr
-	if a.Mode != o.Mode || a.UID != o.UID || a.GID != o.GID {
+	if !c.isAsCreated(ctx, dir, a, o) {
 		return 0, nil
 	}
 	switch err := c.ResurrectDir(ctx, a.ID, dir, name); {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -251,6 +252,7 @@ func (k *keyVersions) copyLatest(ctx context.Context, dir eggs.InodeID, p place)
 	if err != nil {
 		return err
 	}
+	maps.Copy(x, posixACLs(next.Attr))
 	o := newObject{bucket: k.name, at: p, xattrs: x, lock: next.ObjectLock, restores: &restoration{of: next.Attr}}
 	if next.id != noVersion {
 		o.restores.revision = revisionOf(next.Attr, next.Rewritten)
