@@ -210,6 +210,10 @@ func (c *Cluster) Ready() error {
 
 // Client opens the client library on a host of its own. timeout is that of its calls.
 func (c *Cluster) Client(ctx context.Context, timeout time.Duration) (*client.Client, string, error) {
+	return c.clientWith(ctx, c.key(), timeout)
+}
+
+func (c *Cluster) clientWith(ctx context.Context, key string, timeout time.Duration) (*client.Client, string, error) {
 	c.clients++
 	ip := fmt.Sprintf("10.0.1.%d", c.clients)
 	var addrs []string
@@ -217,7 +221,7 @@ func (c *Cluster) Client(ctx context.Context, timeout time.Duration) (*client.Cl
 		addrs = append(addrs, c.Servers[(i+c.clients)%len(c.Servers)].host.IP+ownPort)
 	}
 	x, err := client.Open(ctx, client.Config{
-		Addrs: addrs, KeyFile: c.key(), Timeout: timeout, Network: c.Net.Host(ip),
+		Addrs: addrs, KeyFile: key, Timeout: timeout, Network: c.Net.Host(ip),
 	})
 	return x, ip, err
 }

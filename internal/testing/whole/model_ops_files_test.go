@@ -119,6 +119,7 @@ func (m *model) rename() {
 		added = 0
 	}
 	switch {
+	case m.crossesVolumes(err, v, to):
 	case v.held && err == nil:
 		m.failf("%s has a legal hold, and was renamed", v.path)
 	case v.held && errors.Is(err, eggs.Permission):
@@ -129,12 +130,16 @@ func (m *model) rename() {
 
 func (m *model) remove() {
 	if v, ok := m.someVersion(isCurrent); ok {
-		m.note("%s", v.path)
-		m.touched = []string{}
-		dir, name := m.split(v.path)
-		m.must(m.client.Unlink(m.ctx, dir, name, 0))
-		m.unlink(v.path)
+		m.removeVersion(v)
 	}
+}
+
+func (m *model) removeVersion(v version) {
+	m.note("%s", v.path)
+	m.touched = []string{}
+	dir, name := m.split(v.path)
+	m.must(m.client.Unlink(m.ctx, dir, name, 0))
+	m.unlink(v.path)
 }
 
 func (m *model) undelete() {

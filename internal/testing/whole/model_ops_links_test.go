@@ -96,6 +96,9 @@ func (m *model) hardLink() {
 	fromDir, from := m.split(v.path)
 	toDir, name := m.split(to)
 	_, err := m.client.Link(m.ctx, fromDir, from, toDir, name)
+	if m.crossesVolumes(err, v, to) {
+		return
+	}
 	if taken := m.at(to).id != 0; taken || v.held {
 		if taken && !errors.Is(err, eggs.Exist) || !taken && !errors.Is(err, eggs.Permission) {
 			m.failf("a link of %s (legal hold: %t) as %s (taken: %t) returned %v", v.path, v.held, to, taken, err)

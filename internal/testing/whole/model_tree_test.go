@@ -144,6 +144,10 @@ func (m *model) setUpTree() {
 		Versions: &wire.VersionsPolicy{Deletable: true},
 	}, 0))
 	for _, dir := range modelDirs {
+		if dir == modelVolume && m.enables("tenant") {
+			m.dirs[dir] = m.makeVolume(path.Base(dir))
+			continue
+		}
 		a, err := m.client.Mkdir(m.ctx, eggs.Root, path.Base(dir), client.CreateOptions{Mode: 0o755})
 		m.must(err)
 		m.dirs[dir] = a.ID
