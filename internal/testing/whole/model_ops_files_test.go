@@ -49,7 +49,8 @@ func (m *model) publish(p string, source version, keep int, more []byte) {
 	dir, name := m.split(p)
 	id, err := m.upload(dir, name, source, keep, more)
 	if !m.lacksSpace(err) && m.admitted(err, p, int64(len(data))) {
-		m.link(version{id: id, data: data, family: cmp.Or(source.family, id)}, p)
+		user := cmp.Or(source.aclUser, m.aclUsers[path.Dir(p)])
+		m.link(version{id: id, data: data, family: cmp.Or(source.family, id), aclUser: user}, p)
 	}
 }
 
@@ -65,6 +66,7 @@ func (m *model) upload(dir eggs.InodeID, name string, source version, keep int, 
 		return 0, err
 	}
 	defer w.Abort()
+	m.copyACL(source, w)
 	if _, err = w.Write(more); err == nil && len(more)%3 == 0 { // as fsync(2) does
 		err = w.(client.Saver).Save(m.ctx)
 	}

@@ -107,7 +107,9 @@ func (m *model) hardLink() {
 	}
 	v.charged = int64(len(v.data))
 	if e := m.lookup(v.path); e.Anchor != 0 && !v.counted { // also if a quota has refused the second name
-		m.versions[v.id] = version{id: v.id, data: v.data, family: v.family, anchor: e.Anchor, restored: v.restored}
+		m.versions[v.id] = version{
+			id: v.id, data: v.data, family: v.family, aclUser: v.aclUser, anchor: e.Anchor, restored: v.restored,
+		}
 		v.id, v.anchor, v.counted, v.lagging = e.Target, e.Anchor, true, false
 		m.link(v, v.path)
 	}
@@ -139,7 +141,8 @@ func (m *model) writeThroughLink() {
 		return
 	}
 	m.must(err)
-	m.versions[id], m.order = version{id: id, data: data, family: v.family, anchor: v.anchor}, append(m.order, id)
+	m.versions[id] = version{id: id, data: data, family: v.family, aclUser: v.aclUser, anchor: v.anchor}
+	m.order = append(m.order, id)
 	for _, l := range m.countedBy(v.anchor) {
 		a, err := m.client.Stat(m.ctx, l.id)
 		if m.must(err); l.current || a.Size == int64(len(data)) { // else the collector froze it during the upload

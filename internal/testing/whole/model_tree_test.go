@@ -32,6 +32,7 @@ type version struct {
 	data    []byte    // changes only while it is counted
 	held    bool      // by a legal hold
 	family  versionID // the file from which it was copied, through any number of copies, or itself
+	aclUser uint32    // whom its ACL names; 0: it has none
 
 	anchor  eggs.InodeID
 	counted bool  // it is a link whose stub is not known to be frozen
@@ -59,12 +60,13 @@ func (v version) weight() int64 {
 type tree struct {
 	dirs     map[string]eggs.InodeID
 	versions map[versionID]version
-	order    []versionID      // by creation, since ids differ between runs of a seed
-	quotas   map[string]int64 // bytes, by directory
+	order    []versionID       // by creation, since ids differ between runs of a seed
+	quotas   map[string]int64  // bytes, by directory
+	aclUsers map[string]uint32 // whom the default ACL names, by directory
 }
 
 func (t tree) clone() tree {
-	return tree{t.dirs, maps.Clone(t.versions), slices.Clone(t.order), maps.Clone(t.quotas)}
+	return tree{t.dirs, maps.Clone(t.versions), slices.Clone(t.order), maps.Clone(t.quotas), maps.Clone(t.aclUsers)}
 }
 
 // all returns the versions that a filter accepts.
@@ -138,7 +140,10 @@ func (m *model) someVersion(accept func(version) bool) (version, bool) {
 
 // setUpTree makes the directories and the first files. Every version is retained until an operation destroys it.
 func (m *model) setUpTree() {
-	m.tree = tree{dirs: map[string]eggs.InodeID{}, versions: map[versionID]version{}, quotas: map[string]int64{}}
+	m.tree = tree{
+		dirs: map[string]eggs.InodeID{}, versions: map[versionID]version{}, quotas: map[string]int64{},
+		aclUsers: map[string]uint32{},
+	}
 	m.must(m.client.SetPolicy(m.ctx, eggs.Root, &wire.Policies{
 		Snapshot: &wire.SnapshotPolicy{KeepForNs: int64(30 * 24 * time.Hour)},
 		Versions: &wire.VersionsPolicy{Deletable: true},
