@@ -9,7 +9,7 @@ func dropVolumeFields(r *wire.ShardRequest) {
 	for _, v := range r.Verbs {
 		switch x := v.GetVerb().(type) {
 		case *wire.Verb_CreateDirectory:
-			x.CreateDirectory.Volume = 0
+			x.CreateDirectory.Volume, x.CreateDirectory.Xattrs = 0, nil
 		case *wire.Verb_LockDirectory:
 			x.LockDirectory.Volume = 0
 		case *wire.Verb_BeginLink:
