@@ -5,40 +5,102 @@ import (
 	"errors"
 	"strings"
 
-	"eggsfs"
+	"github.com/spf13/pflag"
+
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/internal/display"
 )
 
+// copyHelp describes the flags of copyFlags.
+const copyHelp = `--preserve also keeps owners, set-id bits, access times, extended attributes, ACLs, hard links,
+holes and special files. With DIR/. the destination gets the attributes of DIR. What cannot be
+kept is reported as an error, and the rest is still copied.
+
+--verify then reads both sides again, including skipped files, and reports each difference in
+content or, with --preserve, in attributes.`
+
+// copyFlags are the flags that put, get and cp have in common.
+type copyFlags struct{ recursive, preserve, verify bool }
+
+func (f *copyFlags) add(flags *pflag.FlagSet) {
+	flags.BoolVarP(&f.recursive, "recursive", "r", false, "copy directories recursively")
+	flags.BoolVar(&f.preserve, "preserve", false, "keep owners, all attributes, hard links, holes and special files")
+	flags.BoolVar(&f.verify, "verify", false, "compare the copy with its source afterwards")
+}
+
+// words returns --preserve and --verify, as far as they are set.
+func (f copyFlags) words() (words []string) {
+	if f.preserve {
+		words = append(words, "--preserve")
+	}
+	if f.verify {
+		words = append(words, "--verify")
+	}
+	return words
+}
+
+// isStream reports whether a copy of so many sources only transfers one file's content, so that pipes can take part.
+func (f copyFlags) isStream(sources int) bool { return sources == 1 && f == copyFlags{} }
+
+// copyOptions returns the options of a copy of so many sources. For --verify it opens a second client, which done
+// closes, and reads the tree as of at.
+func (o *options) copyOptions(ctx context.Context, f copyFlags, sources int, at timeFlag) (
+	opts transfer.Options, done func(), err error,
+) {
+	opts = transfer.Options{Preserve: f.preserve, Overwrite: sources == 1 && !f.recursive}
+	if !f.verify {
+		return opts, func() {}, nil
+	}
+	c, err := o.open(ctx)
+	if err != nil {
+		return opts, nil, err
+	}
+	opts.VerifyWith = at.tree(c)
+	return opts, func() { c.Close() }, nil
+}
+
 // putAll copies local sources to p: into it if it is a directory, else as it.
-func (o *options) putAll(ctx context.Context, c *client.Client, sources []string, p string, exclusive bool) error {
+func (o *options) putAll(
+	ctx context.Context, c *client.Client, sources []string, p string, exclusive bool, f copyFlags,
+) error {
 	put, err := transfer.NewPut(ctx, c, sources, p, exclusive)
 	if err != nil {
 		return err
 	}
-	put.Count = o.onTerminal()
+	opts, done, err := o.copyOptions(ctx, f, len(sources), timeFlag{})
+	if err != nil {
+		return err
+	}
+	defer done()
+	put.Options, put.Count = opts, o.onTerminal()
 	early, err := o.runCopy(ctx, len(sources), put.Run)
 	if early {
-		o.sayHowToResume("put", sources, p, put.IntoDir)
+		o.sayHowToResume("put", f, sources, p, put.IntoDir)
 	}
 	return err
 }
 
-// getAll copies sources to local: into it if it is a directory, else as it. The source tree is that of fsys.
+// getAll copies sources to local: into it if it is a directory, else as it.
 func (o *options) getAll(
-	ctx context.Context, fsys *eggsfs.FS, tree client.API, sources []string, local string, recursive bool,
+	ctx context.Context, c *client.Client, at timeFlag, sources []string, local string, f copyFlags,
 ) error {
 	if local == "-" {
 		return usageError{errors.New("get: only one file can go to standard output: 'eggs cat' takes several")}
 	}
-	get, err := transfer.NewGet(fsys, tree, sources, local, recursive)
+	get, err := transfer.NewGet(at.fs(ctx, c), at.tree(c), sources, local, f.recursive)
 	if err != nil {
 		return err
 	}
+	opts, done, err := o.copyOptions(ctx, f, len(sources), at)
+	if err != nil {
+		return err
+	}
+	defer done()
+	get.Options = opts
 	early, err := o.runCopy(ctx, len(sources), get.Run)
 	if early {
-		o.sayHowToResume("get", sources, local, get.IntoDir)
+		o.sayHowToResume("get", f, sources, local, get.IntoDir)
 	}
 	return err
 }
@@ -65,11 +127,12 @@ func (o *options) runCopy(
 
 // sayHowToResume prints how to resume an interrupted copy. If there was no directory at to before, there is one now,
 // and the same command would copy into that.
-func (o *options) sayHowToResume(command string, sources []string, to string, into bool) {
-	if into || len(sources) > 1 || transfer.OnlyContent(sources[0]) {
+func (o *options) sayHowToResume(command string, f copyFlags, sources []string, to string, into bool) {
+	if into || !f.recursive || len(sources) > 1 || transfer.OnlyContent(sources[0]) {
 		o.say("the same command again copies what is missing")
 		return
 	}
-	o.say("what is missing is copied by: eggs %s -r %s %s", command,
+	command = strings.Join(append([]string{command, "-r"}, f.words()...), " ")
+	o.say("what is missing is copied by: eggs %s %s %s", command,
 		display.ShellWord(strings.TrimRight(sources[0], "/")+"/."), display.ShellWord(to))
 }

@@ -85,6 +85,41 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 	}
 }
 
+// TestCopyFlags: --preserve and --verify reach each command, also for one file, and refuse what they cannot read again.
+func TestCopyFlags(t *testing.T) {
+	w, dir := memcluster.New(t, memcluster.Config{}), t.TempDir()
+	key := keyFile(t, w)
+	t.Chdir(dir)
+	require.NoError(t, errors.Join(os.WriteFile("f", []byte("text"), 0o600), unix.Chmod("f", 0o4750),
+		os.WriteFile("linked", nil, 0o600), os.Link("linked", "other"), unix.Mkfifo("pipe", 0o600), os.Mkdir("d", 0o755)))
+	for _, x := range []struct {
+		line string
+		code int
+		says string
+	}{
+		{"put --preserve --verify f /", exitOK, ""},
+		{"cp --preserve --verify /f /g", exitOK, ""},
+		{"get --preserve --verify /g g", exitOK, ""},
+		{"put --verify f /plain", exitOK, ""},
+		{"put --preserve --verify linked other pipe /", exitOK, ""},
+		{"put --preserve linked /l", exitPartly, "eggs: /l: not preserved: link count (the source has 2 names"},
+		{"put --preserve --exclusive f /", exitFailure, "eggs: /f: exists already"},
+		{"put --preserve d /", exitFailure, "give -r to copy it"},
+		{"put --verify - /x", exitUsage, "--verify needs a file, not standard input"},
+		{"put --verify pipe /x", exitFailure, "pipe: not a regular file"},
+		{"get --preserve /f -", exitUsage, "--preserve needs a file, not standard output"},
+		{"get --verify /f pipe", exitFailure, "pipe: not a regular file"},
+	} {
+		code, out := runCommand(t, append(strings.Fields(x.line), "--cluster", w.Nodes[0].Addr, "--key-file", key))
+		if code != x.code || !strings.Contains(out, x.says) || x.says == "" && out != "" {
+			t.Errorf("eggs %s: exit code %d, want %d; it said\n%s", x.line, code, x.code, out)
+		}
+	}
+	if st, err := os.Stat("g"); err != nil || st.Mode() != 0o750|fs.ModeSetuid || st.Size() != 4 {
+		t.Errorf("the file came back as %v, %v", st, err)
+	}
+}
+
 // TestInterruptedCopy: a copy that is interrupted leaves whole files only, and the next one adds the others.
 func TestInterruptedCopy(t *testing.T) {
 	c, o, src := memcluster.New(t, memcluster.Config{}).Client(), &options{quiet: true}, t.TempDir()
@@ -106,7 +141,7 @@ func TestInterruptedCopy(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- o.putAll(ctx, c, []string{src + "/."}, "/d", false) }()
+	go func() { done <- o.putAll(ctx, c, []string{src + "/."}, "/d", false, copyFlags{recursive: true}) }()
 	for there() == 0 && len(done) == 0 { // each call waits for the cluster's answer
 	}
 	cancel()
@@ -114,7 +149,7 @@ func TestInterruptedCopy(t *testing.T) {
 		t.Error(err)
 	}
 	there()
-	if err := o.putAll(t.Context(), c, []string{src + "/."}, "/d", false); err != nil || there() != 200 {
+	if err := o.putAll(t.Context(), c, []string{src + "/."}, "/d", false, copyFlags{recursive: true}); err != nil || there() != 200 {
 		t.Errorf("the next copy: %v; %d files", err, there())
 	}
 }

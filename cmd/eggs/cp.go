@@ -10,7 +10,8 @@ import (
 )
 
 func cpCommand(o *options) *cobra.Command {
-	var recursive, noReplace bool
+	var noReplace bool
+	var flags copyFlags
 	cmd := &cobra.Command{
 		Use: "cp FROM… TO", Short: "copy files within the file system", Args: args(cobra.MinimumNArgs(2)),
 		Long: `cp copies FROM to TO, or into it if TO is a directory. A copy shares the blocks of its
@@ -21,15 +22,22 @@ Copies keep permissions, modification times and extended attributes, and belong 
 it copies directories, symlinks and special files, but no policies or quotas. DIR/. means the
 contents of DIR, without DIR itself. Errors are reported, and the copy continues.
 
-` + exitCodes,
+` + copyHelp + "\n\n" + exitCodes,
 		Example: "  eggs cp -r /runs/42/checkpoint /models/best",
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			last := len(a) - 1
-			_, err := o.runCopy(ctx, last, transfer.NewClone(c, a[:last], a[last], recursive, noReplace).Run)
+			opts, done, err := o.copyOptions(ctx, flags, last, timeFlag{})
+			if err != nil {
+				return err
+			}
+			defer done()
+			clone := transfer.NewClone(c, a[:last], a[last], flags.recursive, noReplace)
+			clone.Options = opts
+			_, err = o.runCopy(ctx, last, clone.Run)
 			return err
 		}),
 	}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy directories recursively")
+	flags.add(cmd.Flags())
 	cmd.Flags().BoolVarP(&noReplace, "no-replace", "n", false, "fail for a file that exists")
 	return cmd
 }

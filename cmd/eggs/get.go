@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -19,7 +20,7 @@ import (
 
 func getCommand(o *options) *cobra.Command {
 	var at timeFlag
-	var recursive bool
+	var flags copyFlags
 	cmd := &cobra.Command{
 		Use: "get PATH… LOCAL|-", Short: "copy files out of the file system", Args: args(cobra.MinimumNArgs(2)),
 		Long: `get copies PATH to LOCAL, or into it if LOCAL is a directory. Each file appears atomically,
@@ -33,14 +34,19 @@ and modification time are skipped. Errors are reported, and the copy continues.
 As with cp(1), "get -r DIR LOCAL" creates LOCAL if it does not exist, and LOCAL/DIR if it does.
 To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOCAL itself.
 
-` + timeHelp + "\n\n" + exitCodes,
+` + copyHelp + "\n\n" + timeHelp + "\n\n" + exitCodes,
 		Example: `  eggs get -r /home/ann/photos .
   eggs get -r --at 3d /home/ann/photos/. old`,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			fsys := at.fs(ctx, c)
-			if last := len(a) - 1; recursive || last > 1 {
-				return o.getAll(ctx, fsys, at.tree(c), a[:last], a[last], recursive)
+			if last := len(a) - 1; !flags.isStream(last) {
+				if last == 1 && !flags.recursive {
+					if err := checkDestination(a[1], flags); err != nil {
+						return err
+					}
+				}
+				return o.getAll(ctx, c, at, a[:last], a[last], flags)
 			}
+			fsys := at.fs(ctx, c)
 			if a[1] == "-" {
 				return readTo(fsys, a[0], stdout.exact(), nil)
 			}
@@ -55,9 +61,23 @@ To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOC
 			return err
 		}),
 	}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy directories recursively")
+	flags.add(cmd.Flags())
 	at.addFlag(cmd.Flags(), "use the snapshot at this time")
 	return cmd
+}
+
+// checkDestination fails for what get writes through without --preserve and --verify. With them it would be replaced.
+func checkDestination(local string, f copyFlags) error {
+	if local == "-" {
+		return usageError{fmt.Errorf("get: %s needs a file, not standard output", f.words()[0])}
+	}
+	if st, err := os.Stat(local); err == nil && st.IsDir() {
+		return nil
+	}
+	if st, err := os.Lstat(local); err == nil && !st.Mode().IsRegular() {
+		return fmt.Errorf("%s: not a regular file, which %s needs", quoted(local), f.words()[0])
+	}
+	return nil
 }
 
 // get copies a file to a local one.
@@ -70,7 +90,7 @@ func (o *options) get(fsys *eggsfs.FS, p, local string) error {
 	var bar *progress
 	var mode fs.FileMode
 	err = readTo(fsys, p, f, func(info fs.FileInfo) io.Writer {
-		mode = info.Mode().Perm()
+		mode = fs.FileMode(info.Sys().(*client.Attr).ModeWithoutACL()).Perm()
 		bar = o.progress(path.Base(p), info.Size())
 		return bar
 	})

@@ -20,7 +20,8 @@ import (
 )
 
 func putCommand(o *options) *cobra.Command {
-	var exclusive, recursive bool
+	var exclusive bool
+	var flags copyFlags
 	cmd := &cobra.Command{
 		Use: "put LOCAL…|- PATH", Short: "copy local files into the file system", Args: args(cobra.MinimumNArgs(2)),
 		Long: `put copies LOCAL (or standard input, "-") to PATH, or into it if PATH is a directory. Each
@@ -33,17 +34,18 @@ and modification time are skipped. Errors are reported, and the copy continues.
 As with cp(1), "put -r DIR PATH" creates PATH if it does not exist, and PATH/DIR if it does.
 To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH itself.
 
-` + exitCodes,
+` + copyHelp + "\n\n" + exitCodes,
 		Example: `  eggs put -r photos /home/ann           creates or updates /home/ann/photos
   eggs put -r photos/. /home/ann/old
+  eggs put -r --preserve --verify /srv/lab/. /lab
   tar c src | eggs put - /backup/src.tar`,
 		RunE: func(cmd *cobra.Command, a []string) error {
-			if last := len(a) - 1; recursive || last > 1 {
-				if err := checkSources(a[:last], recursive); err != nil {
+			if last := len(a) - 1; !flags.isStream(last) {
+				if err := checkSources(a[:last], flags); err != nil {
 					return err
 				}
 				return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-					return o.putAll(ctx, c, a[:last], a[last], exclusive)
+					return o.putAll(ctx, c, a[:last], a[last], exclusive, flags)
 				})(cmd, a)
 			}
 			in, size, mode, err := openLocal(cmd.Context(), a[0])
@@ -77,18 +79,24 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 		},
 	}
 	cmd.Flags().BoolVar(&exclusive, "exclusive", false, "fail if PATH exists")
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy directories recursively")
+	flags.add(cmd.Flags())
 	return cmd
 }
 
-// checkSources fails for what can't be one of several local sources.
-func checkSources(sources []string, recursive bool) error {
+// checkSources fails for the local sources that a copy which is no stream cannot have.
+func checkSources(sources []string, f copyFlags) error {
+	single := len(sources) == 1 && !f.recursive
 	for _, from := range sources {
-		if from == "-" {
+		switch st, err := os.Stat(from); {
+		case from == "-" && single:
+			return usageError{fmt.Errorf("put: %s needs a file, not standard input", f.words()[0])}
+		case from == "-":
 			return usageError{errors.New("put: standard input can only be copied alone, without -r")}
-		}
-		if st, err := os.Stat(from); err == nil && st.IsDir() && !recursive {
+		case err != nil: // the copy reports it
+		case st.IsDir() && !f.recursive:
 			return transfer.NeedsRecursive(from)
+		case single && !f.preserve && !st.Mode().IsRegular():
+			return fmt.Errorf("%s: not a regular file, so --verify cannot read it again", quoted(from))
 		}
 	}
 	return nil

@@ -1,9 +1,9 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -22,7 +22,7 @@ import (
 
 // Get copies files and directories out of the file system.
 type Get struct {
-	treeCopy
+	copier
 	IntoDir bool // the destination is an existing directory
 
 	fsys      *eggsfs.FS
@@ -31,6 +31,7 @@ type Get struct {
 	local     string
 	recursive bool
 	into      destinations
+	root      *localNode // the directory in which the copies of the sources are created
 }
 
 // NewGet prepares a copy of sources to local: into it if it is a directory, else as it. tree is that of fsys.
@@ -43,149 +44,89 @@ func NewGet(fsys *eggsfs.FS, tree client.API, sources []string, local string, re
 	if !into && len(sources) > 1 {
 		return nil, &fs.PathError{Op: "get", Path: local, Err: syscall.ENOTDIR}
 	}
-	return &Get{IntoDir: into, fsys: fsys, tree: tree, sources: sources, local: local, recursive: recursive}, nil
+	t := &Get{IntoDir: into, fsys: fsys, tree: tree, sources: sources, local: local, recursive: recursive}
+	t.direction = t
+	return t, nil
 }
 
 // Run copies, and returns the errors of the sources that could not be started.
 func (t *Get) Run(ctx context.Context, r Reporter) (missing []error) {
-	defer t.wait()
-	missing = t.start(r, copyFiles, t.sources, func(p string) error { return fspath.ErrorAt(p, t.source(ctx, p)) })
-	t.Progress.Counted()
-	return missing
+	defer func() {
+		if t.root != nil {
+			t.root.close()
+		}
+	}()
+	return t.run(ctx, r, copyFiles, &cluster{tree: t.tree}, t.sources, t.resolve)
 }
 
-// source begins the copy of one source.
-func (t *Get) source(ctx context.Context, p string) error {
-	local := t.local
+// resolve finds a source and its destination.
+func (t *Get) resolve(p string) (plan, error) {
 	a, err := fspath.Attr(t.fsys, p) // a symlink that is named is followed, one that is found is copied
-	if err != nil {
-		return err
-	}
 	switch {
+	case err != nil:
+		return nil, fspath.ErrorAt(p, err)
 	case !a.ID.IsDir():
 		t.Progress.Want(1, a.Size)
 	case !t.recursive:
-		return eggs.E("eggs get", eggs.IsDir, "give -r to copy it")
+		return nil, fspath.ErrorAt(p, eggs.E("eggs get", eggs.IsDir, "give -r to copy it"))
 	default:
 		t.Progress.Want(a.Usage.Files, a.Usage.Bytes)
 	}
+	dir, name := t.local, path.Base(p)
 	switch {
 	case t.IntoDir && a.ID.IsDir() && OnlyContent(p):
-		if st, err := os.Stat(local); err == nil {
-			t.into.addLocal(st)
-		}
-		t.folder(ctx, nil, func(d *copiedDir) (func() error, error) { return nil, t.entries(ctx, p, a.ID, local, d) })
-		return nil
+		name = "."
 	case t.IntoDir:
-		local = filepath.Join(local, path.Base(p))
 	case a.ID.IsDir():
-		local = filepath.Clean(local)
-	}
-	t.entry(ctx, p, a, local, nil)
-	return nil
-}
-
-// entry copies one thing, whatever it is, to a local name.
-func (t *Get) entry(ctx context.Context, p string, a client.Attr, local string, in *copiedDir) {
-	switch a.ID.Kind() {
-	case eggs.KindDirectory:
-		t.folder(ctx, in, func(d *copiedDir) (func() error, error) { return t.dir(ctx, p, a, local, d) })
-	case eggs.KindSymlink:
-		t.file(ctx, in, func() error { return t.symlink(a, local) })
+		dir, name = filepath.Split(filepath.Clean(t.local))
 	default:
-		t.file(ctx, in, func() error {
-			if !a.Special.Valid() {
-				return t.get(ctx, p, a, local)
-			}
-			t.Progress.Add(1, 0)
-			t.LeftOut(p)
-			return nil
-		})
+		dir, name = filepath.Split(t.local)
 	}
+	if err := t.openRoot(cmp.Or(dir, ".")); err != nil && a.ID.IsDir() {
+		return nil, pathError("mkdir", t.local, cmp.Or(errors.Unwrap(err), err))
+	} else if err != nil {
+		return nil, pathError("open", t.local, cmp.Or(errors.Unwrap(err), err))
+	}
+	return func(s *cluster) job {
+		root := *t.root
+		if s.verifies {
+			root.side = &machine{preserve: t.Preserve, verifies: true}
+		}
+		return job{s.named(&a, p), &root, name}
+	}, nil
 }
 
-// dir makes a directory and copies what is in it.
-func (t *Get) dir(ctx context.Context, p string, a client.Attr, local string, d *copiedDir) (func() error, error) {
-	if t.into.has(a.ID) {
-		return nil, fspath.ErrorAt(p, eggs.E("", eggs.Loop, "left out, since the copy goes there"))
+// openRoot opens root, which is the same for all sources. A symlink on the command line is followed.
+func (t *Get) openRoot(dir string) (err error) {
+	if t.root == nil {
+		side := &machine{preserve: t.Preserve}
+		t.root, err = side.open(unix.AT_FDCWD, dir, dir, 0)
+		side.root = t.root
 	}
-	mode := fs.FileMode(a.Mode).Perm()
-	if a.Mode&syscall.S_ISVTX != 0 {
-		mode |= fs.ModeSticky
-	}
-	err := os.Mkdir(local, mode|0o700) // until all is in it
-	if st, statErr := os.Lstat(local); errors.Is(err, fs.ErrExist) && statErr == nil && st.IsDir() {
-		err = nil
-		if st.Mode().Perm()&0o700 != 0o700 {
-			err = os.Chmod(local, st.Mode().Perm()|0o700)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	if d.parent == nil {
-		if st, err := os.Stat(local); err == nil {
-			t.into.addLocal(st)
-		}
-	}
-	return func() error {
-		return errors.Join(os.Chmod(local, mode), os.Chtimes(local, time.Time{}, a.Mtime.Std()))
-	}, t.entries(ctx, p, a.ID, local, d)
+	return err
 }
 
-// entries copies what is in a directory.
-func (t *Get) entries(ctx context.Context, p string, id eggs.InodeID, local string, d *copiedDir) error {
-	for all, err := range client.EntryPages(ctx, t.tree, id, pageSize, true) {
-		if err != nil {
-			return fspath.ErrorAt(p, fspath.UnlessGone(err))
-		}
-		for _, folders := range []bool{false, true} { // start the files before descending
-			for _, e := range all {
-				if e.Attr != nil && e.Target.IsDir() == folders { // else it was removed meanwhile
-					t.entry(ctx, fspath.Join(p, e.Name), *e.Attr, filepath.Join(local, e.Name), d)
-				}
-			}
-		}
-		if t.Failures.Ended(ctx) {
-			break
-		}
-	}
-	return nil
-}
-
-// get copies one file, unless it is there already.
-func (t *Get) get(ctx context.Context, p string, a client.Attr, local string) error {
-	mode, mtime := fs.FileMode(a.Mode).Perm(), a.Mtime.Std()
-	switch st, err := os.Lstat(local); {
-	case err != nil: // usually it does not exist; any other error recurs below
-	case st.IsDir():
-		return &fs.PathError{Op: "get", Path: local, Err: syscall.EISDIR}
-	case st.Mode().IsRegular() && st.Size() == a.Size && sameTime(st.ModTime(), mtime):
-		t.Progress.Skip(a.Size)
-		if st.Mode().Perm() != mode {
-			return os.Chmod(local, mode)
-		}
+// plain keeps the modification time, and the permissions that don't depend on an ACL.
+func (*Get) plain(a attrs) *attrs {
+	if a.isSpecial() {
 		return nil
 	}
-	r, err := t.tree.Open(ctx, a.ID)
-	if err != nil {
-		return fspath.ErrorAt(p, fspath.UnlessGone(err))
+	a.mode = withoutACL(plainMode(&a), a.xattrs[accessACL])
+	return &a
+}
+
+func (*Get) isCurrent(have, want *attrs) bool {
+	return have.size == want.size && sameTime(have.mtime, want.mtime)
+}
+
+func (t *Get) resolved()                { t.Progress.Counted() }
+func (t *Get) began(dir node)           { t.into.addLocal(dir.(*localNode).info) }
+func (*Get) errIsDir(path string) error { return pathError("get", path, syscall.EISDIR) }
+
+func (t *Get) checkSource(dir node) error {
+	if t.into.has(dir.(*clusterNode).stored.ID) {
+		return fspath.ErrorAt(dir.attrs().path, eggs.E("", eggs.Loop, "left out, since the copy goes there"))
 	}
-	defer r.Close()
-	defer context.AfterFunc(ctx, func() { r.Close() })() // which cancels pending reads
-	f, err := replaceLocal(local)
-	if err != nil {
-		return err
-	}
-	defer f.Drop()
-	if err := t.move(ctx, f, io.NewSectionReader(r, 0, r.Size()), 0, p); err != nil {
-		return err
-	}
-	f.mtime = mtime
-	if err := f.Finish(mode, false); err != nil {
-		return err
-	}
-	t.Progress.Add(1, 0)
 	return nil
 }
 
@@ -193,21 +134,4 @@ func (t *Get) get(ctx context.Context, p string, a client.Attr, local string) er
 func sameTime(local, t time.Time) bool {
 	steps := []time.Duration{1, 100, time.Microsecond, 10 * time.Millisecond, time.Second, 2 * time.Second}
 	return slices.ContainsFunc(steps, func(step time.Duration) bool { return local.Equal(t.Truncate(step)) })
-}
-
-func (t *Get) symlink(a client.Attr, local string) error {
-	defer t.Progress.Add(1, 0)
-	if link, err := os.Readlink(local); err == nil && link == a.Symlink {
-		return nil
-	}
-	if st, err := os.Lstat(local); err == nil && !st.IsDir() {
-		if err := os.Remove(local); err != nil {
-			return err
-		}
-	}
-	if err := os.Symlink(a.Symlink, local); err != nil {
-		return err
-	}
-	when := unix.NsecToTimespec(int64(a.Mtime))
-	return unix.UtimesNanoAt(unix.AT_FDCWD, local, []unix.Timespec{when, when}, unix.AT_SYMLINK_NOFOLLOW)
 }

@@ -1,26 +1,19 @@
 package transfer
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 )
 
 // LocalFile is a local file that gets its name when it is complete. If the name is that of a device or a pipe, it is
 // written to directly.
 type LocalFile struct {
 	*os.File
-	name  string    // that it will get; "" if it is written to directly
-	mtime time.Time // that it will have, unless it is zero
-	hole  bool      // the last write left a hole
+	name    string // that it will get; "" if it is written to directly
+	content sparseFile
 }
-
-// minHole is the shortest run of zeros in one write that becomes a hole in the local file.
-const minHole = 64 << 10 // bytes: shorter holes save little, and cut the file in pieces
 
 // longestPart is how much of a name is in that of its unfinished file, which may have 255 bytes, too.
 const longestPart = 200 // bytes
@@ -34,14 +27,9 @@ func CreateLocal(name string) (*LocalFile, error) {
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
 		return &LocalFile{File: f}, err
 	}
-	return replaceLocal(name)
-}
-
-// replaceLocal is CreateLocal for a name that is replaced, whatever has it, also if that is a symlink.
-func replaceLocal(name string) (*LocalFile, error) {
 	base := filepath.Base(name)
 	temp, err := os.CreateTemp(filepath.Dir(name), "."+base[:min(len(base), longestPart)]+".*")
-	f := &LocalFile{File: temp, name: name}
+	f := &LocalFile{File: temp, name: name, content: sparseFile{f: temp}}
 	return f, f.named(err)
 }
 
@@ -69,13 +57,10 @@ func (f *LocalFile) named(err error) error {
 
 // Write leaves a hole for many zeros, as the file system does.
 func (f *LocalFile) Write(b []byte) (int, error) {
-	if n := len(b); f.name != "" && n >= minHole && b[0] == 0 && bytes.Equal(b[1:], b[:n-1]) {
-		f.hole = true
-		_, err := f.Seek(int64(n), io.SeekCurrent)
-		return n, f.named(err)
+	if f.name == "" {
+		return f.File.Write(b)
 	}
-	f.hole = false
-	n, err := f.File.Write(b)
+	n, err := f.content.Write(b)
 	return n, f.named(err)
 }
 
@@ -86,11 +71,8 @@ func (f *LocalFile) Finish(mode fs.FileMode, durable bool) error {
 		return f.Close()
 	}
 	err := f.Chmod(mode)
-	if err == nil && f.hole {
-		err = f.endHole()
-	}
-	if err == nil && !f.mtime.IsZero() {
-		err = os.Chtimes(f.Name(), time.Time{}, f.mtime)
+	if err == nil {
+		err = f.content.end()
 	}
 	if err == nil && durable {
 		err = f.Sync()
@@ -110,15 +92,6 @@ func (f *LocalFile) Finish(mode fs.FileMode, durable bool) error {
 	}
 	defer d.Close()
 	return d.Sync()
-}
-
-// endHole makes the file as long as what was written to it.
-func (f *LocalFile) endHole() error {
-	size, err := f.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return err
-	}
-	return f.Truncate(size)
 }
 
 // Drop removes an unfinished file. After Finish it does nothing.

@@ -2,19 +2,14 @@ package transfer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
-	"eggsfs/client"
-	"eggsfs/cmd/eggs/internal/fspath"
-	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
 
@@ -61,18 +56,12 @@ type treeCopy struct {
 	buffers sync.Pool
 }
 
-// start calls begin for each source, and returns its errors. Up to files files are copied concurrently.
-func (t *treeCopy) start(r Reporter, files int, sources []string, begin func(source string) error) (missing []error) {
+// start prepares a copy of up to files files at a time.
+func (t *treeCopy) start(r Reporter, files int) {
 	t.Reporter = r
 	t.files.SetLimit(files)
 	t.folders.SetLimit(copyFolders)
 	t.buffers.New = func() any { return new([copyPart]byte) }
-	for _, source := range sources {
-		if err := begin(source); err != nil {
-			missing = append(missing, err)
-		}
-	}
-	return missing
 }
 
 // wait returns when all is copied that can be.
@@ -86,7 +75,11 @@ type copiedDir struct {
 	parent *copiedDir
 	left   atomic.Int64 // entries that are not done, and the reading of the directory
 	finish func()
+	open   []node
 }
+
+// hold keeps a node open until all that is in the directory is done.
+func (d *copiedDir) hold(n node) { d.open = append(d.open, n) }
 
 func (d *copiedDir) begin() {
 	if d != nil {
@@ -97,6 +90,9 @@ func (d *copiedDir) begin() {
 func (d *copiedDir) done() {
 	for ; d != nil && d.left.Add(-1) == 0; d = d.parent {
 		d.finish()
+		for _, n := range d.open {
+			n.close()
+		}
 	}
 }
 
@@ -120,6 +116,9 @@ func (t *treeCopy) file(ctx context.Context, in *copiedDir, work func() error) {
 func (t *treeCopy) folder(
 	ctx context.Context, parent *copiedDir, work func(d *copiedDir) (finish func() error, err error),
 ) {
+	if t.Failures.Ended(ctx) {
+		return
+	}
 	d := &copiedDir{parent: parent}
 	parent.begin()
 	d.begin()
@@ -134,23 +133,34 @@ func (t *treeCopy) folder(
 		d.done()
 		return nil
 	}
-	if !t.Failures.Ended(ctx) && !t.folders.TryGo(run) {
+	if !t.folders.TryGo(run) {
 		_ = run() // all others are busy
 	}
 }
 
-// move copies a file's content, and counts it. The size bounds it unless that is 0. at is its path in the file system.
-func (t *treeCopy) move(ctx context.Context, to io.Writer, from io.Reader, size int64, at string) error {
+// eachEntry calls visit with the entries of a directory, until the copy ends.
+func (t *treeCopy) eachEntry(ctx context.Context, dir node, visit func(entry)) error {
+	for page, err := range dir.list(ctx) {
+		if err != nil || t.Failures.Ended(ctx) {
+			return err
+		}
+		for _, folders := range []bool{false, true} { // start the files before descending
+			for _, e := range page {
+				if e.isDir == folders {
+					visit(e)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// move copies content, and counts it.
+func (t *treeCopy) move(ctx context.Context, to io.Writer, from io.Reader) error {
 	buf := t.buffers.Get().(*[copyPart]byte)
 	defer t.buffers.Put(buf)
-	if size > 0 {
-		from = io.LimitReader(from, size)
-	}
 	_, err := io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{counted{ctx, from, t.Progress}}, buf[:])
-	if local := (*fs.PathError)(nil); errors.As(err, &local) {
-		return err
-	}
-	return fspath.ErrorAt(at, err)
+	return err
 }
 
 // counted counts what is read, and stops when its context ends.
@@ -173,30 +183,6 @@ func (r counted) Read(p []byte) (int, error) {
 func OnlyContent(source string) bool {
 	base := filepath.Base(source)
 	return base == "." || base == ".." || base == "/"
-}
-
-// replaceSymlink creates a symlink. Unless exclusive, it replaces a file or another symlink.
-func replaceSymlink(
-	ctx context.Context, c *client.Client, dir eggs.InodeID, name, link string, o client.CreateOptions, exclusive bool,
-) error {
-	_, err := c.Symlink(ctx, dir, name, link, o)
-	if !errors.Is(err, eggs.Exist) || exclusive {
-		return err
-	}
-	e, err := c.Lookup(ctx, dir, name)
-	switch {
-	case err != nil:
-		return err
-	case e.Target.IsDir():
-		return eggs.IsDir
-	case e.Attr != nil && e.Attr.Symlink == link:
-		return nil
-	}
-	if err := c.Unlink(ctx, dir, name, e.Target); err != nil {
-		return err
-	}
-	_, err = c.Symlink(ctx, dir, name, link, o)
-	return err
 }
 
 // NeedsRecursive is the error for a directory that is the source of a copy that is not recursive.

@@ -78,7 +78,10 @@ func localTree(t *testing.T, dir string) string {
 	require.NoError(t, errors.Join(os.Mkdir(dir+"/empty", 0o700), os.Symlink("nowhere", dir+"/link"),
 		os.Symlink("d", dir+"/dirlink"), os.Chmod(dir+"/empty", 0o777|fs.ModeSticky), os.Chmod(dir+"/d/ro", 0o555),
 		os.Chtimes(dir+"/d", old, old)))
-	t.Cleanup(func() { os.Chmod(dir+"/d/ro", 0o755) })
+	t.Cleanup(func() { // also of its copy
+		os.Chmod(dir+"/d/ro", 0o755)
+		os.Chmod(dir+"/../out/d/ro", 0o755)
+	})
 	return describe(t, dir)
 }
 

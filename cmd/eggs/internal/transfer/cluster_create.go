@@ -1,0 +1,211 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
+)
+
+// createOptions returns the first attributes of a copy.
+func (s *cluster) createOptions(like *attrs) client.CreateOptions {
+	o := client.CreateOptions{Mode: like.mode, UID: like.uid, GID: like.gid, Mtime: eggs.TimeOf(like.mtime)}
+	if s.preserve {
+		o.Mode, o.NoInherit = o.Mode&0o700, true
+	}
+	if like.isSpecial() {
+		o.Special = eggs.Special{Type: like.kind, Device: uint32(like.device)}
+	}
+	return o
+}
+
+func (n *clusterNode) mkdir(ctx context.Context, name string, like *attrs) (node, bool, error) {
+	s, path := n.side, n.pathOf(name)
+	if name == "." && !s.preserve {
+		return n, false, nil
+	}
+	if name != "." {
+		o := s.createOptions(like)
+		o.Mode, o.Mtime = withoutACL(o.Mode, like.xattrs[accessACL]), 0 // both are set at the end
+		a, err := s.c.Mkdir(ctx, n.stored.ID, name, o)
+		for xattr, value := range like.xattrs { // only a source in the cluster has any without preserve
+			if err == nil && !s.preserve {
+				err = s.c.SetXattr(ctx, a.ID, xattr, value, false, false)
+			}
+		}
+		if !errors.Is(err, eggs.Exist) {
+			return s.node(&a, path), true, fspath.ErrorAt(path, err)
+		}
+	}
+	dir, err := n.open(ctx, name)
+	if err == nil && !dir.attrs().isDir() {
+		err = fspath.ErrorAt(path, eggs.NotDir)
+	}
+	return dir, false, err
+}
+
+func (n *clusterNode) inheritedMode(ctx context.Context, like *attrs) (uint32, error) {
+	if like.xattrs[accessACL] != nil { // it replaces the inherited one
+		return like.mode, nil
+	}
+	p, err := n.side.c.Inherited(ctx, n.stored.ID, n.side.createOptions(like), like.isDir())
+	return p.Mode, fspath.ErrorAt(n.a.path, err)
+}
+
+// allowWrites does nothing: only mounts check permissions.
+func (*clusterNode) allowWrites(context.Context) error { return nil }
+
+func (n *clusterNode) create(ctx context.Context, name string, like *attrs, from node) (draft, error) {
+	s, dir, path, o := n.side, n.stored.ID, n.pathOf(name), n.side.createOptions(like)
+	if like.isSymlink() {
+		a, err := n.symlink(ctx, name, like.symlink, o)
+		return symlinkDraft{s.node(&a, path)}, fspath.ErrorAt(path, err)
+	}
+	d := &clusterDraft{side: s}
+	var err error
+	if s.clones {
+		o.IfAbsent, o.Unregistered = s.exclusive, true
+		d.w, err = s.c.CreateCopy(ctx, from.(*clusterNode).stored, dir, name, o)
+	} else {
+		o.Exclusive, o.Unregistered = s.exclusive, IsSmall(like.size)
+		d.content, err = s.c.CreateFile(ctx, dir, name, o)
+		d.w = d.content
+	}
+	if err != nil {
+		return nil, fspath.ErrorAt(path, err)
+	}
+	if s.clones && !s.preserve {
+		d.w.SetXattrs(like.xattrs)
+	}
+	d.a = attrsOf(new(d.w.Attr()), path)
+	return d, nil
+}
+
+// symlink creates a symlink. Unless the copy is exclusive, it replaces a file or another symlink.
+func (n *clusterNode) symlink(ctx context.Context, name, target string, o client.CreateOptions) (client.Attr, error) {
+	s, dir := n.side, n.stored.ID
+	a, err := s.c.Symlink(ctx, dir, name, target, o)
+	if !errors.Is(err, eggs.Exist) || s.exclusive {
+		return a, err
+	}
+	e, err := s.c.Lookup(ctx, dir, name)
+	if err == nil && e.Attr != nil && e.Attr.Symlink == target && !s.preserve {
+		return *e.Attr, nil
+	}
+	if err == nil {
+		err = n.unlink(ctx, e)
+	}
+	if err != nil {
+		return a, err
+	}
+	return s.c.Symlink(ctx, dir, name, target, o)
+}
+
+// unlink frees a name for a symlink or a hard link, which cannot replace a file.
+func (n *clusterNode) unlink(ctx context.Context, e client.Entry) error {
+	if e.Target.IsDir() {
+		return eggs.IsDir
+	}
+	return n.side.c.Unlink(ctx, n.stored.ID, e.Name, e.Target)
+}
+
+// symlinkDraft is a symlink that has its name and its owner already.
+type symlinkDraft struct{ *clusterNode }
+
+func (symlinkDraft) filler() filler                            { return nil }
+func (d symlinkDraft) publish(context.Context) (fileID, error) { return d.a.id, nil }
+func (symlinkDraft) abort()                                    {}
+
+// clusterDraft is a file under construction. It gets its attributes in the request that gives it its name.
+type clusterDraft struct {
+	side    *cluster
+	w       client.Writer
+	content client.FileWriter // w, unless that has the content already
+	a       attrs
+}
+
+func (d *clusterDraft) attrs() *attrs { return &d.a }
+func (d *clusterDraft) abort()        { d.w.Abort() }
+
+func (d *clusterDraft) filler() filler {
+	if d.content == nil || !d.a.isRegular() {
+		return nil
+	}
+	return d
+}
+
+func (d *clusterDraft) Write(p []byte) (int, error) {
+	n, err := d.content.Write(p)
+	return n, fspath.ErrorAt(d.a.path, err)
+}
+
+func (d *clusterDraft) WriteZeros(n int64) error {
+	return fspath.ErrorAt(d.a.path, d.content.WriteZeros(n))
+}
+
+func (d *clusterDraft) chown(_ context.Context, uid, gid uint32) error {
+	d.w.SetAttr(client.SetAttr{UID: &uid, GID: &gid})
+	return nil
+}
+
+func (d *clusterDraft) setXattr(ctx context.Context, name string, value []byte) error {
+	if err := d.side.checkXattr(&d.a, name, value); err != nil {
+		return err
+	}
+	if acl.IsName(name) { // Close would refuse the whole file
+		_, err := acl.Parse(value)
+		if err = cmp.Or(err, d.side.c.CheckACLs(ctx)); err != nil {
+			return refusedByCluster(err)
+		}
+	}
+	d.a.putXattr(name, value)
+	d.w.SetXattrs(d.a.xattrs)
+	return nil
+}
+
+func (d *clusterDraft) removeXattr(_ context.Context, name string) error {
+	delete(d.a.xattrs, name)
+	d.w.SetXattrs(d.a.xattrs)
+	return nil
+}
+
+func (d *clusterDraft) setModeAndTimes(_ context.Context, mode uint32, atime, mtime time.Time) error {
+	d.w.SetAttr(modeAndTimes(&d.a, mode, atime, mtime))
+	d.a = attrsOf(new(d.w.Attr()), d.a.path)
+	return nil
+}
+
+func (d *clusterDraft) publish(ctx context.Context) (fileID, error) {
+	_, err := d.w.Close(ctx)
+	return fileID{inode: uint64(d.w.ID())}, fspath.ErrorAt(d.a.path, err)
+}
+
+func (n *clusterNode) linker(first string, file fileID) linkFunc {
+	s, firstDir := n.side, n.stored.ID
+	return func(ctx context.Context, to node, name string) error {
+		dir := to.(*clusterNode)
+		e, err := s.c.Lookup(ctx, firstDir, first)
+		if errors.Is(err, eggs.NotExist) || err == nil && (e.Attr == nil || idOf(e.Attr) != file) {
+			return errReplaced
+		}
+		if err == nil {
+			_, err = s.c.Link(ctx, firstDir, first, dir.stored.ID, name)
+		}
+		if errors.Is(err, eggs.Exist) && !s.exclusive {
+			if e, err = s.c.Lookup(ctx, dir.stored.ID, name); err == nil && (e.Attr == nil || idOf(e.Attr) != file) {
+				if err = dir.unlink(ctx, e); err == nil {
+					_, err = s.c.Link(ctx, firstDir, first, dir.stored.ID, name)
+				}
+			}
+		}
+		if r, ok := errors.AsType[refusal](refusedByCluster(err)); ok {
+			return r
+		}
+		return fspath.ErrorAt(dir.pathOf(name), err)
+	}
+}

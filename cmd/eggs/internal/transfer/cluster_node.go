@@ -1,0 +1,276 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
+)
+
+// cluster is the side of a copy that is in the file system.
+type cluster struct {
+	tree      client.API     // for reads; it may be a snapshot
+	c         *client.Client // for changes; nil if there are none
+	preserve  bool
+	exclusive bool // a file that exists is an error
+	clones    bool // the sources are in the cluster, too
+	verifies  bool
+}
+
+// clusterNode is a node of the cluster, which is addressed by its id.
+type clusterNode struct {
+	side   *cluster
+	stored *client.Attr
+	a      attrs
+}
+
+func (s *cluster) node(a *client.Attr, path string) *clusterNode {
+	return &clusterNode{s, a, attrsOf(a, path)}
+}
+
+// named returns the entry for what a path of the command line has led to.
+func (s *cluster) named(a *client.Attr, path string) entry {
+	return entry{isDir: a.ID.IsDir(), open: func(ctx context.Context) (node, error) {
+		if !s.verifies {
+			return s.node(a, path), nil
+		}
+		return s.stat(ctx, a.ID, path)
+	}}
+}
+
+func (s *cluster) stat(ctx context.Context, id eggs.InodeID, path string) (node, error) {
+	a, err := s.tree.Stat(ctx, id)
+	if err != nil {
+		return nil, fspath.ErrorAt(path, err)
+	}
+	return s.node(&a, path), nil
+}
+
+func idOf(a *client.Attr) fileID { return fileID{inode: uint64(a.ID)} }
+
+func attrsOf(a *client.Attr, path string) attrs {
+	all := attrs{
+		path: path, id: idOf(a), kind: cmp.Or(a.Special.Type, syscall.S_IFREG), mode: a.Mode, uid: a.UID, gid: a.GID,
+		size: a.Size, links: 1, atime: a.Atime.Std(), mtime: a.Mtime.Std(), symlink: a.Symlink,
+		xattrs: maps.Clone(a.Xattrs),
+	}
+	switch {
+	case a.ID.IsDir():
+		all.kind = syscall.S_IFDIR
+	case a.ID.Kind() == eggs.KindSymlink:
+		all.kind = syscall.S_IFLNK
+	case all.kind == syscall.S_IFCHR || all.kind == syscall.S_IFBLK:
+		all.device = uint64(a.Special.Device) // FUSE and stat(2) encode the numbers of Linux alike
+	}
+	if a.Anchor != 0 {
+		all.links = max(a.Links, 1)
+	}
+	maps.DeleteFunc(all.xattrs, func(name string, _ []byte) bool { return strings.HasPrefix(name, fileattr.Prefix) })
+	return all
+}
+
+func (n *clusterNode) attrs() *attrs { return &n.a }
+func (n *clusterNode) close()        {}
+
+func (n *clusterNode) pathOf(name string) string {
+	if name == "." {
+		return n.a.path
+	}
+	return fspath.Join(n.a.path, name)
+}
+
+func (n *clusterNode) set(a *client.Attr) { n.stored, n.a = a, attrsOf(a, n.a.path) }
+
+func (n *clusterNode) reload(ctx context.Context) error {
+	a, err := n.side.tree.Stat(ctx, n.stored.ID)
+	if err == nil {
+		n.set(&a)
+	}
+	return fspath.ErrorAt(n.a.path, err)
+}
+
+// refusedByCluster turns an error about a value into a refusal. The others, such as a timeout, fail the whole file.
+func refusedByCluster(err error) error {
+	kinds := []eggs.Kind{
+		eggs.TooLarge, eggs.Version, eggs.Unsupported, eggs.Invalid, eggs.Permission,
+		eggs.CrossDir, eggs.Conflict, eggs.Busy,
+	}
+	if err == nil || !slices.Contains(kinds, eggs.KindOf(err)) {
+		return err
+	}
+	kind, cause := eggs.KindOf(err), err
+	for errors.Unwrap(cause) != nil { // the outer errors name only operations and ids
+		cause = errors.Unwrap(cause)
+	}
+	if _, bare := cause.(*eggs.Error); bare || cause == error(kind) {
+		return refusal{kind}
+	}
+	return refusal{fmt.Errorf("%v: %s", kind, strings.TrimPrefix(cause.Error(), kind.String()+": "))}
+}
+
+func (n *clusterNode) setAttr(ctx context.Context, s client.SetAttr) error {
+	a, err := n.side.c.SetAttr(ctx, n.stored.ID, s)
+	if err == nil {
+		n.set(&a)
+	}
+	return err
+}
+
+func (n *clusterNode) chown(ctx context.Context, uid, gid uint32) error {
+	return n.setAttr(ctx, client.SetAttr{UID: &uid, GID: &gid})
+}
+
+func (n *clusterNode) setModeAndTimes(ctx context.Context, mode uint32, atime, mtime time.Time) error {
+	return n.setAttr(ctx, modeAndTimes(&n.a, mode, atime, mtime))
+}
+
+// modeAndTimes returns the change for inode.setModeAndTimes. It clamps a time that is out of range.
+func modeAndTimes(a *attrs, mode uint32, atime, mtime time.Time) (s client.SetAttr) {
+	if !a.isSymlink() {
+		s.Mode = &mode
+	}
+	if !atime.IsZero() {
+		s.Atime = new(eggs.TimeOf(atime))
+	}
+	if !mtime.IsZero() {
+		s.Mtime = new(eggs.TimeOf(mtime))
+	}
+	return s
+}
+
+func (n *clusterNode) setXattr(ctx context.Context, name string, value []byte) error {
+	if err := n.side.checkXattr(&n.a, name, value); err != nil {
+		return err
+	}
+	err := n.side.c.SetXattr(ctx, n.stored.ID, name, value, false, false)
+	if err == nil {
+		n.a.putXattr(name, value)
+	}
+	return refusedByCluster(err)
+}
+
+func (n *clusterNode) removeXattr(ctx context.Context, name string) error {
+	err := fspath.UnlessGone(n.side.c.RemoveXattr(ctx, n.stored.ID, name))
+	if err == nil {
+		delete(n.a.xattrs, name)
+	}
+	return refusedByCluster(err)
+}
+
+func (a *attrs) putXattr(name string, value []byte) {
+	if a.xattrs == nil {
+		a.xattrs = map[string][]byte{}
+	}
+	a.xattrs[name] = value
+}
+
+// checkXattr refuses an extended attribute that an inode cannot get in addition to those it has.
+func (s *cluster) checkXattr(a *attrs, name string, value []byte) error {
+	limit := eggs.MaxXattrBytes
+	switch {
+	case s.clones: // the source has it
+		return nil
+	case !isPortable(name):
+		return errNamespace
+	case a.isSpecial():
+		limit -= len(fileattr.Special) + len(fileattr.SpecialValue(0, eggs.Special{Type: a.kind}))
+	case a.isRegular():
+		limit = client.MaxChangeableXattrBytes // the policy may change
+	}
+	if client.XattrBytes(a.xattrs)+len(name)+len(value) > limit {
+		return refusal{fmt.Errorf("the attributes of this file may have %d bytes in all", limit)}
+	}
+	return nil
+}
+
+func (n *clusterNode) list(ctx context.Context) iter.Seq2[[]entry, error] {
+	return func(yield func([]entry, error) bool) {
+		for all, err := range client.EntryPages(ctx, n.side.tree, n.stored.ID, pageSize, true) {
+			page := make([]entry, 0, len(all))
+			for _, e := range all {
+				if e.Attr != nil { // else it was removed meanwhile
+					page = append(page, n.entry(e.Name, e.Attr))
+				}
+			}
+			if !yield(page, fspath.ErrorAt(n.a.path, fspath.UnlessGone(err))) {
+				return
+			}
+		}
+	}
+}
+
+func (n *clusterNode) entry(name string, a *client.Attr) entry {
+	return entry{name, a.ID.IsDir(), func(context.Context) (node, error) {
+		if err := eggs.CheckName(name); err != nil { // it would lead out of a local directory
+			return nil, fspath.ErrorAt(n.a.path, err)
+		}
+		return n.side.node(a, n.pathOf(name)), nil
+	}}
+}
+
+func (n *clusterNode) open(ctx context.Context, name string) (node, error) {
+	if name == "." {
+		return n.side.stat(ctx, n.stored.ID, n.a.path)
+	}
+	e, err := n.side.tree.Lookup(ctx, n.stored.ID, name)
+	if err == nil && e.Attr == nil {
+		err = eggs.NotExist
+	}
+	if err != nil {
+		return nil, fspath.ErrorAt(n.pathOf(name), err)
+	}
+	return n.side.node(e.Attr, n.pathOf(name)), nil
+}
+
+func (n *clusterNode) read(ctx context.Context) (content, error) {
+	r, err := n.side.tree.Open(ctx, n.stored.ID)
+	if err != nil {
+		return nil, fspath.ErrorAt(n.a.path, err)
+	}
+	return clusterContent{n, r, context.AfterFunc(ctx, func() { r.Close() })}, nil // which cancels pending reads
+}
+
+// clusterContent reads one version of a file.
+type clusterContent struct {
+	n    *clusterNode
+	r    client.Reader
+	stop func() bool
+}
+
+func (c clusterContent) ReadAt(p []byte, off int64) (int, error) {
+	n, err := c.r.ReadAt(p, off)
+	if err == io.EOF {
+		return n, err
+	}
+	return n, fspath.ErrorAt(c.n.a.path, err)
+}
+
+func (c clusterContent) extent(off int64) (n int64, hole bool) {
+	for _, h := range c.n.stored.Holes {
+		if off < h.Offset {
+			return h.Offset - off, false
+		} else if end := h.Offset + h.Size; off < end {
+			return end - off, true
+		}
+	}
+	return c.n.a.size - off, false
+}
+
+func (clusterContent) changed() bool { return false }
+
+func (c clusterContent) close() {
+	c.stop()
+	c.r.Close()
+}

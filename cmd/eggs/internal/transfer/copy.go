@@ -1,0 +1,368 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/internal/display"
+)
+
+// Options are what all kinds of copies have in common. They are set before Run.
+type Options struct {
+	// Preserve keeps owners, set-id bits, access times, extended attributes, ACLs, hard links, holes and special files.
+	// Whatever of these cannot be kept is an error.
+	Preserve bool
+	// VerifyWith, if set, compares both sides after the copy. It must be another client than that of the copy, which
+	// caches what it has written.
+	VerifyWith client.API
+	// Overwrite also copies the files whose size and modification time match.
+	Overwrite bool
+}
+
+// direction is what distinguishes Put, Get and Clone once their arguments are resolved.
+type direction interface {
+	// plain returns the attributes of a copy without Options.Preserve, or nil if such a file is left out.
+	plain(source attrs) *attrs
+	// isCurrent reports whether a regular file of the destination has the size and the time of its source.
+	isCurrent(have, want *attrs) bool
+	// resolved is called when all sources are started.
+	resolved()
+	// began is called with each top directory of the destination.
+	began(dir node)
+	// checkSource fails for a source directory that is the destination.
+	checkSource(dir node) error
+	// errIsDir is the error for a directory of the destination that has the name of a file.
+	errIsDir(path string) error
+}
+
+// copier copies nodes to the directories of another tree.
+type copier struct {
+	treeCopy
+	Options
+	direction direction
+	exclusive bool // a file that exists is an error
+	links     linkTable
+}
+
+// job is the copy of one source to a name in a directory. With the name "." it copies the source's entries.
+type job struct {
+	from entry
+	to   node
+	name string
+}
+
+// plan returns the job of a source, with the cluster's nodes on the given side.
+type plan func(s *cluster) job
+
+// target is a directory that is copied to.
+type target struct {
+	dir   node
+	fresh bool // nothing can be there yet
+	d     *copiedDir
+}
+
+// run copies the sources, up to files files at a time, and verifies them. It returns the errors of resolve.
+func (t *copier) run(
+	ctx context.Context, r Reporter, files int, s *cluster, sources []string, resolve func(string) (plan, error),
+) (missing []error) {
+	t.start(r, files)
+	var plans []plan
+	for _, source := range sources {
+		p, err := resolve(source)
+		if err != nil {
+			missing = append(missing, err)
+			continue
+		}
+		plans = append(plans, p)
+		j := p(s)
+		t.entry(ctx, j.from, j.name, target{dir: j.to})
+	}
+	t.direction.resolved()
+	t.wait()
+	if !t.Failures.Ended(ctx) {
+		for _, err := range t.links.split() {
+			t.Failures.Add(ctx, err)
+		}
+	}
+	if t.VerifyWith != nil {
+		t.verify(ctx, plans)
+	}
+	return missing
+}
+
+// entry copies one thing, whatever it is, to a name in a directory.
+func (t *copier) entry(ctx context.Context, e entry, name string, to target) {
+	if e.isDir {
+		t.folder(ctx, to.d, func(d *copiedDir) (func() error, error) { return t.dir(ctx, e, name, to, d) })
+	} else {
+		t.file(ctx, to.d, func() error { return t.nonDir(ctx, e, name, to) })
+	}
+}
+
+// openSource opens an entry. It returns nil if that was removed since it was listed.
+func openSource(ctx context.Context, e entry) (node, error) {
+	from, err := e.open(ctx)
+	if err != nil {
+		return nil, fspath.UnlessGone(err)
+	}
+	if from.attrs().isDir() != e.isDir {
+		from.close()
+		return nil, errChanged(from.attrs())
+	}
+	return from, nil
+}
+
+func errChanged(source *attrs) error {
+	return fmt.Errorf("%s: it changed while it was copied: copy it again", display.Quote(source.path))
+}
+
+// wanted returns the attributes of a node's copy, or nil if it is left out.
+func (t *copier) wanted(from node) *attrs {
+	if t.Preserve {
+		return from.attrs()
+	}
+	return t.direction.plain(*from.attrs())
+}
+
+// dir makes a directory and copies what is in it. It returns the function that sets its attributes at the end.
+func (t *copier) dir(ctx context.Context, e entry, name string, to target, d *copiedDir) (func() error, error) {
+	from, err := openSource(ctx, e) // first, so that what can't be read leaves nothing
+	if from == nil {
+		return nil, err
+	}
+	d.hold(from)
+	if name != "." {
+		if err := t.direction.checkSource(from); err != nil {
+			return nil, err
+		}
+	}
+	want := t.wanted(from)
+	dir, created, err := to.dir.mkdir(ctx, name, want)
+	if err != nil {
+		return nil, err
+	}
+	d.hold(dir)
+	if to.d == nil {
+		t.direction.began(dir)
+	}
+	var finish func() error
+	if t.Preserve || name != "." {
+		if want, err = t.inherit(ctx, to.dir, dir.attrs(), want); err != nil {
+			return nil, err
+		}
+		if err := t.prepareDir(ctx, dir, created, want); err != nil {
+			return nil, err
+		}
+		finish = func() error { return t.finishDir(ctx, dir, created, want) }
+	}
+	return finish, t.eachEntry(ctx, from, func(e entry) { t.entry(ctx, e, e.name, target{dir, created, d}) })
+}
+
+// inherit returns the attributes for an inode that exists in a directory. A plain copy must not undo what the default
+// ACL of that did to the mode.
+func (t *copier) inherit(ctx context.Context, dir node, have, want *attrs) (_ *attrs, err error) {
+	if t.Preserve || have.mode == want.mode || have.isSymlink() {
+		return want, nil
+	}
+	inherited := *want
+	inherited.mode, err = dir.inheritedMode(ctx, want)
+	return &inherited, err
+}
+
+// prepareDir makes a directory writable. With Preserve, one that existed first gets the permissions of its source,
+// since those may be all that protects the files. A new one is private until finishDir.
+func (t *copier) prepareDir(ctx context.Context, dir node, created bool, want *attrs) error {
+	if t.Preserve && !created && !samePermissions(dir.attrs(), want) {
+		if _, err := preserve(ctx, dir, want); err != nil { // finishDir reports the losses
+			return err
+		}
+		if err := dir.reload(ctx); err != nil {
+			return err
+		}
+	}
+	return dir.allowWrites(ctx)
+}
+
+// finishDir gives a complete directory its attributes.
+func (t *copier) finishDir(ctx context.Context, dir node, created bool, want *attrs) error {
+	if !t.Preserve {
+		return setPlain(ctx, dir, want)
+	}
+	if err := dir.reload(ctx); err != nil || !created && len(attrDifferences(dir.attrs(), want)) == 0 {
+		return err
+	}
+	return t.update(ctx, dir, want)
+}
+
+// update gives an inode the attributes want, and reports those that it cannot have.
+func (t *copier) update(ctx context.Context, n inode, want *attrs) error {
+	lost, err := preserve(ctx, n, want)
+	t.report(ctx, n.attrs().path, lost)
+	return err
+}
+
+// report adds the losses of a file to the failures. The file itself counts as copied.
+func (t *copier) report(ctx context.Context, path string, lost losses) {
+	if len(lost) > 0 {
+		t.Failures.Add(ctx, lost.errorAt(path))
+	}
+}
+
+// nonDir copies a file, a symlink or a special file.
+func (t *copier) nonDir(ctx context.Context, e entry, name string, to target) error {
+	from, err := openSource(ctx, e)
+	if from == nil {
+		return err
+	}
+	defer from.close()
+	switch want := t.wanted(from); {
+	case want == nil:
+		t.Progress.Add(1, 0)
+		t.LeftOut(from.attrs().path)
+		return nil
+	case t.Preserve && want.links > 1:
+		err = t.linked(ctx, from, name, to)
+	default:
+		_, err = t.single(ctx, from, want, name, to)
+	}
+	if err == errSourceGone {
+		return nil
+	}
+	return err
+}
+
+// errSourceGone ends the copy of a file that was removed since it was listed. That is no failure.
+var errSourceGone = errors.New("the source was removed")
+
+// existing opens what has a name in the destination, if a copy may keep it. Otherwise it returns nil.
+func (t *copier) existing(ctx context.Context, name string, to target) (node, error) {
+	if to.fresh || t.exclusive || t.Overwrite {
+		return nil, nil
+	}
+	have, err := to.dir.open(ctx, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil && have.attrs().isDir() {
+		have.close()
+		return nil, t.direction.errIsDir(have.attrs().path)
+	}
+	return have, err
+}
+
+// single copies a file to one name, unless it is there already. It returns the file that has the name.
+func (t *copier) single(ctx context.Context, from node, want *attrs, name string, to target) (fileID, error) {
+	have, err := t.existing(ctx, name, to)
+	if err != nil {
+		return fileID{}, err
+	}
+	if have != nil {
+		kept, err := t.keep(ctx, to.dir, have, want)
+		have.close()
+		if kept && want.isRegular() {
+			t.Progress.Skip(want.size)
+		} else if kept {
+			t.Progress.Add(1, 0)
+		}
+		if kept || err != nil {
+			return have.attrs().id, err
+		}
+	}
+	return t.write(ctx, from, want, name, to.dir)
+}
+
+// keep reports whether a file of the destination can stay as the copy, and then updates its attributes. A file with
+// several names is never modified, since they may be outside of the copy.
+func (t *copier) keep(ctx context.Context, dir, n node, want *attrs) (bool, error) {
+	have := n.attrs()
+	want, err := t.inherit(ctx, dir, have, want)
+	switch {
+	case err != nil:
+		return false, err
+	case have.kind != want.kind || have.symlink != want.symlink || have.device != want.device:
+		return false, nil
+	case have.isRegular() && !t.direction.isCurrent(have, want):
+		return false, nil
+	case !t.Preserve && (have.isSymlink() || have.mode == want.mode):
+		return true, nil
+	case !t.Preserve && have.links == 1:
+		return true, setPlain(ctx, n, want)
+	case !t.Preserve:
+		return false, nil
+	case have.links > want.links || !t.links.claim(have, want): // it has names that its source lacks
+		return false, nil
+	case len(attrDifferences(have, want)) == 0:
+		return true, nil
+	case have.links > 1 || isPrivileged(want): // anybody can create a file of the right size and time
+		return false, nil
+	}
+	return true, t.update(ctx, n, want)
+}
+
+// write creates a new file.
+func (t *copier) write(ctx context.Context, from node, want *attrs, name string, dir node) (fileID, error) {
+	f, err := dir.create(ctx, name, want, from)
+	if err != nil {
+		return fileID{}, err
+	}
+	defer f.abort()
+	changed, uncounted := false, int64(0)
+	if to := f.filler(); to != nil {
+		if changed, err = t.fill(ctx, to, from); err != nil {
+			return fileID{}, err
+		}
+	} else if want.isRegular() {
+		uncounted = want.size
+	}
+	var lost losses
+	if t.Preserve {
+		if lost, err = preserve(ctx, f, want); err != nil {
+			return fileID{}, err
+		}
+	}
+	id, err := f.publish(ctx)
+	if err != nil {
+		return fileID{}, err
+	}
+	t.Progress.Add(1, uncounted)
+	t.report(ctx, f.attrs().path, lost)
+	if changed {
+		return fileID{}, errChanged(from.attrs())
+	}
+	return id, nil
+}
+
+// fill copies the content of a file, and reports whether that changed meanwhile.
+func (t *copier) fill(ctx context.Context, to filler, from node) (changed bool, err error) {
+	r, err := from.read(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, errSourceGone
+	} else if err != nil {
+		return false, err
+	}
+	defer r.close()
+	size := from.attrs().size
+	if size == 0 { // the files of /proc have content nevertheless
+		err = t.move(ctx, to, io.NewSectionReader(r, 0, math.MaxInt64))
+	}
+	for off := int64(0); off < size && err == nil; {
+		n, hole := size, false
+		if t.Preserve {
+			n, hole = r.extent(off)
+		}
+		if n = min(n, size-off); hole {
+			t.Progress.Add(0, n)
+			err = to.WriteZeros(n)
+		} else {
+			err = t.move(ctx, to, io.NewSectionReader(r, off, n))
+		}
+		off += n
+	}
+	return r.changed(), err
+}

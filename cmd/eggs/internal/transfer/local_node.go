@@ -1,0 +1,354 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/cmd/eggs/internal/fspath"
+)
+
+// machine is the local side of a copy.
+type machine struct {
+	preserve bool
+	source   bool       // files are opened for reading
+	verifies bool       // likewise, and they are read from the disk instead of the page cache
+	root     *localNode // of the destination
+}
+
+// localNode is a node of this machine. It holds a file descriptor, which has O_PATH unless the inode is to be read.
+type localNode struct {
+	side *machine
+	f    *os.File
+	fd   int
+	rel  string // the path from the root of the destination
+	info fs.FileInfo
+	a    attrs
+}
+
+// retry repeats a system call that a signal has interrupted, which happens on FUSE and network file systems.
+func retry(call func() error) error {
+	for {
+		if err := call(); err != unix.EINTR {
+			return err
+		}
+	}
+}
+
+func openAt(dir int, name string, flags int, mode uint32) (fd int, err error) {
+	err = retry(func() (err error) {
+		fd, err = unix.Openat(dir, name, flags|unix.O_CLOEXEC, mode)
+		return err
+	})
+	return fd, err
+}
+
+// pathError returns nil if err is.
+func pathError(op, path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &fs.PathError{Op: op, Path: path, Err: err}
+}
+
+// named returns the entry for a path of the command line. A symlink there is followed.
+func (m *machine) named(path string, isDir bool) entry {
+	return entry{isDir: isDir, open: func(context.Context) (node, error) {
+		return asNode(m.open(unix.AT_FDCWD, path, path, 0))
+	}}
+}
+
+func asNode(n *localNode, err error) (node, error) {
+	if err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+// open opens a name with flags, which are 0 or O_NOFOLLOW. It starts with O_PATH, since opening a device has effects.
+func (m *machine) open(dir int, name, path string, flags int) (*localNode, error) {
+	fd, err := openAt(dir, name, flags|unix.O_PATH, 0)
+	if err != nil {
+		return nil, pathError("open", path, err)
+	}
+	var st unix.Stat_t
+	if err := retry(func() error { return unix.Fstat(fd, &st) }); err != nil {
+		unix.Close(fd)
+		return nil, pathError("stat", path, err)
+	}
+	reads, kind := m.source || m.verifies, st.Mode&unix.S_IFMT
+	if kind == unix.S_IFDIR || kind == unix.S_IFREG && reads {
+		readable, err := m.openReadable(dir, name, flags, kind)
+		if err == nil {
+			unix.Close(fd)
+			fd = readable
+		} else if reads || err != unix.EACCES { // a destination need not be readable
+			unix.Close(fd)
+			return nil, pathError("open", path, err)
+		}
+	}
+	return m.adopt(fd, path)
+}
+
+func (m *machine) openReadable(dir int, name string, flags int, kind uint32) (int, error) {
+	flags |= unix.O_RDONLY | unix.O_NONBLOCK | unix.O_NOCTTY // it may have become a pipe
+	if kind == unix.S_IFDIR {
+		flags |= unix.O_DIRECTORY
+	}
+	if m.preserve {
+		if fd, err := openAt(dir, name, flags|unix.O_NOATIME, 0); err != unix.EPERM { // only the owner may
+			return fd, err
+		}
+	}
+	return openAt(dir, name, flags, 0)
+}
+
+// adopt returns the node of a file descriptor, or closes that.
+func (m *machine) adopt(fd int, path string) (*localNode, error) {
+	n := &localNode{side: m, f: os.NewFile(uintptr(fd), path), fd: fd, a: attrs{path: path}}
+	if err := n.reload(context.Background()); err != nil {
+		n.close()
+		return nil, err
+	}
+	return n, nil
+}
+
+func (n *localNode) attrs() *attrs             { return &n.a }
+func (n *localNode) close()                    { n.f.Close() }
+func (n *localNode) pathOf(name string) string { return filepath.Join(n.a.path, name) }
+
+// procPath leads to the inode itself, also if that is a symlink. It is for the system calls that refuse O_PATH.
+func (n *localNode) procPath() string { return fmt.Sprint("/proc/self/fd/", n.fd) }
+
+// viaProc calls f with procPath.
+func (n *localNode) viaProc(f func(path string) error) error {
+	err := retry(func() error { return f(n.procPath()) })
+	if err == unix.ENOENT && unix.Access("/proc/self/fd", unix.F_OK) != nil {
+		return errors.New("/proc is not mounted")
+	}
+	return err
+}
+
+func (n *localNode) reload(context.Context) (err error) {
+	if err := n.stat(); err != nil {
+		return err
+	}
+	if n.a.isSymlink() {
+		buf, size := make([]byte, unix.PathMax), 0
+		if err := retry(func() error { size, err = unix.Readlinkat(n.fd, "", buf); return err }); err != nil {
+			return pathError("readlink", n.a.path, err)
+		}
+		n.a.symlink = string(buf[:size])
+	}
+	if n.side.preserve {
+		n.a.xattrs, err = n.readXattrs()
+	}
+	return err
+}
+
+func (n *localNode) stat() error {
+	info, err := n.f.Stat()
+	if err != nil {
+		return err
+	}
+	st, a := info.Sys().(*syscall.Stat_t), &n.a
+	n.info, a.id = info, fileID{st.Dev, st.Ino}
+	a.kind, a.mode, a.uid, a.gid = st.Mode&unix.S_IFMT, st.Mode&0o7777, st.Uid, st.Gid
+	a.size, a.links = st.Size, max(uint64(st.Nlink), 1)
+	a.atime, a.mtime = time.Unix(st.Atim.Unix()), info.ModTime()
+	if a.kind == unix.S_IFCHR || a.kind == unix.S_IFBLK {
+		a.device = st.Rdev
+	}
+	return nil
+}
+
+func (n *localNode) readXattrs() (map[string][]byte, error) {
+	names, err := n.readSized(unix.Listxattr)
+	if err == unix.ENOTSUP || err == nil && len(names) == 0 {
+		return nil, nil
+	} else if err != nil {
+		return nil, pathError("listxattr", n.a.path, err)
+	}
+	all := map[string][]byte{}
+	for name := range strings.SplitSeq(strings.TrimSuffix(string(names), "\x00"), "\x00") {
+		value, err := n.readSized(func(path string, buf []byte) (int, error) { return unix.Getxattr(path, name, buf) })
+		switch {
+		case err == nil:
+			all[name] = value
+		case err == unix.ENODATA: // it was just removed
+		case !n.side.source && !n.side.verifies: // the copy sets it again
+		default:
+			return nil, pathError("getxattr "+quote(name)+" of", n.a.path, err)
+		}
+	}
+	return all, nil
+}
+
+// readSized returns the result of listxattr(2) or getxattr(2).
+func (n *localNode) readSized(call func(path string, buf []byte) (int, error)) (result []byte, err error) {
+	const usual, limit = 256, 64 << 10 // bytes; the limit is that of Linux
+	for _, size := range []int{usual, limit} {
+		buf := make([]byte, size)
+		err = n.viaProc(func(path string) error {
+			got, err := call(path, buf)
+			result = append([]byte{}, buf[:max(got, 0)]...)
+			return err
+		})
+		if err != unix.ERANGE {
+			break
+		}
+	}
+	return result, err
+}
+
+// refused makes any error a refusal, since file systems report their limits with all kinds of errors.
+func refused(err error) error {
+	if err == nil {
+		return nil
+	}
+	return refusal{err}
+}
+
+func (n *localNode) chown(_ context.Context, uid, gid uint32) error {
+	if uid == math.MaxUint32 || gid == math.MaxUint32 { // chown(2) would succeed, and leave it unchanged
+		return refusal{unix.EINVAL}
+	}
+	return refused(retry(func() error { return unix.Fchownat(n.fd, "", int(uid), int(gid), unix.AT_EMPTY_PATH) }))
+}
+
+func (n *localNode) setXattr(_ context.Context, name string, value []byte) error {
+	if !isPortable(name) {
+		return errNamespace
+	}
+	return n.changeXattr(func(path string) error { return unix.Setxattr(path, name, value, 0) })
+}
+
+func (n *localNode) removeXattr(_ context.Context, name string) error {
+	return n.changeXattr(func(path string) error {
+		if err := unix.Removexattr(path, name); err != unix.ENODATA {
+			return err
+		}
+		return nil
+	})
+}
+
+// changeXattr lets the owner write to the inode if a change needs that. setModeAndTimes follows.
+func (n *localNode) changeXattr(change func(path string) error) error {
+	err := n.viaProc(change)
+	if err == unix.EACCES && n.stat() == nil && n.chmod(n.a.mode|0o200) == nil {
+		err = n.viaProc(change)
+	}
+	return refused(err)
+}
+
+func (n *localNode) chmod(mode uint32) error {
+	if err := retry(func() error { return unix.Fchmod(n.fd, mode) }); err != unix.EBADF {
+		return err
+	}
+	return n.viaProc(func(path string) error { return unix.Chmod(path, mode) })
+}
+
+func (n *localNode) setModeAndTimes(_ context.Context, mode uint32, atime, mtime time.Time) (err error) {
+	op := "chmod"
+	if !n.a.isSymlink() {
+		err = n.chmod(mode)
+	}
+	if times := []unix.Timespec{timespec(atime), timespec(mtime)}; err == nil && !mtime.IsZero() {
+		op = "chtimes"
+		err = retry(func() error { return unix.UtimesNanoAt(n.fd, "", times, unix.AT_EMPTY_PATH) })
+		if err == unix.EINVAL { // before Linux 5.8
+			err = n.viaProc(func(path string) error { return unix.UtimesNano(path, times) })
+		}
+	}
+	switch {
+	case !n.side.preserve:
+		return pathError(op, n.a.path, err)
+	case err != nil:
+		return refusal{err}
+	}
+	return n.stat()
+}
+
+func timespec(t time.Time) unix.Timespec {
+	if t.IsZero() {
+		return unix.Timespec{Nsec: unix.UTIME_OMIT}
+	}
+	return unix.Timespec{Sec: t.Unix(), Nsec: int64(t.Nanosecond())}
+}
+
+func (n *localNode) list(context.Context) iter.Seq2[[]entry, error] {
+	return func(yield func([]entry, error) bool) {
+		for {
+			all, err := n.f.ReadDir(pageSize)
+			page := make([]entry, len(all))
+			for i, e := range all {
+				page[i] = entry{e.Name(), e.IsDir(), func(ctx context.Context) (node, error) {
+					return n.open(ctx, e.Name())
+				}}
+			}
+			if !yield(page, nil) || err == io.EOF {
+				return
+			}
+			if err != nil {
+				yield(nil, fspath.UnlessGone(err))
+				return
+			}
+		}
+	}
+}
+
+func (n *localNode) open(_ context.Context, name string) (node, error) { return asNode(n.child(name)) }
+
+func (n *localNode) child(name string) (*localNode, error) {
+	c, err := n.side.open(n.fd, name, n.pathOf(name), unix.O_NOFOLLOW)
+	if err == nil {
+		c.rel = filepath.Join(n.rel, name)
+	}
+	return c, err
+}
+
+func (n *localNode) read(context.Context) (content, error) {
+	if n.side.verifies && !n.side.source {
+		err := retry(func() error { return unix.Fdatasync(n.fd) })
+		if err != nil && err != unix.EINVAL { // otherwise the file system has no such operation
+			return nil, pathError("sync", n.a.path, err)
+		}
+		_ = unix.Fadvise(n.fd, 0, 0, unix.FADV_DONTNEED) // it is advice, and tmpfs has nothing but the cache
+	}
+	return localContent{n}, nil
+}
+
+// localContent reads through the file descriptor of its node.
+type localContent struct{ n *localNode }
+
+func (c localContent) ReadAt(p []byte, off int64) (int, error) { return c.n.f.ReadAt(p, off) }
+func (localContent) close()                                    {}
+
+func (c localContent) extent(off int64) (n int64, hole bool) {
+	switch data, err := unix.Seek(c.n.fd, off, unix.SEEK_DATA); {
+	case err == unix.ENXIO:
+		return c.n.a.size - off, true
+	case err == nil && data > off:
+		return data - off, true
+	}
+	if end, err := unix.Seek(c.n.fd, off, unix.SEEK_HOLE); err == nil && end > off {
+		return end - off, false
+	}
+	return c.n.a.size - off, false
+}
+
+func (c localContent) changed() bool {
+	now, err := c.n.f.Stat()
+	return err == nil && (now.Size() != c.n.a.size || !now.ModTime().Equal(c.n.a.mtime))
+}

@@ -1,0 +1,224 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// verify reads the sources and their copies again, and reports each file that differs. A copy removes nothing, so names
+// that only the destination has are no difference.
+func (t *copier) verify(ctx context.Context, plans []plan) {
+	t.files.SetLimit(copyFiles) // each holds two buffers
+	s := &cluster{tree: t.VerifyWith, verifies: true}
+	for _, p := range plans {
+		j := p(s)
+		t.verifyEntry(ctx, j.from, j.name, target{dir: j.to})
+	}
+	t.wait()
+}
+
+func (t *copier) verifyEntry(ctx context.Context, e entry, name string, to target) {
+	if e.isDir {
+		t.folder(ctx, to.d, func(d *copiedDir) (func() error, error) { return nil, t.verifyDir(ctx, e, name, to, d) })
+	} else {
+		t.file(ctx, to.d, func() error { return t.verifyFile(ctx, e, name, to) })
+	}
+}
+
+// openCopy opens the copy of a source. It fails unless that has the same type.
+func openCopy(ctx context.Context, source *attrs, dir node, name string) (node, error) {
+	n, err := dir.open(ctx, name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, errDiffers(dir.pathOf(name), source, []string{"it is missing"})
+	case err == nil && n.attrs().kind != source.kind:
+		n.close()
+		return nil, errDiffers(dir.pathOf(name), source, []string{
+			fmt.Sprintf("it is a %s, not a %s", kindNames[n.attrs().kind], kindNames[source.kind]),
+		})
+	}
+	return n, err
+}
+
+var kindNames = map[uint32]string{
+	syscall.S_IFREG: "regular file", syscall.S_IFDIR: "directory", syscall.S_IFLNK: "symlink", syscall.S_IFIFO: "FIFO",
+	syscall.S_IFSOCK: "socket", syscall.S_IFCHR: "character device", syscall.S_IFBLK: "block device",
+}
+
+// errDiffers returns nil if there are no differences.
+func errDiffers(path string, source *attrs, differences []string) error {
+	if len(differences) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s: differs from %s: %s", quote(path), quote(source.path), strings.Join(differences, "; "))
+}
+
+func (t *copier) verifyDir(ctx context.Context, e entry, name string, to target, d *copiedDir) error {
+	from, err := openSource(ctx, e)
+	if from == nil {
+		return err
+	}
+	d.hold(from)
+	if name != "." && t.direction.checkSource(from) != nil { // the copy has reported it
+		return nil
+	}
+	dir, err := openCopy(ctx, from.attrs(), to.dir, name)
+	if err != nil {
+		return err
+	}
+	d.hold(dir)
+	if t.Preserve {
+		t.Failures.Add(ctx, errDiffers(dir.attrs().path, from.attrs(), attrDifferences(dir.attrs(), from.attrs())))
+	}
+	return t.eachEntry(ctx, from, func(e entry) { t.verifyEntry(ctx, e, e.name, target{dir: dir, d: d}) })
+}
+
+func (t *copier) verifyFile(ctx context.Context, e entry, name string, to target) error {
+	from, err := openSource(ctx, e)
+	if from == nil {
+		return err
+	}
+	defer from.close()
+	if t.wanted(from) == nil {
+		return nil
+	}
+	want, g := from.attrs(), &linkGroup{}
+	if t.Preserve && want.links > 1 {
+		var leave func()
+		g, leave = t.links.enter(want, "")
+		defer leave()
+	}
+	n, err := openCopy(ctx, want, to.dir, name)
+	if err != nil {
+		return err
+	}
+	defer n.close()
+	have := n.attrs()
+	var differences []string
+	switch g.copy {
+	case have.id: // it was compared under another name
+		return nil
+	case fileID{}:
+		g.copy, g.path = have.id, have.path
+	default:
+		differences = append(differences, "it is not a hard link to "+quote(g.path))
+	}
+	if t.Preserve {
+		if have.links != want.links {
+			differences = append(differences, fmt.Sprintf("link count is %d, not %d", have.links, want.links))
+		}
+		differences = append(differences, attrDifferences(have, want)...)
+	}
+	difference, err := t.contentDifference(ctx, n, from)
+	if difference != "" {
+		differences = append(differences, difference)
+	}
+	if err != nil {
+		t.Failures.Add(ctx, err)
+	}
+	return errDiffers(have.path, want, differences)
+}
+
+// attrDifferences describes in which attributes a copy differs from its source. Reading changes the access time, so
+// that does not count.
+func attrDifferences(have, want *attrs) (all []string) {
+	add := func(format string, a ...any) { all = append(all, fmt.Sprintf(format, a...)) }
+	if have.uid != want.uid {
+		add("owner is %d, not %d", have.uid, want.uid)
+	}
+	if have.gid != want.gid {
+		add("group is %d, not %d", have.gid, want.gid)
+	}
+	if have.mode != want.mode && !want.isSymlink() {
+		add("mode is %04o, not %04o", have.mode, want.mode)
+	}
+	if !have.mtime.Equal(want.mtime) {
+		add("modification time is %s, not %s", timeText(have.mtime), timeText(want.mtime))
+	}
+	for _, name := range changedXattrs(have.xattrs, want.xattrs) {
+		_, there := have.xattrs[name]
+		switch _, wanted := want.xattrs[name]; {
+		case !there:
+			add("%s is missing", xattrName(name))
+		case !wanted:
+			add("%s is not in the source", xattrName(name))
+		default:
+			add("%s has another value", xattrName(name))
+		}
+	}
+	return all
+}
+
+// contentDifference describes how the content of two files of the same type differs, or returns "".
+func (t *copier) contentDifference(ctx context.Context, n, from node) (string, error) {
+	switch have, want := n.attrs(), from.attrs(); {
+	case have.symlink != want.symlink:
+		return fmt.Sprintf("target is %s, not %s", quote(have.symlink), quote(want.symlink)), nil
+	case have.device != want.device:
+		return fmt.Sprintf("device is %d:%d, not %d:%d",
+			unix.Major(have.device), unix.Minor(have.device), unix.Major(want.device), unix.Minor(want.device)), nil
+	case !want.isRegular():
+		return "", nil
+	case have.size != want.size:
+		return fmt.Sprintf("size is %d, not %d", have.size, want.size), nil
+	}
+	a, err := n.read(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer a.close()
+	b, err := from.read(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer b.close()
+	at, err := t.firstDifference(ctx, a, b, from.attrs().size)
+	if at < 0 {
+		return "", err
+	}
+	return fmt.Sprintf("content differs at offset %d", at), nil
+}
+
+// firstDifference returns the offset of the first byte that differs, or -1. It skips the holes that both files have.
+func (t *copier) firstDifference(ctx context.Context, a, b content, size int64) (int64, error) {
+	bufA, bufB := t.buffers.Get().(*[copyPart]byte), t.buffers.Get().(*[copyPart]byte)
+	defer t.buffers.Put(bufA)
+	defer t.buffers.Put(bufB)
+	for off := int64(0); off < size; {
+		if err := ctx.Err(); err != nil {
+			return -1, err
+		}
+		if n, hole := a.extent(off); hole {
+			if m, hole := b.extent(off); hole {
+				off += min(n, m, size-off)
+				continue
+			}
+		}
+		n := int(min(copyPart, size-off))
+		gotA, err := a.ReadAt(bufA[:n], off)
+		if err != nil && err != io.EOF {
+			return -1, err
+		}
+		gotB, err := b.ReadAt(bufB[:n], off)
+		if err != nil && err != io.EOF {
+			return -1, err
+		}
+		if got := min(gotA, gotB); got < n || !bytes.Equal(bufA[:n], bufB[:n]) {
+			same := 0
+			for same < got && bufA[same] == bufB[same] {
+				same++
+			}
+			return off + int64(same), nil
+		}
+		off += int64(n)
+	}
+	return -1, nil
+}
