@@ -53,8 +53,12 @@ func timeOf(sec uint64, nsec uint32) *eggs.Time {
 
 // fillAttr encodes attributes.
 func (f *fileSystem) fillAttr(out *gofuse.Attr, a *vfs.Attr) {
+	mode := a.Mode
+	if f.config.NoACL {
+		mode = a.ModeWithoutACL()
+	}
 	out.Ino = a.ID.Ino()
-	out.Mode, out.Rdev = a.Mode&0o7777|typeBits(a.ID, &a.Attr), a.Special.Device
+	out.Mode, out.Rdev = mode&0o7777|typeBits(a.ID, &a.Attr), a.Special.Device
 	out.Uid, out.Gid = a.UID, a.GID
 	out.Size, out.Blocks, out.Blksize = uint64(a.Size), a.Blocks, ioSize
 	if a.Size == 0 && a.ID.Kind() == eggs.KindFile {
@@ -80,6 +84,7 @@ func (f *fileSystem) fillAttr(out *gofuse.Attr, a *vfs.Attr) {
 func (f *fileSystem) replyAttr(out *gofuse.AttrOut, a *vfs.Attr, err error) gofuse.Status {
 	if err == nil {
 		f.fillAttr(&out.Attr, a)
+		f.acls.show(a.ID, hasACL(&a.Attr))
 		out.SetTimeout(a.Timeout)
 	}
 	return statusOf(err)

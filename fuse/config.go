@@ -16,6 +16,7 @@ type Config struct {
 	Client     client.API // must implement vfs.Backend, as a *client.Client does
 	Mountpoint string
 	Root       eggs.InodeID // the directory to show; default the client's root
+	RootPath   string       // the path of Root, for commands in the log; default "/"
 	FsName     string       // the first column of df; default "eggsfs"
 	Logger     *slog.Logger // default: discard
 
@@ -23,7 +24,7 @@ type Config struct {
 	DebugKernel bool // log each message from and to the kernel
 	Measure     bool // count and time what the kernel asks, for Mounted.Measure
 
-	// AllowOther lets other users in; the kernel checks modes and owners. It is always set for root, since nobody
+	// AllowOther lets other users in; the kernel checks permissions. It is always set for root, since nobody
 	// expects that only root can use a mount that root made.
 	AllowOther bool
 	ReadOnly   bool
@@ -72,6 +73,7 @@ type Config struct {
 // Semantics are the departures from the default behaviour of a mount.
 type Semantics struct {
 	NoLinks bool // link(2) fails with EPERM
+	NoACL   bool // the kernel checks only modes, and ACLs can be neither read nor set
 
 	// CacheDescriptors has close(2) skip the descriptors that a process has kept open during its last files. If the
 	// process duplicates the file, and closes or replaces one of those, the file may be published too early.

@@ -18,8 +18,11 @@ func (f *fileSystem) replyEntry(out *gofuse.EntryOut, e *vfs.Entry, err error) g
 	out.SetEntryTimeout(e.NameTimeout)
 	if e.ID != 0 { // node 0 says that the name is absent
 		f.fillAttr(&out.Attr, &e.Attr)
+		f.acls.show(e.ID, hasACL(&e.Attr.Attr))
 		out.NodeId, out.Generation = f.node(e.ID), 1
-		out.SetAttrTimeout(e.Timeout)
+		if out.SetAttrTimeout(e.Timeout); f.mayHaveOldACL(&e.Attr.Attr) {
+			out.SetAttrTimeout(0)
+		}
 	}
 	return gofuse.OK
 }
@@ -54,7 +57,7 @@ func (f *fileSystem) Forget(node, lookups uint64) {
 // Mkdir creates a directory.
 func (f *fileSystem) Mkdir(_ <-chan struct{}, in *gofuse.MkdirIn, name string, out *gofuse.EntryOut) gofuse.Status {
 	return f.mutate(opMkdir, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
-		e, err := f.vfs.Mkdir(callerOf(&in.InHeader, false), dir, name, in.Mode)
+		e, err := f.vfs.Mkdir(creatorOf(&in.InHeader, in.Umask), dir, name, in.Mode)
 		return f.replyEntry(out, &e, err)
 	})
 }
@@ -76,7 +79,7 @@ func (f *fileSystem) Mknod(_ <-chan struct{}, in *gofuse.MknodIn, name string, o
 		if t := in.Mode & syscall.S_IFMT; t != syscall.S_IFREG && t != 0 {
 			special = eggs.Special{Type: t, Device: in.Rdev}
 		}
-		e, err := f.vfs.Mknod(callerOf(&in.InHeader, false), dir, name, in.Mode, special)
+		e, err := f.vfs.Mknod(creatorOf(&in.InHeader, in.Umask), dir, name, in.Mode, special)
 		return f.replyEntry(out, &e, err)
 	})
 }

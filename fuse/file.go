@@ -21,7 +21,7 @@ func (f *fileSystem) Create(
 	return f.mutate(opCreate, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
 		ctx, done := f.interruptible(cancel, in.Pid)
 		defer done()
-		e, h, err := f.vfs.Create(ctx, callerOf(&in.InHeader, false), dir, name, in.Flags, in.Mode)
+		e, h, err := f.vfs.Create(ctx, creatorOf(&in.InHeader, in.Umask), dir, name, in.Flags, in.Mode)
 		st := f.replyEntry(&out.EntryOut, &e, err)
 		if st.Ok() {
 			f.passthrough.shown(&out.EntryOut)

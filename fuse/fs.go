@@ -6,6 +6,7 @@ import (
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -36,6 +37,7 @@ type fileSystem struct {
 	cacheErr       error            // why not, if Config.CacheDir asks for one
 	passthrough    passthrough
 	measures       measures
+	acls           acls
 
 	releases chan struct{} // has an element for each handle that is being released
 
@@ -118,10 +120,12 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 	f.requests.active, f.requests.procs = map[*request]struct{}{}, f.procs
 	f.handles.open = map[uint64]handle{}
 	f.releases = make(chan struct{}, maxReleases)
+	f.acls.served, _ = lru.NewWithEvict(maxServedACLs, f.dropACL) // the size is valid
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
 		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,
 		Limits: &f.limits, NoLinks: c.NoLinks, CrossVolumes: c.CrossVolumes, Cache: f.cache,
+		RootPath: c.RootPath, Mountpoint: c.Mountpoint,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,
 		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly,
 		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,
@@ -155,6 +159,11 @@ func callerOf(in *gofuse.InHeader, clearSetID bool) vfs.Caller {
 	return vfs.Caller{PID: in.Pid, UID: in.Uid, GID: in.Gid, ClearSetID: clearSetID}
 }
 
+// creatorOf is callerOf for a request that creates an inode.
+func creatorOf(in *gofuse.InHeader, umask uint32) vfs.Caller {
+	return vfs.Caller{PID: in.Pid, UID: in.Uid, GID: in.Gid, Umask: umask}
+}
+
 // OnUnmount is called after the last request. After umount -f, or if the kernel dropped a RELEASE, files are still
 // open.
 func (f *fileSystem) OnUnmount() {
@@ -162,13 +171,18 @@ func (f *fileSystem) OnUnmount() {
 	f.closeCache()
 }
 
-// InvalidatePages implements vfs.Kernel.
-func (f *fileSystem) InvalidatePages(id eggs.InodeID) {
+// nodesOf returns the nodes by which the kernel may know an inode.
+func (f *fileSystem) nodesOf(id eggs.InodeID) []uint64 {
 	nodes := []uint64{f.node(id)}
 	if second := secondNode(nodes[0]); f.passthrough.server != nil && isSecondNode(second) {
 		nodes = append(nodes, second)
 	}
-	for _, node := range nodes {
+	return nodes
+}
+
+// InvalidatePages implements vfs.Kernel.
+func (f *fileSystem) InvalidatePages(id eggs.InodeID) {
+	for _, node := range f.nodesOf(id) {
 		st := f.server.InodeNotify(node, 0, 0)
 		// During the shutdown the kernel may have disconnected.
 		if !st.Ok() && st != gofuse.ENOENT && st != gofuse.ENODEV && !f.gate.closed.Load() {

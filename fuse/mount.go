@@ -175,7 +175,11 @@ func options(c *Config) gofuse.MountOptions {
 	// ATOMIC_O_TRUNC: an OPEN says that it truncates. HANDLE_KILLPRIV_V2: no request for capabilities with each
 	// write. EXPORT_SUPPORT is not offered: a node's name would be asked for.
 	extra := uint64(gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_READDIRPLUS_AUTO)
+	if !c.NoACL { // DONT_MASK: a default ACL overrides the umask. SETXATTR_EXT: see killSetGID
+		extra |= gofuse.CAP_DONT_MASK | gofuse.CAP_SETXATTR_EXT
+	}
 	return gofuse.MountOptions{
+		EnableAcl:                !c.NoACL,
 		AllowOther:               c.AllowOther,
 		Options:                  []string{"default_permissions"},
 		MaxBackground:            c.MaxBackground,

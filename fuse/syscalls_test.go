@@ -23,8 +23,6 @@ func TestUnsupportedCallsFail(t *testing.T) {
 	r.write(f, content)
 	fd := int(f.Fd())
 	const immutable = 0x10 // FS_IMMUTABLE_FL
-	acl := "\x02\x00\x00\x00" + "\x01\x00\x06\x00\xff\xff\xff\xff" + "\x02\x00\x06\x00\x07\x00\x00\x00" +
-		"\x04\x00\x04\x00\xff\xff\xff\xff" + "\x10\x00\x06\x00\xff\xff\xff\xff" + "\x20\x00\x04\x00\xff\xff\xff\xff"
 	capability := "\x00\x00\x00\x02" + string(make([]byte, 16))
 	setxattr := func(name, value string, flags int) error { return unix.Fsetxattr(fd, name, []byte(value), flags) }
 	rename := func(flags uint) error {
@@ -46,7 +44,6 @@ func TestUnsupportedCallsFail(t *testing.T) {
 		{"O_TMPFILE", tmpfile, unix.ENOTSUP},
 		{"RWF_ATOMIC", atomic, unix.ENOTSUP},
 		{"FICLONE", unix.IoctlFileClone(fd, int(source.Fd())), unix.ENOTSUP},
-		{"an ACL", setxattr("system.posix_acl_access", acl, 0), unix.ENOTSUP},
 		{"a capability", setxattr("security.capability", capability, 0), unix.ENOTSUP},
 		{"trusted.*", setxattr("trusted.a", "1", 0), unix.ENOTSUP},
 		{"XATTR_CREATE", setxattr("user.there", "2", unix.XATTR_CREATE), unix.EEXIST},

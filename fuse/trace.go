@@ -28,6 +28,13 @@ func newTraced(b vfs.Backend, log *slog.Logger) traced {
 
 func (t traced) SharesSpans() bool { return t.Sharer != nil && t.Sharer.SharesSpans() }
 
+func (t traced) CheckACLs(ctx context.Context) error {
+	if c, ok := t.Backend.(vfs.ACLChecker); ok {
+		return c.CheckACLs(ctx)
+	}
+	return nil
+}
+
 func (t traced) Anticipate(id eggs.InodeID) (unread func()) {
 	if a, ok := t.Backend.(vfs.Anticipator); ok {
 		return a.Anticipate(id)

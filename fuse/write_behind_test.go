@@ -34,7 +34,7 @@ func TestWriteBehind(t *testing.T) {
 		TestListedWhilePublished, TestReaddirWhileNamesComeAndGo, TestAppendBoth, TestAppendConflict,
 		TestLocksAreByName, TestRandomFiles, TestRandomChanges, TestWritesAfterPublish,
 		TestKilledWriterLeavesNoName, TestMmap, TestSyncAfterMove, TestEmptyFilesAreFilled, TestPermissions,
-		TestChangeInPlace,
+		TestChangeInPlace, TestACLScript, TestRandomACLs,
 	}
 	for _, test := range append(short, seed.Sample(nil, long)...) {
 		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())

@@ -9,14 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 )
 
-// userXattr reports whether an extended attribute is stored. The others belong to the kernel's own machinery, or need a
-// privilege that has no meaning across machines.
+// userXattr reports whether an extended attribute other than an ACL is stored. The others belong to the kernel's
+// own machinery, or need a privilege that has no meaning across machines.
 func userXattr(name string) bool { return strings.HasPrefix(name, "user.") }
 
-// GetXAttr reads an extended attribute. The answer for all but user.* is ENOTSUP: "ls -l" asks for an ACL and a label
-// of each file, and stops at the first ENOTSUP. With ENODATA it would look every name up three times.
+// GetXAttr reads an extended attribute. The answer for all but user.* and ACLs is ENOTSUP: "ls -l" asks for the label
+// of each file, and stops at the first ENOTSUP. With ENODATA it would look every name up once more.
 func (f *fileSystem) GetXAttr(
 	cancel <-chan struct{}, in *gofuse.InHeader, name string, dest []byte,
 ) (uint32, gofuse.Status) {
@@ -24,9 +25,18 @@ func (f *fileSystem) GetXAttr(
 	if name == settingsXattr && in.NodeId == gofuse.FUSE_ROOT_ID {
 		return f.getSettings(dest)
 	}
+	if f.isACL(name) {
+		return f.getACL(cancel, in, name, dest)
+	}
 	if !userXattr(name) {
 		return 0, gofuse.ENOTSUP // the kernel asks at the first write to a file, so this must not cost a request
 	}
+	return f.getStored(cancel, in, name, dest)
+}
+
+func (f *fileSystem) getStored(
+	cancel <-chan struct{}, in *gofuse.InHeader, name string, dest []byte,
+) (uint32, gofuse.Status) {
 	a, err := f.stat(cancel, in, f.vfs.Stat)
 	if err != nil {
 		return 0, statusOf(err)
@@ -46,7 +56,9 @@ func (f *fileSystem) ListXAttr(cancel <-chan struct{}, in *gofuse.InHeader, dest
 	}
 	var names []byte
 	for name := range a.Xattrs {
-		names = append(append(names, name...), 0)
+		if !acl.IsName(name) || !f.config.NoACL {
+			names = append(append(names, name...), 0)
+		}
 	}
 	return replyBytes(dest, names)
 }
@@ -65,6 +77,9 @@ func xattrStatus(err error) gofuse.Status {
 // SetXAttr sets an extended attribute.
 func (f *fileSystem) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, value []byte) gofuse.Status {
 	return f.mutate(opSetXattr, in.NodeId, func(id eggs.InodeID) gofuse.Status {
+		if f.isACL(name) {
+			return f.setACL(&in.InHeader, name, value, in.SetXAttrFlags&killSetGID != 0)
+		}
 		if !userXattr(name) {
 			return gofuse.ENOTSUP
 		}
@@ -76,6 +91,9 @@ func (f *fileSystem) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name str
 // RemoveXAttr removes an extended attribute.
 func (f *fileSystem) RemoveXAttr(_ <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
 	return f.mutate(unmeasured, in.NodeId, func(id eggs.InodeID) gofuse.Status {
+		if f.isACL(name) {
+			return f.setACL(in, name, nil, false)
+		}
 		if !userXattr(name) {
 			return gofuse.ENOTSUP
 		}

@@ -57,13 +57,13 @@ func TestXattrsAreBounded(t *testing.T) {
 	}
 }
 
-// ACLs and labels are not stored, and the answer to a request for them is ENOTSUP. So "ls -l" asks for one file of a
-// directory, not for each, and getfacl(1) shows the mode.
+// Labels are not stored, and the answer to a request for them is ENOTSUP. So "ls -l" asks for one file of a directory,
+// not for each.
 func TestOtherAttributesAreNotSupported(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("mkdir d; touch f")
 	for _, file := range []string{"d", "f"} {
-		for _, name := range []string{"system.posix_acl_access", "security.selinux", "security.capability", "trusted.x"} {
+		for _, name := range []string{"security.selinux", "security.capability", "trusted.x"} {
 			_, err := unix.Getxattr(r.path(file), name, nil)
 			r.errno(name+" of "+file, err, syscall.ENOTSUP)
 		}

@@ -3,7 +3,7 @@
 # It says what is missing, and fails, where it cannot install.
 set -euo pipefail
 declare -A package=(
-  [fusermount3]=fuse3 [rsync]=rsync [git]=git [tar]=tar [setfattr]=attr
+  [fusermount3]=fuse3 [rsync]=rsync [git]=git [tar]=tar [setfattr]=attr [setfacl]=acl
   [protoc]=protobuf-compiler [ip]=iproute2 [nft]=nftables [curl]=curl
   [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [promtool]=prometheus
   [systemd-analyze]=systemd [smbd]=samba [setfacl]=acl

@@ -97,5 +97,5 @@ golden: ## rewrite the golden files of the script tests, docs/reference.md and t
 	$(GO) test -C $(S3) . -run Golden -update
 
 needs:
-	@tools/needs.sh fusermount3 rsync git tar setfattr ip nft promtool systemd-analyze \
+	@tools/needs.sh fusermount3 rsync git tar setfattr setfacl ip nft promtool systemd-analyze \
 	  /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic

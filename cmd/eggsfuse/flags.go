@@ -120,6 +120,7 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.BoolVar(&m.NoLinks, "no-links", false, "make link(2) fail with EPERM")
 	f.BoolVar(&m.CrossVolumes, "cross-volumes", false,
 		"allow entering the volumes below the mounted directory; this trusts all their keys")
+	f.BoolVar(&m.NoACL, "no-acl", false, "check only modes; setfacl(1) fails (-o noacl)")
 	f.BoolVar(&m.CacheDescriptors, "cache-descriptors", false,
 		"close(2) skips a program's long-lived descriptors; with dup(2) it may publish early")
 	f.StringVar(&m.CacheDir, "cache-dir", "",

@@ -22,7 +22,7 @@ var accepted = []string{
 	// Reading never updates access times. The last five only select the kernel's default, which allows that.
 	"noatime", "nodiratime", "atime", "diratime", "relatime", "norelatime", "nostrictatime",
 	// These describe every mount.
-	"lazytime", "nolazytime", "silent", "loud", "nomand", "noiversion", "noacl", "user_xattr",
+	"lazytime", "nolazytime", "silent", "loud", "nomand", "noiversion", "user_xattr",
 	"default_permissions", "nonempty", "big_writes",
 	// /proc/mounts shows these, so a remount may repeat them.
 	"seclabel", "subtype=eggsfs", "max_read=1048576", "rootmode=40000",
@@ -55,8 +55,8 @@ func (s *settings) option(f *pflag.FlagSet, word string) error {
 	case strings.HasPrefix(name, "x-"), strings.HasPrefix(name, "X-"):
 	case unsupported[name] != "":
 		return fmt.Errorf("-o %s: not supported: %s", word, unsupported[name])
-	case word == "acl": // version 0.1 documents it as accepted, so it may be in fstab
-		fmt.Fprintln(os.Stderr, "eggsfuse: -o acl has no effect: EggsFS does not store ACLs, and setfacl(1) fails")
+	case word == "acl", word == "noacl":
+		return f.Set("no-acl", strconv.FormatBool(word == "noacl"))
 	case word == "remount":
 		s.remount = true
 	case word == "hard", word == "soft":

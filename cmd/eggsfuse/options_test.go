@@ -37,7 +37,10 @@ func TestOptions(t *testing.T) {
 		{[]string{"-o", "nosuid,suid,rw,ro", "h", "/m"}, fuse.Config{Suid: true, ReadOnly: true}},
 		{[]string{"-o", "rw", "--read-only", "h", "/m"}, fuse.Config{ReadOnly: true}},
 		{[]string{"--read-only", "h", "/m", "-o", "rw,noexec"}, fuse.Config{ReadOnly: true, NoExec: true}},
-		{[]string{"-o", "nosymfollow,noacl,user_xattr,_netdev,x-a=b,comment=c", "h", "/m"}, fuse.Config{NoSymFollow: true}},
+		{
+			[]string{"-o", "nosymfollow,noacl,user_xattr,_netdev,x-a=b,comment=c", "h", "/m"},
+			fuse.Config{NoSymFollow: true, Semantics: fuse.Semantics{NoACL: true}},
+		},
 		{
 			[]string{"h", "/m", "-o", `rw,context="a:b:c0,c1",ro,dev,suid`},
 			fuse.Config{ReadOnly: true, Labels: []string{`context="a:b:c0,c1"`}},

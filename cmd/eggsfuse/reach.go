@@ -81,7 +81,7 @@ func (s *settings) try(ctx context.Context) (client.API, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	s.mount.Client, s.mount.Root = shown, root.ID
+	s.mount.Client, s.mount.Root, s.mount.RootPath = shown, root.ID, "/"+s.subdir
 	if o, ok := c.(client.Operator); ok {
 		s.mount.Cluster = eggs.ClusterID(o.Routes().GetCluster())
 	}

@@ -96,6 +96,9 @@ func checkDaemonSettings(r *fuse.Running, given map[string]string) error {
 	if err != nil {
 		return err
 	}
+	if running["no-acl"] == "" { // an earlier version, which accepts -o acl and -o noacl without effect
+		delete(given, "no-acl")
+	}
 	for _, name := range names {
 		if given[name] != running[name] {
 			return fmt.Errorf("--%s: a remount cannot change it from %q to %q; unmount and mount again",

@@ -327,7 +327,7 @@ func (fs *FS) truncate(by origin, f *file, id eggs.InodeID, size uint64) error {
 	case at == dentry{}: // the kernel looks the name up again
 		return eggs.E("fuse.truncate", eggs.Stale, "the file's name is not known")
 	case size > 0:
-		return eggs.E("fuse.truncate", eggs.ReadOnly, "the file is finished")
+		return fs.refuseChange("fuse.truncate", at, "the file is finished")
 	}
 	id = fs.inodes.versionOf(id)
 	if f != nil {

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 )
 
 // Each version of a file has its own mode, owner and extended attributes. A change of them must not be
@@ -29,6 +30,9 @@ func (f *file) mergeAttr(theirs *client.Attr) {
 		mine.GID, mine.Mode = theirs.GID, withoutSetID(mine.Mode)
 	}
 	changed, gone := diffXattrs(base.Xattrs, theirs.Xattrs)
+	if sameEntries(base, theirs) { // a chmod must not undo this mount's change of the entries
+		delete(changed, acl.Access)
+	}
 	if f.xattrs == nil {
 		f.xattrs = map[string][]byte{}
 	}
@@ -40,19 +44,21 @@ func (f *file) mergeAttr(theirs *client.Attr) {
 	base.Xattrs = maps.Clone(theirs.Xattrs)
 }
 
-// chooseAttrBase prepares mergeAttr for a file that another mount has created at the same time. Their mode and owner
+// chooseAttrBase prepares mergeAttr for a file that another mount has created at the same time. Their permissions
 // must not disclose this mount's content. Only appends, which join their content, take their owner. io is held.
 func (f *file) chooseAttrBase(theirs *client.Attr) {
 	f.base = f.currentAttr()
+	discloses := grantsMore(theirs, &f.base)
 	f.base.Xattrs = nil
 	switch {
-	case !grantsMore(theirs, &f.base):
+	case !discloses:
 	case f.changes.OnlyAppends():
 		f.meta.Lock()
 		defer f.meta.Unlock()
 		f.attr.Mode, f.base.Mode = f.attr.Mode&theirs.Mode, theirs.Mode
 	default:
 		f.base.Mode, f.base.UID, f.base.GID = theirs.Mode, theirs.UID, theirs.GID
+		f.base.Xattrs = acl.With(nil, acl.Access, acl.Of(theirs.Xattrs, acl.Access))
 	}
 }
 
@@ -134,12 +140,14 @@ func (f *file) mergeLateAttr() error {
 	sent := f.currentAttr()
 	f.mergeAttr(&last)
 	a := f.currentAttr()
-	if a.Mode != sent.Mode || a.UID != sent.UID || a.GID != sent.GID {
-		_, err = fs.client.SetAttr(fs.ctx, f.id, client.SetAttr{Mode: &a.Mode, UID: &a.UID, GID: &a.GID})
-	}
 	changed, gone := diffXattrs(sent.Xattrs, a.Xattrs)
 	for name, value := range changed {
 		err = errors.Join(err, fs.client.SetXattr(fs.ctx, f.id, name, value, false, false))
+	}
+	// After a new ACL and before the removal of one, so that the owning group never has the rights of a mask.
+	if a.Mode != sent.Mode || a.UID != sent.UID || a.GID != sent.GID {
+		_, failed := fs.client.SetAttr(fs.ctx, f.id, client.SetAttr{Mode: &a.Mode, UID: &a.UID, GID: &a.GID})
+		err = errors.Join(err, failed)
 	}
 	for _, name := range gone {
 		err = errors.Join(err, fs.client.RemoveXattr(fs.ctx, f.id, name))
@@ -192,7 +200,7 @@ func (fs *FS) setPublishedXattr(node, id eggs.InodeID, name string, value []byte
 		return err
 	}
 	return fs.forEachVersion(node, id, func(version eggs.InodeID) error {
-		return fs.client.SetXattr(fs.ctx, version, name, value, create, replace)
+		return fs.storeXattr(version, name, value, create, replace)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -157,7 +158,9 @@ func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
 // program relied on a lock when it made them. The file is clean afterwards if nothing is left to publish. io is held.
 func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
 	whole, err := f.replacesWhole(theirs)
-	switch a := f.currentAttr(); {
+	a := f.currentAttr()
+	delete(a.Xattrs, acl.Access) // it may be inherited; setting one changes the ctime
+	switch {
 	case err != nil:
 		return err
 	case !whole && f.changes.Blank() && a.Ctime == a.Mtime && len(a.Xattrs) == 0: // nor were attributes set

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -91,8 +92,24 @@ type data struct {
 
 // attrs are the attributes of what will be published.
 type attrs struct {
-	attr   client.Attr // its ID is the node
-	xattrs map[string][]byte
+	attr   client.Attr       // its ID is the node
+	xattrs map[string][]byte // the permission bits of attr override those of an access ACL
+}
+
+// initialAttrs returns those of a new writer's file, which may have inherited an ACL.
+func initialAttrs(w Writer) attrs {
+	a, now := w.Attr(), eggs.TimeOf(time.Now())
+	return attrs{
+		client.Attr{ID: w.ID(), Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: now, Atime: now, Ctime: now},
+		maps.Clone(a.Xattrs),
+	}
+}
+
+// snapshot returns a copy. meta is held.
+func (own *attrs) snapshot() client.Attr {
+	a := own.attr
+	a.Xattrs = acl.With(own.xattrs, acl.Access, acl.Of(own.xattrs, acl.Access).Chmod(a.Mode))
+	return a
 }
 
 // visibleTo reports whether a process reads what is being written, and not the published file.
@@ -158,11 +175,11 @@ func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.
 		return nil, err
 	}
 	b.state, b.linked = dirty, true
-	f, now := fs.newFile(w.ID(), b), eggs.TimeOf(time.Now())
+	f := fs.newFile(w.ID(), b)
 	f.setOpener(thread)
 	f.charge = o.Charge
 	f.writer, f.writerFor, f.exclusive = w, b.at, o.Exclusive
-	f.attr = client.Attr{ID: w.ID(), Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now}
+	f.attrs = initialAttrs(w)
 	if b.pending {
 		f.handles = 0
 	}
@@ -180,9 +197,7 @@ func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.
 func (f *file) currentAttr() client.Attr {
 	f.meta.Lock()
 	defer f.meta.Unlock()
-	a := f.attr
-	a.Xattrs = maps.Clone(f.xattrs)
-	return a
+	return f.snapshot()
 }
 
 // touch records a change of content in the attributes. io is held.
@@ -213,7 +228,7 @@ func (f *file) beginChange(by origin, e event) error {
 		return f.staleError(errMovedAway)
 	}
 	if transitions[f.state][e] == erofs {
-		return eggs.E("fuse.write", eggs.ReadOnly, "the file is finished; truncated to nothing it can be written")
+		return f.fs.refuseChange("fuse.write", f.info().via, "the file is finished, and can only be truncated to 0")
 	}
 	if by.h != nil {
 		f.countOpen(by.h)
@@ -421,7 +436,7 @@ func (f *file) setOwnAttr(s client.SetAttr) client.Attr {
 	if s.AtimeNow {
 		a.Atime = now
 	}
-	return *a
+	return f.snapshot()
 }
 
 func set[T any](to, from *T) {

@@ -76,10 +76,12 @@ type Config struct {
 	Limits    *spool.Limits    // memory and disk space for unpublished content
 	Cache     *filecache.Cache // published files are read through it; default none
 
-	CrossVolumes bool        // show what is in the volumes below Root
-	NoLinks      bool        // link(2) fails
-	LocalLocks   bool        // locks exclude only the processes of this mount; default: those of all mounts
-	ReadOnly     func() bool // the mount is read-only now, and so has local locks; default: it is not
+	CrossVolumes         bool   // show what is in the volumes below Root
+	RootPath, Mountpoint string // of Root in the cluster and on this machine, for the log; default "/" and none
+
+	NoLinks    bool        // link(2) fails
+	LocalLocks bool        // locks exclude only the processes of this mount; default: those of all mounts
+	ReadOnly   func() bool // the mount is read-only now, and so has local locks; default: it is not
 
 	// How long the kernel may cache files, absent names and directories; default not at all.
 	FileTimeout, NegativeTimeout, DirTimeout time.Duration
@@ -92,7 +94,8 @@ type Config struct {
 type Caller struct {
 	PID        uint32 // 0: it is in another pid namespace
 	UID, GID   uint32
-	ClearSetID bool // it lacks the privilege to keep the set-id bits of a file that it changes
+	Umask      uint32 // for what it creates in a directory without a default ACL
+	ClearSetID bool   // it lacks the privilege to keep the set-id bits of a file that it changes
 }
 
 // FS is the state of one mount. Its methods are safe for concurrent use.
@@ -111,16 +114,18 @@ type FS struct {
 	flusher     Flusher
 	anticipator Anticipator
 	mappings    MappingLister
+	aclChecker  ACLChecker
 
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	inodes  *inodeTable
-	names   nameCache
-	vias    nameCache // by anchor: see anchor.go
-	locks   locks
-	setgid  setgidDirs
-	outcome outcome
+	inodes    *inodeTable
+	names     nameCache
+	vias      nameCache // by anchor: see anchor.go
+	explained nameCache // by directory: see refuseChange
+	locks     locks
+	setgid    setgidDirs
+	outcome   outcome
 
 	paths     *pathCheck
 	unsettled unsettled
@@ -154,6 +159,7 @@ func (fs *FS) setBackend(b Backend) {
 	fs.client = b
 	fs.sharing, _ = b.(Sharer)
 	fs.linker, _ = b.(client.Linker)
+	fs.aclChecker, _ = b.(ACLChecker)
 	fs.flusher, _ = b.(Flusher)
 	fs.anticipator, _ = b.(Anticipator)
 }

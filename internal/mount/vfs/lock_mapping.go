@@ -4,8 +4,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"eggsfs/eggs"
 )
 
 // unmappableInterval is how often the log may say that a file cannot be mapped. Many programs that open a file for
@@ -25,7 +23,7 @@ func (h *Handle) CheckMappable() error {
 	}
 	fs, at := h.fs, h.file.info().at
 	if at.name == "lock.mdb" || strings.HasSuffix(at.name, "mdb-lock") {
-		return &eggs.Error{Op: "fuse.open", Inode: at.dir, Name: at.name, Kind: eggs.ReadOnly}
+		return fs.refuseChange("fuse.open", at, "the lock file is finished")
 	}
 	last, now := fs.locks.unmappable.last.Load(), time.Now().UnixNano()
 	if now-last >= int64(unmappableInterval) && fs.locks.unmappable.last.CompareAndSwap(last, now) {

@@ -49,7 +49,7 @@ func (fs *FS) createFile(ctx context.Context, by origin, at dentry, mode uint32)
 	}
 	f, err := fs.startFile(ctx, by.PID, b, o)
 	if err != nil {
-		return fs.refusals.note(by.Caller, at, mode, err)
+		return fs.refusals.note(by.Caller, at, mode&^by.Umask, err)
 	}
 	by.h.publishes = true
 	f.attach(by.h)
@@ -259,7 +259,7 @@ func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error
 	case truncates && !second:
 		return fs.replace(by, at, e.Attr, named)
 	case e.Attr.Size > 0 && by.h.flags&unix.O_APPEND != 0 && !truncates:
-		return eggs.ReadOnly
+		return fs.refuseChange("fuse.open", at, "the file is finished")
 	}
 	return fs.reopen(by, at, e.Attr, named || truncates)
 }

@@ -144,8 +144,7 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 		}
 		t.mu.Unlock()
 	}
-	o := client.CreateOptions{Mode: withoutSetID(a.Mode), UID: a.UID, GID: a.GID}
-	f, err := fs.startFile(fs.ctx, by.PID, binding{at: at, replaces: true, pending: true, replaced: a.ID}, o)
+	f, err := fs.startReplacement(fs.ctx, by.PID, binding{at: at, pending: true, replaced: a.ID}, a)
 	if err != nil {
 		return err
 	}
@@ -153,10 +152,23 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 	f.base = *a
 	f.io.Unlock()
 	f.meta.Lock()
-	f.xattrs = maps.Clone(a.Xattrs)
 	f.attr.Size, f.attr.Mtime = a.Size, a.Mtime // those of the old file, until this one is opened
 	f.meta.Unlock()
 	return t.retryOpen(c, &pendingOpen{f: f, stale: by.h.node, named: named})
+}
+
+// startReplacement is startFile for a file that keeps the mode, owner and extended attributes of the one it replaces.
+func (fs *FS) startReplacement(ctx context.Context, thread uint32, b binding, old *client.Attr) (*file, error) {
+	mode, o := withoutSetID(old.Mode), versionOptions(old)
+	o.Mode, b.replaces = o.Mode&mode, true
+	f, err := fs.startFile(ctx, thread, b, o)
+	if err != nil {
+		return nil, err
+	}
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	f.attr.Mode, f.xattrs = mode, maps.Clone(old.Xattrs)
+	return f, nil
 }
 
 // abandon ends a file that nobody has opened.
@@ -246,14 +258,10 @@ func (fs *FS) truncateByName(ctx context.Context, id eggs.InodeID, pid uint32) e
 	case e.Attr.Size == 0:
 		return nil
 	}
-	o := client.CreateOptions{Mode: withoutSetID(e.Attr.Mode), UID: e.Attr.UID, GID: e.Attr.GID}
-	f, err := fs.startFile(ctx, pid, binding{at: at, replaces: true, replaced: id}, o)
+	f, err := fs.startReplacement(ctx, pid, binding{at: at, replaced: id}, e.Attr)
 	if err != nil {
 		return err
 	}
-	f.meta.Lock()
-	f.xattrs = maps.Clone(e.Attr.Xattrs)
-	f.meta.Unlock()
 	h := &Handle{publishes: true, file: f}
 	defer f.release(h)
 	f.io.Lock()

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 )
 
 // maxHolderWait is how long a placeholder waits for a changeable file. The other mount publishes that at its second
@@ -31,8 +32,8 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 	}
 	w.Pin()
 	w.Abort()
-	f, now := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: standIn}), eggs.TimeOf(time.Now())
-	f.attr = client.Attr{ID: f.node, Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now}
+	f := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: standIn})
+	f.attrs = initialAttrs(w)
 	f.wasPlaceholder = true
 	if mayChange {
 		f.changeable.Store(&changeable{file: f})
@@ -128,20 +129,22 @@ func (f *file) resolvePlaceholder(ctx context.Context) (published bool, err erro
 }
 
 // mayAdopt reports whether any open file may build on another mount's. One that is or was a placeholder, and has no
-// version yet, may only if the mode lets its owner open that file in the same way. io is held.
+// version yet, may only if mode and ACL let its owner open that file in the same way. io is held.
 func (f *file) mayAdopt(a *client.Attr) bool {
 	if !f.wasPlaceholder || f.id != 0 {
 		return true
 	}
-	own, granted, needed := f.currentAttr(), a.Mode, uint32(0o4)
+	own, granted, needed := f.currentAttr(), a.ModeWithoutACL(), uint32(0o4)
 	if len(f.writable) > 0 || f.state.unpublished() {
 		needed = 0o6
 	}
-	switch {
+	switch rights, named := acl.Of(a.Xattrs, acl.Access).Named(own.UID, own.GID); {
 	case own.UID == 0:
 		return true
 	case own.UID == a.UID:
 		granted >>= 6
+	case named:
+		granted = rights
 	case own.GID == a.GID:
 		granted >>= 3
 	}
@@ -235,7 +238,7 @@ func (f *file) changePlaceholder(e event) error {
 		f.endPlaceholderLookup()
 		return nil
 	case transitions[f.state][e] == erofs:
-		return eggs.E("fuse.write", eggs.ReadOnly, "another mount has finished the file since it was opened")
+		return f.fs.refuseChange("fuse.write", f.info().via, "another mount has finished the file since it was opened")
 	}
 	if err := f.beginVersion(e); err != nil {
 		return err

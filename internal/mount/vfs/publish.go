@@ -2,10 +2,12 @@ package vfs
 
 import (
 	"cmp"
+	"maps"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 )
 
 // committed records that send has published the file. first is the first version of a changeable file. io is held.
@@ -136,6 +138,10 @@ func (f *file) describe() {
 	f.writer.SetAttr(client.SetAttr{
 		Mode: &a.Mode, UID: &a.UID, GID: &a.GID, Mtime: &a.Mtime, Atime: &a.Atime,
 	})
+	if a.Xattrs[acl.Access] == nil && f.writer.Attr().Xattrs[acl.Access] != nil { // or it would keep an inherited one
+		a.Xattrs = maps.Collect(maps.All(a.Xattrs))
+		a.Xattrs[acl.Access] = nil
+	}
 	f.writer.SetXattrs(a.Xattrs)
 }
 

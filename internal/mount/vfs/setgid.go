@@ -53,7 +53,7 @@ func (s *setgidDirs) update(a *client.Attr) {
 
 // options are the attributes of what a caller creates in a directory.
 func (fs *FS) options(c Caller, dir eggs.InodeID, mode uint32) client.CreateOptions {
-	o := client.CreateOptions{Mode: mode & 0o7777, UID: c.UID, GID: c.GID}
+	o := client.CreateOptions{Mode: mode & 0o7777, Umask: c.Umask, UID: c.UID, GID: c.GID}
 	fs.setgid.mu.RLock()
 	defer fs.setgid.mu.RUnlock()
 	if gid, ok := fs.setgid.gids[dir]; ok {

@@ -121,7 +121,10 @@ func (f *file) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
 		return nil
 	}
 	if may, err := f.fs.mayChangeNow(ctx, f.info().at.dir); !may {
-		return cmp.Or[error](err, eggs.E("fuse.open", eggs.ReadOnly, "the file is finished"))
+		if err != nil {
+			return err
+		}
+		return f.fs.refuseChange("fuse.open", f.info().via, "the file is finished")
 	}
 	return nil
 }

@@ -161,6 +161,9 @@ func (f *file) reportLoss(operation string, cause error) {
 	}
 }
 
+// unknownDir begins the result of describe if it does not know the whole path.
+const unknownDir = "(directory "
+
 // describe returns the path of a name below the mount point, without a request to the cluster. Directories have the
 // names by which they were last looked up. One whose name is not cached is shown as its inode.
 func (fs *FS) describe(at dentry) string {
@@ -169,7 +172,7 @@ func (fs *FS) describe(at dentry) string {
 	for at.dir != fs.config.Root {
 		parent, ok := fs.names.get(at.dir)
 		if !ok || len(name) > unix.PathMax { // renames by other mounts can leave a cycle in the cache
-			return fmt.Sprintf("(directory %v)/%s", at.dir, name)
+			return fmt.Sprintf("%s%v)/%s", unknownDir, at.dir, name)
 		}
 		at, name = parent, path.Join(parent.name, name)
 	}

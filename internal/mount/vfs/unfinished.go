@@ -124,10 +124,9 @@ func (f *file) saveContent() error {
 		}
 	}
 	a := f.currentAttr()
-	w, err := f.fs.create(f.fs.ctx, at, client.CreateOptions{
-		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Charge: f.charge, Unregistered: true,
-		Beside: f.body.Beside(at.dir),
-	})
+	o := versionOptions(&a)
+	o.Mtime, o.Charge, o.Beside, o.Unregistered = a.Mtime, f.charge, f.body.Beside(at.dir), true
+	w, err := f.fs.create(f.fs.ctx, at, o)
 	if err != nil {
 		return err
 	}

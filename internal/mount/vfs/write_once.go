@@ -165,7 +165,7 @@ func (f writeOnce) findReplaced() (*client.Succession, error) {
 
 // grantsMore reports whether a file may be accessible to a user to whom another one is not.
 func grantsMore(a, than *client.Attr) bool {
-	return a.UID != than.UID || a.GID != than.GID || a.Mode&^than.Mode != 0
+	return a.UID != than.UID || a.GID != than.GID || a.Mode&^than.Mode != 0 || !sameEntries(a, than)
 }
 
 func (f writeOnce) publishedVersion() (*client.Attr, error) {

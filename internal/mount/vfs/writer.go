@@ -3,7 +3,6 @@ package vfs
 import (
 	"context"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
 )
@@ -44,11 +43,11 @@ func (f *file) newWriter() (Writer, error) {
 func (f *file) newWriterBeside(source eggs.InodeID) (Writer, error) {
 	s := f.info()
 	a := f.currentAttr()
-	w, err := f.fs.create(f.fs.ctx, s.at, client.CreateOptions{
-		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Continues: f.writer, Charge: f.charge, Beside: source,
-		// An indeterminate close ends the reservation, and may yet link the first version of a changeable file.
-		Exclusive: f.isExclusive() && !f.isChangeable(), IfAbsent: f.isExclusive(), Unregistered: true,
-	})
+	o := versionOptions(&a)
+	o.Mtime, o.Continues, o.Charge, o.Beside, o.Unregistered = a.Mtime, f.writer, f.charge, source, true
+	// An indeterminate close ends the reservation, and may yet link the first version of a changeable file.
+	o.Exclusive, o.IfAbsent = f.isExclusive() && !f.isChangeable(), f.isExclusive()
+	w, err := f.fs.create(f.fs.ctx, s.at, o)
 	if err == nil {
 		f.writer, f.writerFor = w, s.at
 		f.body.SetWriterStale(false)

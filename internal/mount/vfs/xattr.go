@@ -1,11 +1,14 @@
 package vfs
 
 import (
+	"time"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 )
 
-// SetXattr sets an extended attribute. create and replace are the flags of setxattr(2).
+// SetXattr sets an extended attribute. create and replace are the flags of setxattr(2). See also SetACL.
 func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, replace bool) error {
 	value = append([]byte{}, value...)
 	if f := fs.inodes.file(node); f != nil {
@@ -60,7 +63,14 @@ func (f *file) setXattr(name string, value []byte, create, replace bool) error {
 	f.io.Lock()
 	defer f.io.Unlock()
 	if s := f.info(); !s.unpublished {
-		return f.fs.setPublishedXattr(f.node, s.id, name, value, create, replace)
+		if err := f.fs.setPublishedXattr(f.node, s.id, name, value, create, replace); err != nil || name != acl.Access {
+			return err
+		}
+		a, err := statVersion(f.fs.ctx, f, s.id) // as after a chmod
+		if err == nil {
+			f.adoptAttr(&a)
+		}
+		return err
 	}
 	visible, err := f.visibleVersion()
 	if err != nil {
@@ -83,11 +93,14 @@ func (f *file) setXattr(name string, value []byte, create, replace bool) error {
 		if err := f.fs.setPublishedXattr(f.node, visible, name, value, create, replace); err != nil {
 			return err
 		}
-		f.base.Xattrs = withXattr(f.base.Xattrs, name, value)
+		f.base.Xattrs = withXattr(f.base.Xattrs, &f.base.Mode, name, value)
 	}
 	f.meta.Lock()
 	defer f.meta.Unlock()
-	f.xattrs = withXattr(f.xattrs, name, value)
+	f.xattrs = withXattr(f.xattrs, &f.attr.Mode, name, value)
+	if name == acl.Access {
+		f.attr.Ctime = eggs.TimeOf(time.Now())
+	}
 	return nil
 }
 
@@ -117,7 +130,13 @@ func (fs *FS) checkChangeableXattr(node, id eggs.InodeID, name string, value []b
 	return err
 }
 
-func withXattr(xattrs map[string][]byte, name string, value []byte) map[string][]byte {
+// withXattr sets an attribute of a file, and applies an access ACL to its mode.
+func withXattr(xattrs map[string][]byte, mode *uint32, name string, value []byte) map[string][]byte {
+	if acl.IsName(name) {
+		l, _ := acl.Parse(value) // SetACL has validated it; the kernel gives a file no default ACL
+		*mode = l.Mode(*mode)
+		return acl.With(xattrs, name, l.Extended())
+	}
 	if xattrs == nil {
 		xattrs = map[string][]byte{}
 	}
