@@ -43,6 +43,18 @@ fi
 
 refused 'put tree/large full/large' NT_STATUS_DISK_FULL
 
+# POSIX ACLs. S-1-22-1-2 is Samba's name for uid 2. smbcacls cannot be used, since it has no option for the port.
+echo secret >"$O/acl"; chmod 600 "$O/acl"
+refused 'get acl got' NT_STATUS_ACCESS_DENIED
+setfacl -m "u:$SMB_USER:r,u:2:rw" "$O/acl"
+ok 'get acl got'; cmp got "$O/acl"
+ok 'showacls; ls acl'; grep -q 'SID: S-1-22-1-2$' out
+refused 'put other acl' NT_STATUS_ACCESS_DENIED
+mkdir -m 777 "$O/team"; setfacl -d -m u:2:rwx,o::- "$O/team"
+ok 'put other team/file'
+getfacl -cn "$O/team/file" | grep -E '^user:2:rwx\s+#effective:rw-$'
+ok 'del acl; deltree team'
+
 refused 'rmdir moved' NT_STATUS_DIRECTORY_NOT_EMPTY
 ok 'del log; deltree moved; deltree tree'
 test "$(ls -A "$O")" = full
