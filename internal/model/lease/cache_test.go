@@ -323,3 +323,21 @@ func TestMarksOfStuckChange(t *testing.T) {
 	c.lease(2)
 	c.name(Hit, 2)
 }
+
+// After a chmod of a file that had moved to a directory of another shard, its attributes were cached under the lease of
+// that directory. The file's shard did not recall them, so other clients' changes stayed invisible.
+func TestChangeOfFileInAnotherShard(t *testing.T) {
+	c, file := newTestCache(t), modelFile(1)
+	listing := reply(1)
+	listing.Names[0].Attr = nil
+	c.Granted(c.Begin(), firstLease, listing)
+	change := func(group uint32) {
+		c.Change([]Touch{{Inode: file}}).End(&Outcome[attr]{
+			Epoch: Epoch{Group: group, Term: 1, Generation: 1}, Attrs: map[uint64]*attr{file: {2}},
+		})
+	}
+	change(firstLease.Group + 1)
+	c.attr(file, Miss, 0)
+	change(firstLease.Group)
+	c.attr(file, Hit, 2)
+}

@@ -129,8 +129,9 @@ func (o *LocalChange[A]) end(out *Outcome[A]) {
 		if c.staleAttr(o.Request, id, unraced) {
 			continue
 		}
-		// The leader recalls a file only from those with a lease. So the lease must predate this change.
-		if n := c.files[id]; n != nil && n.dir.since < o.event {
+		// The leader recalls a file only from those with a lease in its shard. So the lease must be of that shard, and
+		// predate this change.
+		if n := c.files[id]; n != nil && n.dir.in == out.Group && n.dir.since < o.event {
 			n.Attr = a
 		}
 		if d, _ := c.dir(id); d != nil && c.ctime(a) >= d.observed && (d.attr == nil || c.ctime(a) > c.ctime(d.attr)) {
