@@ -51,7 +51,8 @@
 // Whoever holds the key can derive the authority's private key and mints its
 // own certificate: an Ed25519 key generated in each process, valid from
 // 2000 to 9999 so that no clock cuts a node off. Its one URI says who it is:
-// eggs://node/ID, eggs://client, or eggs://role-ROLE/NAME for a restricted key.
+// eggs://node/ID, eggs://client, or eggs://role-ROLE/NAME for a restricted key. For a confined key, ROLE is followed
+// by a dot and the id of its volume in hexadecimal, here and in its file (since d2006585).
 // Only a node's certificate may serve. Both ends check the other's.
 //
 // # MACs

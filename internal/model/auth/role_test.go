@@ -105,6 +105,41 @@ func TestRenew(t *testing.T) {
 	}
 }
 
+// A confined key keeps its volume in its file, in a handshake and through a renewal, and its file can't be edited to
+// lose it. Released programs refuse it, since they take the volume for a part of the role.
+func TestConfinedKey(t *testing.T) {
+	k, volume := newKey(t), eggs.MakeInodeID(eggs.KindDirectory, 77)
+	made, err := k.IssueIn(volume, Client, "ann")
+	require.NoError(t, err)
+	fields := strings.Fields(strings.Split(string(made.Text()), "\n")[1])
+	if _, err := ParseRole(fields[2]); err == nil {
+		t.Errorf("%q is a role of released programs", fields[2])
+	}
+	ann, problem := parseLimited(fields)
+	if problem != "" {
+		t.Fatal(problem)
+	}
+	fields[2] = Client.String()
+	if _, problem := parseLimited(fields); problem == "" {
+		t.Error("a key file without its volume is accepted")
+	}
+	all := rings(t, k)
+	_, cert, authority, err := all[2].Renew(ann.Outdated(all[2].Signs()))
+	require.NoError(t, err)
+	ann, err = ann.Renewed(cert, authority)
+	require.NoError(t, err)
+	atServer, _, err, _ := shake(t, ann, Identity{}, all[3], 1)
+	require.NoError(t, err)
+	if who, err := PeerOf(atServer); err != nil || who.Volume != volume || who.Role != Client {
+		t.Errorf("the node sees %v, %v", who, err)
+	}
+	for _, id := range []eggs.InodeID{eggs.Root, eggs.MakeInodeID(eggs.KindFile, 77)} {
+		if _, err := k.IssueIn(id, Client, "ann"); !errors.Is(err, eggs.Invalid) {
+			t.Errorf("a key for %v: %v", id, err)
+		}
+	}
+}
+
 // What is damaged, or put together from two keys, is refused with a reason.
 func TestBadLimitedKeys(t *testing.T) {
 	k := newKey(t)
