@@ -114,10 +114,11 @@ func (m *Machine) resurrects(dir uint64) bool {
 	return m.anyUnfinished(func(r *wire.CdcRequest) bool { return r.GetResurrectDirectory().GetTarget() == dir })
 }
 
-// checkVolumeLimits refuses what adds to a volume that has exceeded a limit. Moves and removals always work.
+// checkVolumeLimits refuses what adds to a volume that has exceeded a limit. Moves and removals always work. Only
+// the directory's shard knows what a LinkFile adds: see steps.confinement.
 func checkVolumeLimits(r *wire.CdcRequest, at resource) *wire.Error {
 	c, text := r.Confinement, ""
-	addsBytes := r.GetLinkFile() != nil && !r.GetLinkFile().Archive || r.GetAddLink() != nil
+	addsBytes := r.GetAddLink() != nil
 	addsName := addsBytes || r.GetMkdir() != nil || r.GetResurrectDirectory() != nil
 	switch {
 	case c.GetOverBytes() && addsBytes:
@@ -232,12 +233,17 @@ func (c *CDC) findOwn(r *wire.CdcRequest) *transaction {
 	return t
 }
 
-// confinement returns that of the steps. It has no limits: these were checked when the transaction began.
+// confinement returns that of the steps. Only a LinkFile passes its quota on, since it may replace a file. The limits
+// of other transactions were checked when they began.
 func (s *steps) confinement() *wire.Confinement {
-	if volume := s.request().GetConfinement().GetVolume(); volume != 0 {
-		return &wire.Confinement{Volume: volume}
+	c := s.request().GetConfinement()
+	switch {
+	case c.GetVolume() == 0:
+		return nil
+	case s.request().GetLinkFile() != nil:
+		return &wire.Confinement{Volume: c.Volume, OverBytes: c.OverBytes, OverFiles: c.OverFiles}
 	}
-	return nil
+	return &wire.Confinement{Volume: c.Volume}
 }
 
 // checkInVolume fails with NotExist if a directory is outside the volume to which a request is confined. It may be a

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
@@ -249,6 +250,50 @@ func TestVolumeLimits(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestLinkFileInFullVolume: the coordinator refused every link from another shard while a quota was exceeded, even
+// one that replaced a name and added nothing. So a file could not be overwritten by a copy that was no larger.
+func TestLinkFileInFullVolume(t *testing.T) {
+	inVolumes(t, func(w *testCluster, a, _ uint64) {
+		dir := a
+		for i := 0; eggs.InodeID(dir).Shard() == eggs.InodeID(a).Shard(); i++ {
+			dir = w.mkdir(a, fmt.Sprint(i))
+		}
+		link := func(name, content string, overBytes, overFiles bool, want eggs.Kind) {
+			t.Helper()
+			r := w.confined(a, linkFile(w.confinedFile(a, content), dir, name))
+			r.GetLinkFile().Size = uint64(len(content))
+			r.Confinement.OverBytes, r.Confinement.OverFiles = overBytes, overFiles
+			w.want(w.do(r), want)
+		}
+		link("f", "ab", false, false, eggs.Other)
+		link("f", "a", true, true, eggs.Other)
+		link("f", "abc", true, false, eggs.Quota)
+		link("f", "abc", false, true, eggs.Other)
+		link("g", "a", true, false, eggs.Quota)
+		link("g", "", false, true, eggs.Quota)
+	})
+}
+
+// confinedFile is completeFile for a key of a volume, in the shard of its root.
+func (w *testCluster) confinedFile(volume uint64, content string) uint64 {
+	do := func(session uint64, verbs ...*wire.Verb) *wire.Result {
+		reply := w.shardSet.(*realShards).deliver(&wire.ShardRequest{
+			Shard: uint32(eggs.InodeID(volume).Shard()), Session: session, Sequence: min(session, 1), Verbs: verbs,
+			Confinement: &wire.Confinement{Volume: volume},
+		})
+		require.NoError(w.t, reply.Error.AsError())
+		return reply.Results[0]
+	}
+	opened := do(0, &wire.Verb{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{}}})
+	verbs := []*wire.Verb{{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}}}
+	if data := []byte(content); len(data) > 0 {
+		add := &wire.AddInline{Data: data, Crc: erasure.CRC(data)}
+		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_AddInline{AddInline: add}})
+	}
+	verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_CompleteFile{CompleteFile: &wire.CompleteFile{}}})
+	return do(opened.GetSessionOpened().Session, verbs...).GetConstructed().Id
 }
 
 // volumeMachine is a machine without shards that has the volumes a and b. The test ends its transactions.
