@@ -116,7 +116,7 @@ func (a *apply) checkStored(v *wire.Verb) error {
 	}
 	switch x := v.Verb.(type) {
 	case *wire.Verb_SetXattr:
-		if x.SetXattr.GetRemove() {
+		if x.SetXattr.GetRemove() || removesACL(x.SetXattr) {
 			return nil
 		}
 	case *wire.Verb_Construct, *wire.Verb_AddInline, *wire.Verb_InitiateSpan, *wire.Verb_LeaseBlocks,

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/spill"
 	"eggsfs/internal/testing/require"
@@ -268,6 +269,20 @@ func TestVolumeLimits(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestACLRemovalInFullVolume: clients remove an ACL by setting an empty one, or one that the mode can express. The
+// limit stored refused both, so access that an ACL granted could not be revoked by setfacl -b.
+func TestACLRemovalInFullVolume(t *testing.T) {
+	base := acl.ACL{{Tag: acl.Owner, Rights: 6}, {Tag: acl.OwningGroup}, {Tag: acl.Other}}
+	masked := acl.ACL{base[0], base[1], {Tag: acl.Mask}, base[2]}
+	a := newLinkShard(t, eggs.Root.Shard()).makeVolume()
+	file := a.publish(a.dir, "f", xattrVerb(0, acl.Access, masked.Encode()))
+	a.confinement = &wire.Confinement{Volume: a.dir, OverStored: true}
+	a.want(succeeds, xattrVerb(file, acl.Access, base.Encode()))
+	a.want(succeeds, xattrVerb(file, acl.Access, nil), xattrVerb(a.dir, acl.Default, nil))
+	a.want(eggs.Quota, xattrVerb(file, acl.Access, masked.Encode()))
+	a.want(eggs.Quota, xattrVerb(a.dir, acl.Default, base.Encode()))
 }
 
 // TestRetryInFullVolume: a request that was applied gets its answer again, although the volume has filled up since.
