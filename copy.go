@@ -7,7 +7,7 @@ import (
 
 // Copy copies a file, following symlinks. The copy shares the blocks of the original, so it takes neither time nor disk
 // space, unless its directory asks for more parity or another storage class. It appears as after [FS.Create], and a new
-// file has the permissions of the original. Later changes of one don't affect the other.
+// file has the permissions and the ACL of the original. Later changes of one don't affect the other.
 func (f *FS) Copy(oldname, newname string) error {
 	return f.failLink("copy", oldname, newname, f.copy(oldname, newname))
 }
@@ -40,6 +40,8 @@ func (f *FS) copy(oldname, newname string) error {
 	}
 	if old != nil {
 		w.SetXattrs(old.Xattrs)
+	} else if l := source.Xattrs[client.AccessACL]; l != nil { // without it, the owning group would get the mask
+		w.SetXattrs(map[string][]byte{client.AccessACL: l})
 	}
 	_, err = w.Close(f.ctx)
 	return err
