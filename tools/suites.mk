@@ -153,6 +153,9 @@ long-s3-confined: #- run the tests of the S3 gateway, and the suite s3, with a k
 	EGGS_TEST_VOLUME=1 $(GO) test -C $(S3) ./gateway -count=1 -timeout=3600s
 	@EGGS_TEST_VOLUME=1 $(MAKE) --no-print-directory long-s3
 
+long-mount-confined: needs #- run the tests of the mount with a key that is confined to a volume (a minute, as root)
+	EGGS_TEST_VOLUME=1 $(GO) test ./fuse -count=1 -timeout=1800s
+
 long-e2e: needs #- copy whole trees in, kill nodes, compare byte by byte, remove, look for leftovers (minutes)
 	$(GO) test -tags e2e ./jepsen -run 'FullTrees' -count=1 -timeout=3600s -v
 
