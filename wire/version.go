@@ -55,7 +55,8 @@ import (
 //	               point to stubs: see packages raftshard and cdc.
 //	               One request puts several small blocks: see packages blockd and blockio
 //	15 2026-12-30  volumes (since d2006585). Inodes, sessions and keys name their volume, and requests of a confined
-//	               key reach only that: see packages raftshard, cdc, statestore and auth
+//	               key reach only that: see packages raftshard, cdc, statestore and auth.
+//	               POSIX ACLs, as extended attributes that the shard keeps in step with the mode: see package acl
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
