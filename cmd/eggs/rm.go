@@ -46,7 +46,8 @@ func remove(fsys *eggsfs.FS, p string, recursive bool) error {
 		return err
 	}
 	if recursive {
-		if err = fsys.Remove(name); errors.Is(err, eggs.NotEmpty) {
+		// The root of a volume is refused with Kind Permission, whether it is empty or not.
+		if err = fsys.Remove(name); errors.Is(err, eggs.NotEmpty) || errors.Is(err, eggs.Permission) {
 			err = fsys.RemoveAll(name)
 		}
 		return err

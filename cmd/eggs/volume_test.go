@@ -58,6 +58,7 @@ func TestVolumeCommands(t *testing.T) {
 	s.run(exitFailure, "ln /t/ann/g /t/bob", "a hard link cannot be in another volume")
 	s.run(exitOK, "cp /t/ann/g /t/bob")
 	s.run(exitPermission, "rm -r /t/bob", "use 'eggs volume remove'")
+	s.run(exitNotFound, "cat /t/bob/g")
 	s.run(exitFailure, "volume remove /t/ann", "the key ann is confined to the volume: revoke it first")
 	s.run(exitOK, "key revoke ann")
 	s.run(exitFailure, "volume remove /t/ann", "/t/ann: directory not empty")
