@@ -90,7 +90,8 @@ func (o *options) get(fsys *eggsfs.FS, p, local string) error {
 	var bar *progress
 	var mode fs.FileMode
 	err = readTo(fsys, p, f, func(info fs.FileInfo) io.Writer {
-		mode = fs.FileMode(info.Sys().(*client.Attr).ModeWithoutACL()).Perm()
+		a := info.Sys().(*client.Attr)
+		mode = fs.FileMode(transfer.WithoutACL(a.Mode, a.Xattrs[client.AccessACL])).Perm()
 		bar = o.progress(path.Base(p), info.Size())
 		return bar
 	})

@@ -115,7 +115,7 @@ func openLocal(ctx context.Context, name string) (f *os.File, size int64, mode u
 	switch {
 	case err != nil:
 	case st.Mode().IsRegular():
-		return f, st.Size(), uint32(st.Mode().Perm()), nil
+		return f, st.Size(), transfer.PlainMode(f, st), nil
 	case st.Mode()&fs.ModeNamedPipe != 0:
 		return f, -1, 0o644, nil
 	case st.IsDir():

@@ -31,7 +31,7 @@ func (n *clusterNode) mkdir(ctx context.Context, name string, like *attrs) (node
 	}
 	if name != "." {
 		o := s.createOptions(like)
-		o.Mode, o.Mtime = withoutACL(o.Mode, like.xattrs[accessACL]), 0 // both are set at the end
+		o.Mode, o.Mtime = WithoutACL(o.Mode, like.xattrs[accessACL]), 0 // both are set at the end
 		a, err := s.c.Mkdir(ctx, n.stored.ID, name, o)
 		for xattr, value := range like.xattrs { // only a source in the cluster has any without preserve
 			if err == nil && !s.preserve {

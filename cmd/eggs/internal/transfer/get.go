@@ -111,7 +111,7 @@ func (*Get) plain(a attrs) *attrs {
 	if a.isSpecial() {
 		return nil
 	}
-	a.mode = withoutACL(plainMode(&a), a.xattrs[accessACL])
+	a.mode = WithoutACL(plainMode(&a), a.xattrs[accessACL])
 	return &a
 }
 

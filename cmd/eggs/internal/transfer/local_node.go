@@ -153,8 +153,18 @@ func (n *localNode) reload(context.Context) (err error) {
 	}
 	if n.side.preserve {
 		n.a.xattrs, err = n.readXattrs()
+	} else if n.side.source && !n.a.isSymlink() { // the mode of a plain copy depends on the ACL, if that can be read
+		value, _ := n.readSized(func(path string, b []byte) (int, error) { return unix.Getxattr(path, accessACL, b) })
+		n.a.mode = WithoutACL(n.a.mode, value)
 	}
 	return err
+}
+
+// PlainMode returns the permissions for a copy of an open local file that does not get its ACL.
+func PlainMode(f *os.File, info fs.FileInfo) uint32 {
+	value := make([]byte, xattrLimit)
+	n, _ := unix.Fgetxattr(int(f.Fd()), accessACL, value)
+	return WithoutACL(uint32(info.Mode().Perm()), value[:max(n, 0)])
 }
 
 func (n *localNode) stat() error {
@@ -195,10 +205,12 @@ func (n *localNode) readXattrs() (map[string][]byte, error) {
 	return all, nil
 }
 
+const xattrLimit = 64 << 10 // bytes of a value, or of all names: the limit of Linux
+
 // readSized returns the result of listxattr(2) or getxattr(2).
 func (n *localNode) readSized(call func(path string, buf []byte) (int, error)) (result []byte, err error) {
-	const usual, limit = 256, 64 << 10 // bytes; the limit is that of Linux
-	for _, size := range []int{usual, limit} {
+	const usual = 256 // bytes
+	for _, size := range []int{usual, xattrLimit} {
 		buf := make([]byte, size)
 		err = n.viaProc(func(path string) error {
 			got, err := call(path, buf)

@@ -122,7 +122,7 @@ func (p *preserver) setOwner(ctx context.Context) error {
 	}
 	if have.gid != want.gid && (have.uid == want.uid || p.n.chown(ctx, have.uid, want.gid) != nil) {
 		p.lost.add(fmt.Sprint("group ", want.gid), refused)
-		p.mode, p.groupLost = withoutGroup(withoutACL(p.mode, want.xattrs[accessACL])), true
+		p.mode, p.groupLost = withoutGroup(WithoutACL(p.mode, want.xattrs[accessACL])), true
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (p *preserver) setXattrs(ctx context.Context) error {
 		}
 		err := p.n.setXattr(ctx, name, value)
 		if err != nil && name == accessACL {
-			p.mode = withoutACL(p.mode, value)
+			p.mode = WithoutACL(p.mode, value)
 		}
 		if err := p.lost.note(xattrName(name), err); err != nil {
 			return err
@@ -214,9 +214,9 @@ func sameOwnerAndACL(a, b *attrs) bool {
 
 func samePermissions(a, b *attrs) bool { return a.mode == b.mode && sameOwnerAndACL(a, b) }
 
-// withoutACL returns the mode for a file that loses its access ACL, which may be nil. The group bits were the mask, and
+// WithoutACL returns the mode for a file that loses its access ACL, which may be nil. The group bits were the mask, and
 // the users and groups that the ACL names become part of the owning group or of the others.
-func withoutACL(mode uint32, value []byte) uint32 {
+func WithoutACL(mode uint32, value []byte) uint32 {
 	const header, entry = 4, 8 // bytes; acl.Parse refuses the ACLs that are lost for their size
 	mask := mode >> 3 & 7
 	for i := header; i+entry <= len(value); i += entry {

@@ -196,7 +196,7 @@ func TestWithoutACL(t *testing.T) {
 		"the mask has less than group":  {0o640, 0o640, aclOf(6, 7, 7, 4, 0)},
 		"a user has less than everyone": {0o666, 0o644, aclOf(6, 4, 6, 6, 6)},
 	} {
-		if got := withoutACL(x.mode, x.acl); got != x.want {
+		if got := WithoutACL(x.mode, x.acl); got != x.want {
 			t.Errorf("%s: %o, want %o", say, got, x.want)
 		}
 	}
@@ -319,5 +319,26 @@ func TestPlainCopyAndACLs(t *testing.T) {
 	s.must(s.copy("get", "/src", "out", true))
 	if st, err := os.Stat("out/f"); err != nil || st.Mode() != fs.FileMode(0o600) {
 		t.Errorf("%v, %v", st, err)
+	}
+}
+
+// TestPlainPutOfAnACL: the copy gets no ACL, so its group bits must not be the mask.
+func TestPlainPutOfAnACL(t *testing.T) {
+	s := newScene(t)
+	s.preserve = false
+	s.must(file("src/f", "f", 0o600), unix.Setxattr("src/f", accessACL, aclOf(6, 6, 0, 6, 0), 0))
+	for range 2 {
+		s.must(s.copy("put", "src", "/", true))
+		if f := s.attr("/src/f"); f.Mode != 0o600 || f.Xattrs[accessACL] != nil {
+			t.Errorf("%+v", f)
+		}
+	}
+	f, err := os.Open("src/f")
+	s.must(err)
+	defer f.Close()
+	info, err := f.Stat()
+	s.must(err)
+	if got := PlainMode(f, info); got != 0o600 || info.Mode() != 0o660 {
+		t.Errorf("PlainMode of %v: %o", info.Mode(), got)
 	}
 }
