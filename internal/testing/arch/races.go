@@ -54,8 +54,8 @@ var (
 	doubtOwn   = off("internal/model/lease/local_change.go", "c.invalidate(t)")
 	trustClock = cut("internal/model/lease/cache.go", "left := g.until - now; left > 0 {",
 		"left := g.until - now; left > 0 || OFF {")
-	leaseIsOlder = cut("internal/model/lease/local_change.go", "n != nil && n.dir.since < o.event {",
-		"n != nil && (OFF || n.dir.since < o.event) {")
+	leaseIsOlder = cut("internal/model/lease/local_change.go", " && n.dir.since < o.event {",
+		" && (OFF || n.dir.since < o.event) {")
 )
 
 const (
