@@ -120,7 +120,7 @@ type confinedTest struct {
 	who     auth.Identity
 	tenant  *rawCaller
 	foreign []*fixture
-	leased  sync.Map // the ids of their directories and linked files
+	leased  sync.Map     // the ids of their directories and linked files
 	recalls atomic.Int64 // of the foreign callers' leases. Those of registrations show in foreignState
 }
 
