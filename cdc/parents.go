@@ -55,7 +55,7 @@ func (a *applier) reserveResurrected(op *wire.ResurrectDirectory, rec *wire.CdcT
 	parent, there := parentOf(a.tx, op.Target)
 	_, moving := a.tx.Get(keyMoving(op.Target))
 	switch {
-	case moving || there && (a.m.mayRemove(op.Target, parent) || a.volumeIsUncertain(op.Target)):
+	case moving || there && a.m.mayRemove(op.Target, parent):
 		return refusal(verb, eggs.Busy, op.Target, "", "another transaction works on the directory")
 	case there && a.hides(rec.Request, op.Target):
 		return refusal(verb, eggs.NotExist, op.Target, "", "")

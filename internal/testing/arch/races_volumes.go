@@ -37,7 +37,8 @@ var volumeRaces = []Race{
 	{
 		"resurrections of one directory in two volumes", "cdc", "TestResurrectionInWrongVolume",
 		"reserveResurrected answers Busy until the first is done",
-		cut("cdc/parents.go", "|| a.volumeIsUncertain(op.Target))", "|| a.volumeIsUncertain(op.Target) && !OFF)"),
+		cut("cdc/machine.go", "return op.ResurrectDirectory.Target == dir",
+			"return op.ResurrectDirectory.Target == dir && !OFF"),
 	},
 	{
 		"a key is made while its volume is being removed", "cdc", "TestKeysOfRemovedVolume",
