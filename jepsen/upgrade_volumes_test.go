@@ -91,4 +91,4 @@ const collectInVolume = `$neweggs policy set / snapshot=0
 
 // keyIsRefused needs a command line of the release. The timeout, which has the exit code 124, ends a mount.
 const keyIsRefused = `code=0; timeout 60 $oldbin/%s 2>error || code=$?; cat error
-	test $code != 0; test $code != 124; grep auth.ParseKey error`
+	test $code != 0; test $code != 124; grep -F "corrupt: line 2" error`
