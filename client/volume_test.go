@@ -256,3 +256,14 @@ func TestWriteBehindOverLimit(t *testing.T) {
 		}
 	}
 }
+
+// A write-behind client rebuilds a Mkdir to ask for a delegation. It must still create a volume.
+func TestMakeVolumeWithWriteBehind(t *testing.T) {
+	withDelegate(t, func(x *delegateTest) {
+		id := memcluster.MakeVolume(x.T, x.wb, x.dir, "v", nil)
+		all, err := x.other.Volumes(bg)
+		if err != nil || len(all) != 1 || all[0].ID != id {
+			x.Fatalf("the volumes are %+v, %v; want only %v", all, err, id)
+		}
+	})
+}
