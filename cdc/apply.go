@@ -26,12 +26,16 @@ type applier struct {
 	facts        *wire.Facts // as the current request changes them; nil: unchanged
 	preallocated uint64      // the inode that the current request may claim, or 0
 
+	catalog   *wire.SnapshotCatalog // as the entry changes it; nil: unchanged
+	committed int64                 // when the epoch that the entry commits was opened; 0: it commits none
+
 	version uint32       // the entry's
 	made    int          // directories that it begins
 	shard   eggs.ShardID // of the last of them
 }
 
-// Apply runs one entry and returns an applied for each request in it. See statestore.Machine.
+// Apply runs one entry and returns an applied for each request in it, and then one for its epochChange, if it has one.
+// See statestore.Machine.
 func (m *Machine) Apply(tx statestore.Tx, e statestore.Entry) any {
 	entry := &wire.CdcEntry{}
 	if err := entry.UnmarshalVT(e.Data); err != nil {
@@ -47,6 +51,7 @@ func (m *Machine) Apply(tx statestore.Tx, e statestore.Entry) any {
 	}
 	results := make([]applied, len(entry.Begin))
 	a.abandon(entry.Spoilt)
+	outcome := a.epochChange(entry)
 	for i, r := range entry.Begin {
 		a.preallocated = 0
 		if i < len(entry.Taken) {
@@ -63,6 +68,9 @@ func (m *Machine) Apply(tx statestore.Tx, e statestore.Entry) any {
 	if len(results) > 0 {
 		m.wake()
 	}
+	if outcome != nil {
+		results = append(results, applied{reply: outcome})
+	}
 	return results
 }
 
@@ -75,7 +83,10 @@ func (a *applier) start(entry *wire.CdcEntry) {
 	a.version = entry.Version
 }
 
-func (a *applier) keep() { store(a.tx, keyState, a.state) }
+func (a *applier) keep() {
+	store(a.tx, keyState, a.state)
+	a.publishCatalog()
+}
 
 // begin runs a request: it answers it at once, or begins a transaction, or finds the one that the same request began
 // before.
@@ -113,7 +124,15 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	if isTransaction(r) {
 		return a.beginTransaction(r)
 	}
-	reply := a.fact(r)
+	var reply *wire.CdcReply
+	switch {
+	case r.GetMakeSnapshot() != nil && a.committed == 0: // the answer is not kept, so it may be tried again
+		return applied{reply: refused("cdc.MakeSnapshot", eggs.Busy, 0, "", "its epoch was not committed")}
+	case aboutSnapshots(r):
+		reply = a.snapshotRequest(r)
+	default:
+		reply = a.fact(r)
+	}
 	sessions.Answer(a.tx, r.Session, r.Sequence, encode(reply))
 	return applied{reply: reply}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/gate"
+	"eggsfs/internal/model/retention"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -46,6 +48,9 @@ type Config struct {
 	Policies func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
 	// VolumeOf asks the shard of a removed directory for its volume. nil: a confined key can delete no version in one.
 	VolumeOf func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)
+	// Query sends a query to a shard, and returns a refusal as the error. nil: no version can be deleted that is
+	// present at a pinned epoch.
+	Query func(context.Context, *wire.ShardQuery) (*wire.ShardAnswer, error)
 
 	// Jitter returns how long a transaction waits where about d is right. It is also asked with d = 0 where no wait is
 	// needed. nil: a random time around d, and 0 for 0. A simulation uses it so that no two transactions go on at the
@@ -65,9 +70,11 @@ type CDC struct {
 
 	policies func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
 	volumeOf func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)
+	query    retention.ShardQuery
 
 	engineSlot chan struct{} // holds a token while an engine runs: one at a time
-	pause      transactionPause
+	pause      gate.Gate     // holds transactions back while a client pins the state of all shards
+	epochPause gate.Gate     // and while an epoch starts
 
 	mu            sync.Mutex
 	engine        *engine       // of this node's leadership, or nil
@@ -79,7 +86,7 @@ type CDC struct {
 func New(c Config) *CDC {
 	cdc := &CDC{
 		group: c.Group, machine: c.Machine, shards: c.Shards, clock: c.Clock, log: c.Logger, jitter: c.Jitter,
-		policies: c.Policies, volumeOf: c.VolumeOf,
+		policies: c.Policies, volumeOf: c.VolumeOf, query: c.Query,
 		engineSlot: make(chan struct{}, 1), engineChanged: make(chan struct{}),
 	}
 	if cdc.log == nil {
@@ -152,7 +159,8 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 		return nil, err
 	}
 	version := c.machine.Facts().GetProtocol()
-	err = cmp.Or(checkRegistrationVersion(r, version), checkLinkVersion(r, version), checkVolumesVersion(r, version))
+	err = cmp.Or(checkRegistrationVersion(r, version), checkLinkVersion(r, version), checkVolumesVersion(r, version),
+		checkSnapshotsVersion(r, version))
 	if err != nil {
 		return nil, err
 	}
@@ -160,31 +168,43 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 		r = e.noteHolder(r)
 		defer e.holders.Delete(requestKey{r.Session, r.Sequence})
 	}
-	t := c.findOwn(r)
-	if t == nil {
-		if no, err := c.checkVersionsPolicy(ctx, r); err != nil {
-			return nil, err
-		} else if no != nil {
-			return c.Reject(ctx, r, no.AsError())
-		}
-		if isTransaction(r) {
-			if err := c.pause.wait(ctx); err != nil {
-				return nil, err
-			}
-		}
-		if err := e.checkQueues(r); err != nil {
-			return nil, err
-		}
-		a, err := e.requests.submit(r, false, maxBegin, e.propose)
-		switch {
-		case err != nil:
-			return nil, err
-		case a.txn == nil:
-			return a.reply, nil
-		}
-		t = a.txn
+	if r.GetMakeSnapshot() != nil {
+		return e.snapshots.make(ctx, r)
 	}
-	return t.wait(ctx, e)
+	if t := c.findOwn(r); t != nil {
+		return t.wait(ctx, e)
+	}
+	no, err := c.checkVersionsPolicy(ctx, r)
+	if no == nil && err == nil {
+		r, no, err = c.withClearance(ctx, r)
+	}
+	if err != nil {
+		return nil, err
+	} else if no != nil {
+		return c.Reject(ctx, r, no.AsError())
+	}
+	a, err := e.begin(ctx, r)
+	if err != nil || a.txn == nil {
+		return a.reply, err
+	}
+	return a.txn.wait(ctx, e)
+}
+
+// begin logs a request.
+func (e *engine) begin(ctx context.Context, r *wire.CdcRequest) (applied, error) {
+	leave, err := e.c.admit(ctx, r)
+	if err != nil {
+		return applied{}, err
+	}
+	defer leave()
+	if err := e.checkQueues(r); err != nil {
+		return applied{}, err
+	}
+	a, err := e.requests.submit(r, false, maxBegin, e.propose)
+	if err != nil {
+		return applied{}, err
+	}
+	return a, nil
 }
 
 // wait returns the transaction's answer. It fails with Indeterminate when ctx or the leadership ends before.

@@ -241,6 +241,24 @@
 // files and removed directories. The volume of a directory that is being resurrected is uncertain until its shard has
 // confirmed it, so transactions in that directory are answered Busy meanwhile.
 //
+// # Named snapshots
+//
+// Since version 16 the CDC keeps the catalog of snapshots and schedules (catalog.go, docs/adr/0053). Its leader's
+// snapshotter serves all waiting requests and due schedules with one epoch (epoch.go):
+//
+//	1 FLUSH at all shards: write-behind clients commit what they have acknowledged
+//	2 transactions are paused, and an entry opens the next epoch if none is unfinished
+//	3 START at all shards, which then hold other changes back
+//	4 after all answers, CONFIRM at all shards, which fails if one has changed since its START
+//	5 an entry commits the epoch and creates the snapshots, if no transaction has begun since 2
+//
+// Between 3 and 4 there is an instant at which every shard is in the state that it had at its START, and no transaction
+// is unfinished (61). After any failure the epoch is abandoned, and clients repeat their requests.
+//
+// When a closed epoch has no snapshot, the leader sends UNPIN to all shards until they have pruned it. So the epoch of
+// every listed snapshot is pinned in all shards (62). Opening, committing and removing use up a transaction's number,
+// so that a backup does not mix states from before and after.
+//
 // # Facts
 //
 // The facts are the nodes, the disks with their flags, the replicas of each group, the cluster's name and its
@@ -276,6 +294,8 @@
 //	09 key(8)                   KeyFact
 //	0a directory(8)             its volume(8), if it has one and is in the map. This and the next since version 15
 //	0b directory(8)             nothing: it is the root of a volume
+//	0c root(8) name             NamedSnapshot. This and the next since version 16
+//	0d root(8)                  SnapshotSchedule
 //	10 …                        sessions, see statestore.Sessions
 //
 // An entry of the log is a CdcEntry: the requests that came while the last one was committed, and preallocated inodes

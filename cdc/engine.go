@@ -32,6 +32,7 @@ type engine struct {
 	delay        batchDelay
 	requests     batcher[*wire.CdcRequest, applied]
 	steps        [eggs.Shards]batcher[*wire.ShardRequest, *wire.ShardReply] // for each shard
+	snapshots    snapshotter
 
 	holders sync.Map // requestKey → the holder of leases that sent it
 }
@@ -51,6 +52,7 @@ func newEngine(ctx context.Context, c *CDC) *engine {
 		first:        c.machine.last(),
 		preallocated: preallocatedInodes{creating: map[uint64]*inodeCreation{}},
 	}
+	e.snapshots.e, e.snapshots.wake = e, make(chan struct{}, 1)
 	e.requests.setDelay(e.delay.forRequests)
 	for i := range e.steps {
 		e.steps[i].setDelay(delaySteps)
@@ -62,6 +64,7 @@ func newEngine(ctx context.Context, c *CDC) *engine {
 // more.
 func (e *engine) run() {
 	e.work.Go(e.logFinished)
+	e.work.Go(e.snapshots.run)
 	var last uint64
 	for {
 		if begun := e.c.machine.after(last); len(begun) > 0 {

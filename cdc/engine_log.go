@@ -89,8 +89,9 @@ func (e *engine) propose(rs []*wire.CdcRequest) ([]applied, error) {
 // logFinishedBatch logs one entry of finished transactions, and tries until it succeeds: reporting one twice does no
 // harm. It reports whether there is enough for another whole entry.
 func (e *engine) logFinishedBatch() bool {
-	idle, abandoned := e.preallocated.endIdle(e.c.pause.active()), e.preallocated.takeUncertain()
-	if len(idle)+len(abandoned) == 0 && e.finishedMayWait() {
+	paused := e.c.pause.Closed() || e.c.epochPause.Closed()
+	idle, abandoned := e.preallocated.endIdle(paused), e.preallocated.takeUncertain()
+	if len(idle)+len(abandoned) == 0 && !paused && e.finishedMayWait() {
 		notify(e.wakeLog)
 		return false
 	}

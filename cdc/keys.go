@@ -21,6 +21,8 @@ const (
 	prefixKey         = 0x09
 	prefixVolumeOf    = 0x0a
 	prefixVolume      = 0x0b
+	prefixSnapshot    = 0x0c
+	prefixSchedule    = 0x0d
 	prefixSession     = 0x10
 )
 
@@ -42,6 +44,9 @@ func keyVolume(id uint64) []byte      { return key8(prefixVolume, id) }
 func keyNode(id uint64) []byte        { return key8(prefixNode, id) }
 func keyDisk(id uint64) []byte        { return key8(prefixDisk, id) }
 func keyKey(id uint64) []byte         { return key8(prefixKey, id) }
+func keySchedule(root uint64) []byte  { return key8(prefixSchedule, root) }
+
+func keySnapshot(root uint64, name string) []byte { return append(key8(prefixSnapshot, root), name...) }
 
 func keyGroup(g uint32) []byte {
 	return binary.BigEndian.AppendUint16([]byte{prefixGroup}, uint16(g))

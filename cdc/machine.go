@@ -25,14 +25,18 @@ type Machine struct {
 	keys    atomic.Pointer[[]*wire.KeyFact]
 	facts   atomic.Pointer[wire.Facts]
 	changed atomic.Pointer[chan struct{}] // closed when facts is replaced
+
+	catalog        atomic.Pointer[wire.SnapshotCatalog]
+	catalogChanged chan struct{} // holds a token when it has; the snapshotter takes it
 }
 
 var _ statestore.Machine = (*Machine)(nil)
 
 // NewMachine returns the machine of a group without entries.
 func NewMachine() *Machine {
-	m := &Machine{begun: make(chan struct{}, 1)}
+	m := &Machine{begun: make(chan struct{}, 1), catalogChanged: make(chan struct{}, 1)}
 	m.reset()
+	m.catalog.Store(&wire.SnapshotCatalog{})
 	m.facts.Store(&wire.Facts{})
 	m.keys.Store(&[]*wire.KeyFact{})
 	changed := make(chan struct{})
@@ -62,6 +66,7 @@ func (m *Machine) Restored(r statestore.Reader) {
 	m.mu.Unlock()
 	m.wake()
 	m.keys.Store(readKeys(r))
+	m.catalog.Store(readCatalog(r))
 	m.publish(readFacts(r))
 }
 

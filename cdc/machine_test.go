@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"google.golang.org/protobuf/testing/protocmp"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
-	"github.com/google/go-cmp/cmp"
-	"google.golang.org/protobuf/testing/protocmp"
 )
 
 // loneMachine is a machine with its keys and without a group.

@@ -29,6 +29,9 @@ func (c *CDC) Query(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, err
 		return &wire.CdcAnswer{Check: &wire.Faults{Faults: Check(view)}}, nil
 	case *wire.CdcQuery_ListVolumes:
 		return &wire.CdcAnswer{Volumes: listVolumes(view)}, nil
+	case *wire.CdcQuery_ListNamedSnapshots:
+		only := q.Confinement.GetVolume()
+		return &wire.CdcAnswer{Catalog: listSnapshots(view, c.machine.Catalog(), query.ListNamedSnapshots, only)}, nil
 	case *wire.CdcQuery_ListKeys:
 		return &wire.CdcAnswer{Keys: c.listKeys(query.ListKeys.GetIds())}, nil
 	}

@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"eggsfs/internal/model/retention"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -11,6 +12,7 @@ const surveyPiece = 8000
 // Survey emits what Check finds, and then the parent map with its volumes. It fails only when emit does.
 func Survey(r statestore.Reader, emit func(*wire.Survey) error) error {
 	out := &wire.Survey{Faults: Check(r)}
+	out.Epoch, out.PinnedEpochs = loadState(r).Snapshots.GetEpoch(), retention.Pinned(readCatalog(r).Snapshots)
 	var err error
 	volumes := hasVolumes(r)
 	r.Scan([]byte{prefixParent}, []byte{prefixParent + 1}, false, func(k, v []byte) bool {

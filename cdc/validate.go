@@ -13,6 +13,9 @@ func validate(r *wire.CdcRequest) *wire.Error {
 	if r.SizeVT() > maxRequest {
 		return refusal("cdc.Do", eggs.TooLarge, 0, "", "no operation needs so many bytes")
 	}
+	if aboutSnapshots(r) {
+		return validateSnapshot(r)
+	}
 	switch op := r.GetOp().(type) {
 	case *wire.CdcRequest_OpenSession:
 		return nil

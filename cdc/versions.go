@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
@@ -65,4 +66,54 @@ func (c *CDC) checkVersionsPolicy(ctx context.Context, r *wire.CdcRequest) (*wir
 		return refusal(op, eggs.Permission, dir, name, "the directory does not have the policy versions=deletable"), nil
 	}
 	return nil, nil
+}
+
+// withClearance returns a request as it is logged: a DeleteVersion has the leader's clearance instead of its sender's.
+// It refuses one of a version that a snapshot retains. An error means that the leader could not decide.
+func (c *CDC) withClearance(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRequest, *wire.Error, error) {
+	const verb = "cdc.DeleteVersion"
+	op := r.GetDeleteVersion()
+	if op == nil {
+		return r, nil, nil
+	}
+	verdict, err := c.checkVersion(ctx, op)
+	switch s, only := verdict.Snapshot, r.Confinement.GetVolume(); {
+	case err != nil:
+		return r, nil, &eggs.Error{Op: verb, Kind: eggs.Unavailable, Err: err}
+	case verdict.Undecided:
+		return r, nil, eggs.E(verb, eggs.Unavailable, "a snapshot is being created, which may retain the version")
+	case s != nil && only != 0 && s.Volume != only:
+		return r, refusal(verb, eggs.Permission, op.Dir, op.Name, "an operator's snapshot retains the version"), nil
+	case s != nil:
+		return r, refusal(verb, eggs.Permission, op.Dir, op.Name, "the snapshot "+s.Name+" retains the version"), nil
+	case verdict.Clearance == nil && op.Clearance == nil:
+		return r, nil, nil
+	}
+	clone := &wire.CdcRequest{}
+	decode(encode(r), clone)
+	clone.GetDeleteVersion().Clearance = verdict.Clearance
+	return clone, nil, nil
+}
+
+// checkVersion decides whether a snapshot retains a version. Without a clearance its shard decides what else is wrong.
+func (c *CDC) checkVersion(ctx context.Context, op *wire.DeleteVersion) (retention.Verdict, error) {
+	catalog := c.machine.Catalog()
+	if catalog.Version == 0 || op.Edge.Target == 0 || c.query == nil {
+		return retention.Verdict{}, nil
+	}
+	ans, err := c.query(ctx, &wire.ShardQuery{
+		Shard: uint32(eggs.InodeID(op.Dir).Shard()),
+		Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
+			Dir: op.Dir, Name: op.Name, Since: op.Edge.Time, Limit: 2, Presences: true,
+		}},
+	})
+	if err != nil && eggs.KindOf(err) != eggs.NotExist {
+		return retention.Verdict{}, err
+	}
+	for _, e := range ans.GetListSnapshots().GetEdges() {
+		if e.Time == op.Edge.Time && e.Target == op.Edge.Target {
+			return retention.NewChecker(catalog, c.query).Check(ctx, e.Presences)
+		}
+	}
+	return retention.Verdict{}, nil
 }

@@ -161,7 +161,7 @@ func (a *applier) checkVolumeRemoval(op *wire.Rmdir) *wire.Error {
 		return refusal(verb, eggs.Conflict, op.Dir, op.Name, fmt.Sprintf(
 			"the key %s is confined to the volume: revoke it first", keys[i].Name))
 	}
-	return nil
+	return a.checkVolumeSnapshots(op)
 }
 
 // checkKeyVolume refuses a new key for a volume that is missing, or is being removed.

@@ -301,8 +301,8 @@ func (c *Client) Timeout() time.Duration { return c.o.Timeout }
 func (c *Client) Stalled() bool { return c.rpc.Stalled() }
 
 // Timeout and Stalled are those of the snapshot's client.
-func (p *timeView) Timeout() time.Duration { return p.c.Timeout() }
-func (p *timeView) Stalled() bool          { return p.c.Stalled() }
+func (v readOnlyView) Timeout() time.Duration { return v.c.Timeout() }
+func (v readOnlyView) Stalled() bool          { return v.c.Stalled() }
 
 // failIn is fail for a change of a name in a directory.
 func failIn(op string, dir eggs.InodeID, name string, err error) error {

@@ -39,21 +39,28 @@ func (c *Client) checkLinksVersion(ctx context.Context) error {
 }
 
 // CheckACLs fails with Kind Version while a node is too old for ACLs.
-func (c *Client) CheckACLs(ctx context.Context) error { return c.checkVolumesProtocol(ctx, "ACLs") }
+func (c *Client) CheckACLs(ctx context.Context) error {
+	return c.checkProtocol(ctx, wire.VolumesVersion, "ACLs")
+}
 
 // CheckVolumes fails with Kind Version while a node is too old for volumes.
 func (c *Client) CheckVolumes(ctx context.Context) error {
-	return c.checkVolumesProtocol(ctx, "volumes")
+	return c.checkProtocol(ctx, wire.VolumesVersion, "volumes")
 }
 
-func (c *Client) checkVolumesProtocol(ctx context.Context, feature string) error {
-	if c.protocol() >= wire.VolumesVersion {
+// CheckSnapshots fails with Kind Version while a node is too old for named snapshots.
+func (c *Client) CheckSnapshots(ctx context.Context) error {
+	return c.checkProtocol(ctx, wire.SnapshotsVersion, "named snapshots")
+}
+
+func (c *Client) checkProtocol(ctx context.Context, needed uint32, feature string) error {
+	if c.protocol() >= needed {
 		return nil
 	}
 	facts, err := c.facts(ctx)
-	if v := facts.GetProtocol(); err == nil && v < wire.VolumesVersion {
+	if v := facts.GetProtocol(); err == nil && v < needed {
 		err = eggs.E("", eggs.Version, fmt.Sprintf(
-			"the cluster uses protocol %d, and %s need %d: upgrade all nodes first", v, feature, wire.VolumesVersion))
+			"the cluster uses protocol %d, and %s need %d: upgrade all nodes first", v, feature, needed))
 	}
 	return err
 }

@@ -46,6 +46,14 @@ const (
 )
 
 func (d *direct) statMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, error) {
+	return statByShard(ctx, ids, d.statShard)
+}
+
+// shardStat sends one Stat query.
+type shardStat func(ctx context.Context, shard eggs.ShardID, ids []uint64) ([]*wire.Attr, error)
+
+// statByShard returns the attributes of inodes of any shards.
+func statByShard(ctx context.Context, ids []eggs.InodeID, stat shardStat) ([]Attr, error) {
 	var byShard [eggs.Shards][]int
 	for i, id := range ids {
 		byShard[id.Shard()] = append(byShard[id.Shard()], i)
@@ -55,24 +63,24 @@ func (d *direct) statMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, erro
 	g.SetLimit(statParallel)
 	for _, indexes := range &byShard {
 		for part := range slices.Chunk(indexes, statBatch) {
-			g.Go(func() error { return d.statPart(ctx, ids, part, out) })
+			g.Go(func() error { return statPart(ctx, stat, ids, part, out) })
 		}
 	}
 	return out, g.Wait()
 }
 
 // statPart fills out[i] for each i of part. These ids are in one shard.
-func (d *direct) statPart(ctx context.Context, ids []eggs.InodeID, part []int, out []Attr) error {
+func statPart(ctx context.Context, stat shardStat, ids []eggs.InodeID, part []int, out []Attr) error {
 	wanted := make([]uint64, len(part))
 	for n, i := range part {
 		wanted[n] = uint64(ids[i])
 	}
-	attrs, err := d.statShard(ctx, ids[part[0]].Shard(), wanted)
+	attrs, err := stat(ctx, ids[part[0]].Shard(), wanted)
 	if half := len(part) / 2; half > 0 && eggs.KindOf(err) == eggs.TooLarge { // long symlinks, or extended attributes
-		if err := d.statPart(ctx, ids, part[:half], out); err != nil {
+		if err := statPart(ctx, stat, ids, part[:half], out); err != nil {
 			return err
 		}
-		return d.statPart(ctx, ids, part[half:], out)
+		return statPart(ctx, stat, ids, part[half:], out)
 	}
 	if err != nil {
 		return err

@@ -31,6 +31,6 @@ func (c *Client) NameHold(ctx context.Context, dir eggs.InodeID, name string) (h
 }
 
 // NameHold returns zero: nobody keeps a name of a snapshot.
-func (*timeView) NameHold(context.Context, eggs.InodeID, string) (NameHold, error) {
+func (readOnlyView) NameHold(context.Context, eggs.InodeID, string) (NameHold, error) {
 	return NameHold{}, nil
 }

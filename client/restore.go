@@ -45,7 +45,7 @@ func (c *Client) Restore(ctx context.Context, at string, o Restore) error {
 	r := &restorer{Restore: o, c: c}
 	var tree tree = c.direct
 	if o.At != 0 {
-		tree = &timeView{c, o.At}
+		tree = &timeView{readOnlyView{c}, o.At}
 	}
 	real, err := resolvePath(ctx, tree, c.root, at)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 // timeView is a snapshot of the tree at a time. File content is immutable, so only names and directories differ from
 // the current tree.
 type timeView struct {
-	c  *Client // not embedded, so that each new method of API needs a decision here
+	readOnlyView
 	at eggs.Time
 }
 
@@ -18,48 +18,7 @@ var _ API = (*timeView)(nil)
 
 // At returns a snapshot of the tree at t, without what has been garbage-collected since. It is complete for a time
 // within the retention of the snapshot policies.
-func (c *Client) At(t eggs.Time) API { return &timeView{c, t} }
-
-// At returns a snapshot at another time, independently of this one.
-func (p *timeView) At(t eggs.Time) API { return p.c.At(t) }
-
-// Close does nothing: the client stays open.
-func (p *timeView) Close() error { return nil }
-
-// Prepare does nothing: a snapshot is read-only.
-func (p *timeView) Prepare(eggs.InodeID) {}
-
-// Policies returns the current policies.
-func (p *timeView) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
-	return p.c.Policies(ctx, dir)
-}
-
-// FreshPolicies returns the current policies, without the client's cache.
-func (p *timeView) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
-	return p.c.FreshPolicies(ctx, dir)
-}
-
-// Sync does nothing: a snapshot has no pending changes.
-func (p *timeView) Sync(context.Context) error { return nil }
-
-// NewCharge returns nil: a snapshot cannot be written.
-func (p *timeView) NewCharge() *Charge { return nil }
-
-// CachedDir returns 0: a snapshot is not leased.
-func (p *timeView) CachedDir(eggs.InodeID, string) eggs.InodeID { return 0 }
-
-// Moved reports false: nothing is renamed within a snapshot.
-func (p *timeView) Moved(context.Context, eggs.InodeID, string, eggs.InodeID) (bool, error) {
-	return false, nil
-}
-
-// Quotas returns the current quotas, which do not count snapshots.
-func (p *timeView) Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error) {
-	return p.c.Quotas(ctx, dir)
-}
-
-// StatFS returns the current disk space.
-func (p *timeView) StatFS(ctx context.Context) (StatFS, error) { return p.c.StatFS(ctx) }
+func (c *Client) At(t eggs.Time) API { return &timeView{readOnlyView{c}, t} }
 
 // Open opens a file for reading.
 func (p *timeView) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
@@ -209,66 +168,3 @@ func (p *timeView) entries(ctx context.Context, page []*wire.Entry, attrs bool) 
 func (p *timeView) Walk(ctx context.Context, path string) (Attr, error) {
 	return walk(ctx, p, p.c.root, path)
 }
-
-// A snapshot is read-only.
-
-func (p *timeView) Mkdir(_ context.Context, dir eggs.InodeID, name string, _ CreateOptions) (Attr, error) {
-	return Attr{}, fail("Mkdir", dir, name, eggs.ReadOnly)
-}
-
-func (p *timeView) Rmdir(_ context.Context, dir eggs.InodeID, name string) error {
-	return fail("Rmdir", dir, name, eggs.ReadOnly)
-}
-
-func (p *timeView) Unlink(_ context.Context, dir eggs.InodeID, name string, _ eggs.InodeID) error {
-	return fail("Unlink", dir, name, eggs.ReadOnly)
-}
-
-func (p *timeView) Symlink(_ context.Context, dir eggs.InodeID, name, _ string, _ CreateOptions) (Attr, error) {
-	return Attr{}, fail("Symlink", dir, name, eggs.ReadOnly)
-}
-
-func (p *timeView) Rename(_ context.Context, dir eggs.InodeID, name string, _ eggs.InodeID, _ string, _ bool) error {
-	return fail("Rename", dir, name, eggs.ReadOnly)
-}
-
-func (p *timeView) Exchange(_ context.Context, dir eggs.InodeID, name, _ string) error {
-	return fail("Exchange", dir, name, eggs.ReadOnly)
-}
-
-func (p *timeView) SetAttr(_ context.Context, id eggs.InodeID, _ SetAttr) (Attr, error) {
-	return Attr{}, fail("SetAttr", id, "", eggs.ReadOnly)
-}
-
-func (p *timeView) SetXattr(_ context.Context, id eggs.InodeID, name string, _ []byte, _, _ bool) error {
-	return fail("SetXattr", id, name, eggs.ReadOnly)
-}
-
-func (p *timeView) RemoveXattr(_ context.Context, id eggs.InodeID, name string) error {
-	return fail("RemoveXattr", id, name, eggs.ReadOnly)
-}
-
-func (p *timeView) SetPolicy(_ context.Context, dir eggs.InodeID, _ *wire.Policies, _ uint32) error {
-	return fail("SetPolicy", dir, "", eggs.ReadOnly)
-}
-
-func (p *timeView) Create(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (Writer, error) {
-	return p.CreateFile(ctx, dir, name, o)
-}
-
-func (p *timeView) CreateFile(_ context.Context, dir eggs.InodeID, name string, _ CreateOptions) (FileWriter, error) {
-	return nil, fail("Create", dir, name, eggs.ReadOnly)
-}
-
-// SharesLocks reports false: nothing in a snapshot changes.
-func (p *timeView) SharesLocks() bool { return false }
-
-func (p *timeView) SetLocks(context.Context, eggs.InodeID, string, LockKind, []LockRange) (*LockConflict, error) {
-	return nil, errLocalLocks
-}
-
-func (p *timeView) TestLock(context.Context, eggs.InodeID, string, LockKind, LockRange) (*LockConflict, error) {
-	return nil, errLocalLocks
-}
-
-func (p *timeView) CheckLocks(context.Context, eggs.InodeID) error { return nil }

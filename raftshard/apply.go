@@ -29,12 +29,14 @@ type Machine struct {
 	steps  stepMemory
 	begun  begun
 	gap    edgeGap
+	epochs *EpochsRecord // read-only
 
 	version    atomic.Uint32            // the latest of the entries that made the state
 	unreported atomic.Uint64            // as state.unreported, for other goroutines
 	narrow     atomic.Uint64            // as state.narrow
 	hasBlocks  atomic.Bool              // state.blocks is not 0
 	time       atomic.Int64             // as state.time
+	changed    atomic.Int64             // no verb has had an effect after this time of the group
 	leased     atomic.Bool              // directories were leased in this group
 	behind     atomic.Pointer[[]uint64] // holders that may write behind
 	registered chan struct{}            // signalled when a registration is created
@@ -80,7 +82,7 @@ var _ statestore.Machine = (*Machine)(nil)
 // NewMachine returns the machine of a shard. The key is for the Shard that answers from this machine; Apply does not
 // use it.
 func NewMachine(shard eggs.ShardID, key *auth.Key) *Machine {
-	m := &Machine{shard: shard, key: key, registered: make(chan struct{}, 1)}
+	m := &Machine{shard: shard, key: key, epochs: &EpochsRecord{}, registered: make(chan struct{}, 1)}
 	m.behind.Store(&[]uint64{})
 	return m
 }
@@ -93,6 +95,8 @@ func (m *Machine) Restored(r statestore.Reader) {
 	m.narrow.Store(st.narrow)
 	m.time.Store(int64(st.time))
 	m.placesChanged.Store(int64(st.time))
+	m.changed.Store(int64(st.time))
+	m.epochs = readEpochs(r)
 	m.hasBlocks.Store(st.blocks > 0)
 	version := uint32(0)
 	if v, ok := r.Get([]byte{tableVersion}); ok {
@@ -142,6 +146,8 @@ type apply struct {
 	gap   edgeGap   // as Machine.gap
 	first eggs.Time // the entry's time
 	now   eggs.Time // the time of the verb that runs
+
+	epochs *EpochsRecord // that of the machine, until changeEpochs
 
 	purged []stepKey // steps whose answers it deletes
 
@@ -196,7 +202,7 @@ func (a *apply) start() {
 	a.dirs.reset(tableDirectory, a.confinedTo())
 	a.files.reset(tableFile, a.confinedTo())
 	a.transient.reset(tableTransient, a.confinedTo())
-	a.due, a.gap = a.m.due, a.m.gap
+	a.due, a.gap, a.epochs = a.m.due, a.m.gap, a.m.epochs
 	if a.m.cached == nil {
 		v, ok := a.tx.Get([]byte{tableState})
 		if ok {
@@ -246,6 +252,7 @@ func (a *apply) finish() {
 	a.flush()
 	a.state.time = max(a.state.time, a.first)
 	a.tx.Set([]byte{tableState}, a.state.encode())
+	a.writeEpochs()
 	a.noteLeases()
 	cached := a.state
 	a.m.cached, a.m.due, a.m.gap = &cached, a.due, a.gap
@@ -324,6 +331,9 @@ func (a *apply) verbs(reply *wire.ShardReply) error {
 	if err := checkRequest(a.m.shard, a.req); err != nil {
 		return err
 	}
+	if a.req.Epoch != nil && a.version() >= wire.SnapshotsVersion {
+		return a.epochStep(a.req.Epoch, reply)
+	}
 	if len(a.req.Verbs) == 0 {
 		return nil
 	}
@@ -345,6 +355,7 @@ func (a *apply) verbs(reply *wire.ShardReply) error {
 		}
 		reply.Results[i] = res
 	}
+	a.m.changed.Store(int64(a.state.time))
 	return nil
 }
 

@@ -160,6 +160,8 @@ func (a *apply) flush() {
 	for i := range a.dirs.slots {
 		a.noteChange(&a.dirs.slots[i])
 	}
+	saveReplaced(a.tx, &a.dirs, a.m.epochs) // those before this entry, which may also create the root
+	saveReplaced(a.tx, &a.files, a.m.epochs)
 	var stored storedChanges
 	a.dirs.write(a.tx, &a.state.directories, &stored)
 	a.files.write(a.tx, &a.state.files, &stored)

@@ -110,6 +110,15 @@
 // Each shard keeps the exact sum of what each volume stores in it. It does not know a volume's total, so the
 // Confinement says which limits are exceeded.
 //
+// # Named snapshots
+//
+// Since version 16 the CDC starts epochs, and a shard remembers when each pinned one began (epoch.go, epoch_step.go,
+// docs/adr/0053). It knows nothing of the snapshots that pin them. A query of an epoch reads the edges of that time
+// (query_epoch.go), and the records that inodes had then, which their first change saves (saved.go).
+//
+// An edge or a removed directory that is present at a pinned epoch can be removed only with a Clearance that reaches
+// that epoch (presence.go). A file that JoinFile would consume stays instead.
+//
 // # Names in order
 //
 // Names are kept by their hash, which spreads them and is what listings page by. Whoever needs them in byte order, page

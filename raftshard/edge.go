@@ -11,9 +11,9 @@ func (a *apply) edge(p *dirEntry) *EdgeRecord {
 	return e
 }
 
-// moved returns an edge that gives the same target another name.
-func (e *EdgeRecord) moved() *EdgeRecord {
-	return &EdgeRecord{Target: e.Target, Size: e.Size, Anchor: e.Anchor}
+// moved returns an edge that gives the target of a current edge another name.
+func (a *apply) moved(p *dirEntry, e *EdgeRecord) *EdgeRecord {
+	return &EdgeRecord{Target: e.Target, Size: e.Size, Anchor: e.Anchor, Presences: storedPresences(a.handedOver(p, e))}
 }
 
 // checkUnlocked fails with Locked when another transaction has locked the edge.
@@ -165,7 +165,7 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 		return nil, err
 	}
 	// The new name begins a nanosecond before the old one ends, so that a snapshot view always has one of them.
-	made := src.moved()
+	made := a.moved(&from, src)
 	if eggs.InodeID(src.Target).Kind() == eggs.KindFile {
 		made.ObjectLock = a.lockRecord(&to, v.ObjectLock)
 	}
@@ -191,7 +191,7 @@ func (a *apply) exchange(from, to *dirEntry, src *EdgeRecord) error {
 	}
 	a.archive(from, src, false)
 	a.archive(to, dst, false)
-	atFrom, atTo := dst.moved(), src.moved()
+	atFrom, atTo := a.moved(to, dst), a.moved(from, src)
 	atFrom.Time, atTo.Time = int64(a.now), int64(a.now)
 	a.putEdge(from, atFrom, src)
 	a.putEdge(to, atTo, dst)
@@ -281,7 +281,7 @@ func (a *apply) undelete(v *wire.Undelete) (*wire.Result, error) {
 	if err := a.checkRestorable(&to, snapshot, old); err != nil {
 		return nil, err
 	}
-	e := a.restored(snapshot, v.Time)
+	e := a.restored(&from, snapshot, v.Time)
 	if v.To != v.Name {
 		if err := a.checkMovable(&from, e); err != nil {
 			return nil, err

@@ -19,6 +19,9 @@ func queriedDirs(q *wire.ShardQuery, now eggs.Time) (dirs []uint64) {
 			dirs = append(dirs, id)
 		}
 	}
+	if queriedEpoch(q) != 0 || q.GetStat().GetPresences() { // no pending change affects the answer
+		return nil
+	}
 	switch x := q.Query.(type) {
 	case *wire.ShardQuery_Browse:
 		add(x.Browse.GetDir())
@@ -75,13 +78,13 @@ func (s *Shard) beginQuery(ctx context.Context, q *wire.ShardQuery) (*leaseQuery
 // of its name, and whoever needs them asks for the directory itself.
 func (a *query) hides(id eggs.InodeID) bool {
 	t := a.s.leases.Load()
-	return id.IsDir() && t != nil && t.Exclusive(uint64(id))
+	return id.IsDir() && a.past == nil && t != nil && t.Exclusive(uint64(id))
 }
 
 // noteUnsent notes whether a file that was asked for by its id may be unknown, or different, as its creator still has
 // pending write-behind changes.
 func (a *query) noteUnsent(id eggs.InodeID, at *wire.Attr) {
-	if id.IsDir() || at.GetAnchor() != 0 { // write-behind defers no change of a file with hard links
+	if id.IsDir() || a.past != nil || at.GetAnchor() != 0 { // write-behind defers no change of a file with hard links
 		return
 	}
 	if at == nil || at.Transient || eggs.Time(at.Ctime) > a.now-maxCtimeLag-eggs.Time(lease.BirthTime) {

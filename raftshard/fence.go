@@ -161,6 +161,7 @@ func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
 			return nil, from.fail(eggs.CrossDir, "a directory is moved by RenameDirectory")
 		}
 		v.Target, v.Anchor, v.Usage = e.Target, e.Anchor, a.targetUsage(&from, e)
+		v.Presences = a.handedOver(&from, e)
 	}
 	target := eggs.InodeID(v.Target)
 	if !target.Valid() || v.ReplaceFile && target.IsDir() {
@@ -173,6 +174,9 @@ func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
 	made := &EdgeRecord{Target: v.Target}
 	if a.knowsLinks() {
 		made.Anchor = v.Anchor
+	}
+	if len(a.epochs.Pinned) > 0 {
+		made.Presences = storedPresences(v.Presences)
 	}
 	if err := a.checkNewLock(&p, made.Anchor, v.ObjectLock); err != nil {
 		return nil, err
@@ -274,7 +278,7 @@ func (a *apply) lockEdge(v *wire.LockEdge) (*wire.Result, error) {
 	e.Locked = a.req.Fence.Transaction
 	a.putEdge(&p, e, e)
 	res := edgeSeen(e, 0)
-	res.GetEdgeSeen().Usage = a.targetUsage(&p, e)
+	res.GetEdgeSeen().Usage, res.GetEdgeSeen().Presences = a.targetUsage(&p, e), a.handedOver(&p, e)
 	return res, nil
 }
 
@@ -329,12 +333,12 @@ func (a *apply) removeEdge(v *wire.RemoveEdge) (*wire.Result, error) {
 	}
 	s, err := a.snapshotEdge(&p, v.Time, v.Target, true)
 	if err == nil {
-		err = a.checkLock(&p, s.ObjectLock.lock(), eggs.Conflict)
+		err = a.checkRemoval(&p, s, v.Time, v.Clearance)
 	}
 	if err != nil {
 		return nil, err
 	}
-	a.forget(&p, eggs.Time(v.Time))
+	a.forget(&p, eggs.Time(v.Time), s)
 	return nil, nil
 }
 

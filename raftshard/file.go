@@ -211,7 +211,7 @@ func (l linker) archive() error {
 	a.startEdge(p, l.edge, old)
 	linked := a.now
 	a.now = a.tick()
-	again := a.restored(snapshotOf(old, true), old.Time)
+	again := a.restored(p, snapshotOf(old, true), old.Time)
 	again.Anchor = old.Anchor // a link goes on
 	a.linkName(p, again, l.edge)
 	a.now = linked

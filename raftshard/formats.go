@@ -15,6 +15,10 @@ import (
 //	'M'                         state, see state.encode
 //	'L'                         nothing: directories were leased, so a new leader waits for possible lease holders
 //	'O'                         wire.BlockSearch, from a restore until the search has ended. Since version 13
+//	'P'                         EpochsRecord. This and the next two since version 16
+//	'a' inode epoch             the DirectoryRecord or FileRecord that the inode had at the start of that epoch
+//	'c' epoch inode             the epoch(8) in the key of the inode's saved record, of which this is the last user.
+//	                            The inode may be gone
 //	'S' …                       statestore.Sessions
 //	'd' dir                     DirectoryRecord
 //	'e' dir hash name           EdgeRecord: the current edge
@@ -70,6 +74,9 @@ const (
 	tableState       = 'M'
 	tableLeased      = 'L'
 	tableSearch      = 'O'
+	tableEpochs      = 'P'
+	tableSaved       = 'a'
+	tableSavedFor    = 'c'
 	tableSessions    = 'S'
 	tableDirectory   = 'd'
 	tableEdge        = 'e'

@@ -6,7 +6,8 @@ import (
 )
 
 // joinFile moves the spans of a linked file to the end of a file under construction, and removes the linked file with
-// its name. Shared spans stay where they are, and the file refers to them.
+// its name. Shared spans stay where they are, and the file refers to them. A file that a named snapshot may retain is
+// only unlinked.
 func (a *apply) joinFile(v *wire.JoinFile) (*wire.Result, error) {
 	id, t, err := a.writing(v.File)
 	if err != nil {
@@ -39,10 +40,15 @@ func (a *apply) joinFile(v *wire.JoinFile) (*wire.Result, error) {
 	if err := atEnd(id, t, v.Offset, f.Size); err != nil {
 		return nil, err
 	}
-	if f.isShared() {
-		err = a.appendRange(id, t, extentsIn(a.tx, part, f, 0, f.Size))
-		a.makeOrphan(part, p.dir, p.name)
-	} else {
+	stays := len(a.handedOver(&p, e)) > 0
+	switch {
+	case f.isShared():
+		if err = a.appendRange(id, t, extentsIn(a.tx, part, f, 0, f.Size)); !stays {
+			a.makeOrphan(part, p.dir, p.name)
+		}
+	case stays:
+		err = a.lendSpans(part, f, id, t)
+	default:
 		a.uncountFrozen(f)
 		err = a.moveSpans(part, id, t)
 		a.files.put(a.tx, part, nil)
@@ -50,8 +56,20 @@ func (a *apply) joinFile(v *wire.JoinFile) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.unlinkName(&p, e, false, a.now)
+	a.unlinkName(&p, e, stays, a.now)
 	return nil, nil
+}
+
+// lendSpans is moveSpans for a file that stays, and refers to its former spans. The joined file cannot refer to them
+// instead, since it may have more parts than maxExtents.
+func (a *apply) lendSpans(part eggs.InodeID, f *FileRecord, id eggs.InodeID, t *TransientRecord) error {
+	moved := extent{holder: id, offset: t.File.Size, size: f.Size}
+	if err := a.moveSpans(part, id, t); err != nil || moved.size == 0 {
+		return err
+	}
+	f.Size, f.Spans, f.Last, f.Content = 0, 0, 0, 0
+	a.files.touch(a.tx, part)
+	return a.appendExtent(part, f, moved)
 }
 
 // moveSpans moves all spans of a linked file to the end of a file under construction.

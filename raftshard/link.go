@@ -122,6 +122,7 @@ func (a *apply) retarget(v *wire.Retarget) (*wire.Result, error) {
 		return nil, p.fail(eggs.Invalid, "not a stub of the file")
 	}
 	link := &EdgeRecord{Target: v.Stub.Id, Anchor: v.Stub.Anchor, Time: e.Time, Size: e.Size, Origin: e.Origin}
+	link.Presences = e.Presences // earlier edges lead to the file, which the anchor retains as long as it has this stub
 	a.putEdge(&p, link, e)
 	return nil, nil
 }

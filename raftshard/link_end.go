@@ -113,7 +113,10 @@ func (a *apply) uncountFrozen(f *FileRecord) {
 	}
 	f.Stub.Orphaned = true
 	if anchor := eggs.InodeID(f.Stub.Anchor); a.dirs.getInAnyVolume(a.tx, anchor) != nil { // it may have been collected
-		a.dirs.getInAnyVolume(a.tx, anchor).Frozen--
+		d := a.dirs.getInAnyVolume(a.tx, anchor)
+		if d.Frozen--; len(a.epochs.Pinned) > 0 && !isReachable(anchor, d) { // no snapshot retains its versions now
+			d.Left = 0
+		}
 		a.dirs.touch(a.tx, anchor)
 	}
 }

@@ -35,6 +35,10 @@ type query struct {
 	volume      uint64    // the only one whose inodes exist for it; 0: all do
 	maybeUnsent bool      // a file that was asked for by its id is not here, not finished, or has just changed
 	answer      *wire.ShardAnswer
+
+	past       *epochView    // what a query of an epoch reads; otherwise nil
+	removals   uint64        // for its answer
+	readEpochs *EpochsRecord // see epochs
 }
 
 // Query answers from the present state, linearizably. An error, such as NotLeader, means that this node can't answer. A
@@ -131,10 +135,14 @@ func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted)
 		}
 		a.answer = &wire.ShardAnswer{Error: wire.ErrorOf(err)}
 	}
+	a.answer.Removals = a.removals
 	return a, nil
 }
 
 func (a *query) run(q *wire.ShardQuery) error {
+	if epoch := queriedEpoch(q); epoch != 0 {
+		return a.runAtEpoch(q, epoch)
+	}
 	switch x := q.Query.(type) {
 	case *wire.ShardQuery_Lookup:
 		return a.lookup(x.Lookup)
@@ -196,6 +204,10 @@ func (a *query) dir(id uint64) (eggs.InodeID, *DirectoryRecord, error) {
 		return d, nil, fail(eggs.NotDir, d, "", "")
 	}
 	rec, ok := load[DirectoryRecord](a.r, key1(tableDirectory, d))
+	if a.past != nil {
+		rec = a.past.dir(d)
+		ok = rec != nil
+	}
 	if !ok || !a.sees(rec.Volume) {
 		return d, nil, fail(eggs.NotExist, d, "", "")
 	}
@@ -249,7 +261,10 @@ func (a *query) stat(v *wire.Stat) error {
 	for i, id := range v.GetIds() {
 		ids[i] = eggs.InodeID(id)
 	}
-	attrs := attrsOf(a.r, ids)
+	if v.GetPresences() {
+		a.removals = a.epochs().Removals
+	}
+	attrs := a.attrsOf(ids...)
 	size := 0
 	for i, at := range attrs {
 		if v.At != 0 && !ids[i].IsDir() {
@@ -259,7 +274,9 @@ func (a *query) stat(v *wire.Stat) error {
 		if !a.sees(at.GetVolume()) {
 			at = nil
 		}
-		a.noteUnsent(ids[i], at)
+		if a.noteUnsent(ids[i], at); v.Presences && at != nil {
+			a.fillPresences(at)
+		}
 		if at == nil {
 			attrs[i] = &wire.Attr{}
 		}
@@ -341,7 +358,7 @@ func (a *query) fillAttrs(out *wire.Entries) {
 			ids, entries = append(ids, eggs.InodeID(e.Target)), append(entries, e)
 		}
 	}
-	for i, at := range attrsOf(a.r, ids) {
+	for i, at := range a.attrsOf(ids...) {
 		entries[i].Attr = at
 	}
 	size := 0
@@ -413,6 +430,7 @@ func (a *query) listDirs(v *wire.ListDirs) error {
 			at := dirAttr(id, d)
 			out.Empty = append(out.Empty, &wire.Attr{
 				Id: at.Id, Ctime: at.Ctime, LastOwner: at.LastOwner, Released: at.Released, Policies: at.Policies,
+				Presences: a.epochs().directoryPresences(a.r, id, d),
 			})
 		}
 	}

@@ -53,7 +53,7 @@ func (a *query) lookupAt(v *wire.Lookup) error {
 		return fail(eggs.NotExist, dir, v.Name, "")
 	}
 	if id := eggs.InodeID(e.Target); id.Shard() == a.s.id && e.Anchor == 0 {
-		e.Attr = attrOf(a.r, id)
+		e.Attr = a.attrsOf(id)[0]
 	}
 	a.answer.Answer = &wire.ShardAnswer_Lookup{Lookup: e}
 	return nil

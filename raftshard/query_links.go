@@ -49,6 +49,9 @@ func attrAt(r statestore.Reader, id eggs.InodeID, at int64) *wire.Attr {
 // that are collected. Released clients open the target of such an entry, so the leader has to do that, although the
 // versions may be in other shards.
 func (s *Shard) resolveLinks(ctx context.Context, q *wire.ShardQuery, answer *wire.ShardAnswer) error {
+	if queriedEpoch(q) != 0 {
+		return nil
+	}
 	if v, e := q.GetLookup(), answer.GetLookup(); v.GetAt() != 0 && e.GetAnchor() != 0 {
 		kept, err := s.resolveEntries(ctx, []*wire.Entry{e}, v.At, true)
 		if err == nil && len(kept) == 0 {

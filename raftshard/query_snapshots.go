@@ -23,9 +23,9 @@ func (a *query) listSnapshots(v *wire.ListSnapshots) error {
 	case (v.GetBefore() != 0 || v.GetSince() != 0) && v.GetName() == "":
 		return fail(eggs.Invalid, dir, "", "the versions before or since a time are those of one name")
 	case v.GetBefore() != 0:
-		return a.newestEdges(dir, v, l.out)
+		a.newestEdges(dir, v, l.out)
 	case v.GetSince() != 0:
-		return a.edgesSince(dir, v, l.out)
+		a.edgesSince(dir, v, l.out)
 	case v.GetName() != "":
 		hash := eggs.NameHash(v.Name)
 		prefix := snapshotPrefix(dir, hash, v.Name)
@@ -43,12 +43,13 @@ func (a *query) listSnapshots(v *wire.ListSnapshots) error {
 		l.collectSnapshots(lo, after(key1(tableSnapshot, dir)))
 	}
 	l.current()
+	a.finishEdges(dir, d, l.out, v.GetPresences())
 	a.answer.Answer = &wire.ShardAnswer_ListSnapshots{ListSnapshots: l.out}
 	return nil
 }
 
 // newestEdges answers with the newest edges of one name that are older than v.Before, in the order of time.
-func (a *query) newestEdges(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.SnapshotEdges) error {
+func (a *query) newestEdges(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.SnapshotEdges) {
 	limit, hash := min(listLimit(v.Limit), maxHistory), eggs.NameHash(v.Name)
 	if e := a.currentEdge(dir, hash, v.Name); e != nil && e.Time < v.Before {
 		out.Edges = append(out.Edges, e)
@@ -65,12 +66,10 @@ func (a *query) newestEdges(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.S
 			return true
 		})
 	slices.Reverse(out.Edges)
-	a.answer.Answer = &wire.ShardAnswer_ListSnapshots{ListSnapshots: out}
-	return nil
 }
 
 // edgesSince answers with the edge that a name had at v.Since and the later ones, in the order of time.
-func (a *query) edgesSince(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.SnapshotEdges) error {
+func (a *query) edgesSince(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.SnapshotEdges) {
 	limit, hash := min(listLimit(v.Limit), maxHistory), eggs.NameHash(v.Name)
 	prefix := snapshotPrefix(dir, hash, v.Name)
 	first := snapshotKey(dir, hash, v.Name, eggs.Time(v.Since))
@@ -91,8 +90,6 @@ func (a *query) edgesSince(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.Sn
 	if e := a.currentEdge(dir, hash, v.Name); e != nil && out.End {
 		out.Edges = append(out.Edges, e)
 	}
-	a.answer.Answer = &wire.ShardAnswer_ListSnapshots{ListSnapshots: out}
-	return nil
 }
 
 // currentEdge returns the current edge of a name as one of its history, nil when there is none.
@@ -103,7 +100,7 @@ func (a *query) currentEdge(dir eggs.InodeID, hash uint64, name string) *wire.Sn
 	}
 	return &wire.SnapshotEdge{
 		Name: name, Target: e.Target, Time: e.Time, Owned: true, Current: true,
-		Origin: e.Origin, ObjectLock: e.ObjectLock.wire(), Anchor: e.Anchor,
+		Origin: e.Origin, ObjectLock: e.ObjectLock.wire(), Anchor: e.Anchor, Presences: wirePresences(e.Presences),
 	}
 }
 
@@ -117,6 +114,7 @@ func snapshotEdgeOf(k, v []byte) *wire.SnapshotEdge {
 	return &wire.SnapshotEdge{
 		Name: string(name), Target: s.Target, Time: int64(time), Owned: s.Owned, Thin: s.Thin,
 		Origin: s.Origin, ObjectLock: s.ObjectLock.wire(), Hidden: s.Hidden, Anchor: s.Anchor,
+		Presences: wirePresences(s.Presences),
 	}
 }
 
@@ -188,7 +186,7 @@ func (h *history) edge(k, v []byte) bool {
 
 func (h *history) add(e *wire.SnapshotEdge) {
 	h.out.Edges = append(h.out.Edges, e)
-	h.size += 32 + len(e.Name) + e.ObjectLock.SizeVT()
+	h.size += 32 + len(e.Name) + e.ObjectLock.SizeVT() + 20*len(e.Presences)
 }
 
 // current adds the current edge of the name just collected.

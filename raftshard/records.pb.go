@@ -66,9 +66,12 @@ type DirectoryRecord struct {
 	Pending uint64 `protobuf:"varint,32,opt,name=pending,proto3" json:"pending,omitempty"`
 	Frozen  uint64 `protobuf:"varint,33,opt,name=frozen,proto3" json:"frozen,omitempty"` // its frozen stubs that an edge still owns
 	// Since protocol version 15.
-	Volume        uint64 `protobuf:"fixed64,34,opt,name=volume,proto3" json:"volume,omitempty"` // as in wire.Attr, with the next
-	Stored        uint64 `protobuf:"varint,35,opt,name=stored,proto3" json:"stored,omitempty"`
-	MaxStored     uint64 `protobuf:"varint,36,opt,name=max_stored,json=maxStored,proto3" json:"max_stored,omitempty"` // as in wire.StoredPolicy
+	Volume    uint64 `protobuf:"fixed64,34,opt,name=volume,proto3" json:"volume,omitempty"` // as in wire.Attr, with the next
+	Stored    uint64 `protobuf:"varint,35,opt,name=stored,proto3" json:"stored,omitempty"`
+	MaxStored uint64 `protobuf:"varint,36,opt,name=max_stored,json=maxStored,proto3" json:"max_stored,omitempty"` // as in wire.StoredPolicy
+	// As in FileRecord. Since protocol version 16.
+	Epoch         uint64 `protobuf:"varint,37,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Saved         bool   `protobuf:"varint,38,opt,name=saved,proto3" json:"saved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +351,20 @@ func (x *DirectoryRecord) GetMaxStored() uint64 {
 	return 0
 }
 
+func (x *DirectoryRecord) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetSaved() bool {
+	if x != nil {
+		return x.Saved
+	}
+	return false
+}
+
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
 type SubtreeRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -448,9 +465,12 @@ type FileRecord struct {
 	Linking           bool   `protobuf:"varint,17,opt,name=linking,proto3" json:"linking,omitempty"`                                              // as in wire.Attr
 	DroppedReferences uint64 `protobuf:"varint,18,opt,name=dropped_references,json=droppedReferences,proto3" json:"dropped_references,omitempty"` // number of references that have ended. Since protocol version 13
 	// Since protocol version 14.
-	Anchor        uint64      `protobuf:"fixed64,19,opt,name=anchor,proto3" json:"anchor,omitempty"` // it is a version of a file with hard links
-	Stub          *StubRecord `protobuf:"bytes,20,opt,name=stub,proto3" json:"stub,omitempty"`       // it was created as the stub of a link
-	Volume        uint64      `protobuf:"fixed64,21,opt,name=volume,proto3" json:"volume,omitempty"` // as in wire.Attr. Since protocol version 15
+	Anchor uint64      `protobuf:"fixed64,19,opt,name=anchor,proto3" json:"anchor,omitempty"` // it is a version of a file with hard links
+	Stub   *StubRecord `protobuf:"bytes,20,opt,name=stub,proto3" json:"stub,omitempty"`       // it was created as the stub of a link
+	Volume uint64      `protobuf:"fixed64,21,opt,name=volume,proto3" json:"volume,omitempty"` // as in wire.Attr. Since protocol version 15
+	// Since protocol version 16.
+	Epoch         uint64 `protobuf:"varint,22,opt,name=epoch,proto3" json:"epoch,omitempty"` // it has had these attributes at the start of every later epoch that is pinned
+	Saved         bool   `protobuf:"varint,23,opt,name=saved,proto3" json:"saved,omitempty"` // earlier records of it may be saved
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -630,6 +650,20 @@ func (x *FileRecord) GetVolume() uint64 {
 		return x.Volume
 	}
 	return 0
+}
+
+func (x *FileRecord) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *FileRecord) GetSaved() bool {
+	if x != nil {
+		return x.Saved
+	}
+	return false
 }
 
 // StubRecord is the part of a FileRecord that refers to an anchor. The file has no content and no attributes until it is
@@ -1201,7 +1235,8 @@ type EdgeRecord struct {
 	Restored      bool                   `protobuf:"varint,5,opt,name=restored,proto3" json:"restored,omitempty"` // created by Undelete: a restored version is never thin. Since protocol version 6
 	Origin        int64                  `protobuf:"fixed64,6,opt,name=origin,proto3" json:"origin,omitempty"`    // as in wire.Entry. This and the next since protocol version 11
 	ObjectLock    *ObjectLockRecord      `protobuf:"bytes,7,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
-	Anchor        uint64                 `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"` // as in wire.Entry; size is then the last one that was reported. Since protocol version 14
+	Anchor        uint64                 `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"`     // as in wire.Entry; size is then the last one that was reported. Since protocol version 14
+	Presences     []*PresenceRecord      `protobuf:"bytes,9,rep,name=presences,proto3" json:"presences,omitempty"` // of the file's earlier edges. Since protocol version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1292,6 +1327,151 @@ func (x *EdgeRecord) GetAnchor() uint64 {
 	return 0
 }
 
+func (x *EdgeRecord) GetPresences() []*PresenceRecord {
+	if x != nil {
+		return x.Presences
+	}
+	return nil
+}
+
+// PresenceRecord is a wire.Presence.
+type PresenceRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	First         uint64                 `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint64                 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PresenceRecord) Reset() {
+	*x = PresenceRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PresenceRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PresenceRecord) ProtoMessage() {}
+
+func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PresenceRecord.ProtoReflect.Descriptor instead.
+func (*PresenceRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PresenceRecord) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *PresenceRecord) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *PresenceRecord) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+// EpochsRecord is what a shard knows of named snapshots. Since protocol version 16.
+type EpochsRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Current       uint64                 `protobuf:"varint,1,opt,name=current,proto3" json:"current,omitempty"`
+	Pinned        []uint64               `protobuf:"varint,2,rep,packed,name=pinned,proto3" json:"pinned,omitempty"`     // in increasing order
+	Starts        []int64                `protobuf:"fixed64,3,rep,packed,name=starts,proto3" json:"starts,omitempty"`    // the time of each
+	Removals      uint64                 `protobuf:"varint,4,opt,name=removals,proto3" json:"removals,omitempty"`        // as in wire.ShardAnswer
+	Unpinned      []uint64               `protobuf:"varint,5,rep,packed,name=unpinned,proto3" json:"unpinned,omitempty"` // epochs for which records may still be saved, in increasing order
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EpochsRecord) Reset() {
+	*x = EpochsRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EpochsRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EpochsRecord) ProtoMessage() {}
+
+func (x *EpochsRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EpochsRecord.ProtoReflect.Descriptor instead.
+func (*EpochsRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *EpochsRecord) GetCurrent() uint64 {
+	if x != nil {
+		return x.Current
+	}
+	return 0
+}
+
+func (x *EpochsRecord) GetPinned() []uint64 {
+	if x != nil {
+		return x.Pinned
+	}
+	return nil
+}
+
+func (x *EpochsRecord) GetStarts() []int64 {
+	if x != nil {
+		return x.Starts
+	}
+	return nil
+}
+
+func (x *EpochsRecord) GetRemovals() uint64 {
+	if x != nil {
+		return x.Removals
+	}
+	return 0
+}
+
+func (x *EpochsRecord) GetUnpinned() []uint64 {
+	if x != nil {
+		return x.Unpinned
+	}
+	return nil
+}
+
 // ObjectLockRecord is an eggs.ObjectLock.
 type ObjectLockRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1304,7 +1484,7 @@ type ObjectLockRecord struct {
 
 func (x *ObjectLockRecord) Reset() {
 	*x = ObjectLockRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[11]
+	mi := &file_raftshard_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1496,7 @@ func (x *ObjectLockRecord) String() string {
 func (*ObjectLockRecord) ProtoMessage() {}
 
 func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[11]
+	mi := &file_raftshard_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1509,7 @@ func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLockRecord.ProtoReflect.Descriptor instead.
 func (*ObjectLockRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ObjectLockRecord) GetUntil() int64 {
@@ -1364,14 +1544,15 @@ type SnapshotRecord struct {
 	Origin        int64             `protobuf:"fixed64,5,opt,name=origin,proto3" json:"origin,omitempty"`
 	ObjectLock    *ObjectLockRecord `protobuf:"bytes,6,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"` // only if owned
 	Hidden        bool              `protobuf:"varint,7,opt,name=hidden,proto3" json:"hidden,omitempty"`
-	Anchor        uint64            `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"` // as in wire.SnapshotEdge. Since protocol version 14
+	Anchor        uint64            `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"`     // as in wire.SnapshotEdge. Since protocol version 14
+	Presences     []*PresenceRecord `protobuf:"bytes,9,rep,name=presences,proto3" json:"presences,omitempty"` // as in EdgeRecord, only if owned. Since protocol version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[12]
+	mi := &file_raftshard_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1564,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[12]
+	mi := &file_raftshard_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1577,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{12}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SnapshotRecord) GetTarget() uint64 {
@@ -1455,6 +1636,13 @@ func (x *SnapshotRecord) GetAnchor() uint64 {
 	return 0
 }
 
+func (x *SnapshotRecord) GetPresences() []*PresenceRecord {
+	if x != nil {
+		return x.Presences
+	}
+	return nil
+}
+
 // ReservationRecord reserves a name for an O_EXCL create.
 type ReservationRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1466,7 +1654,7 @@ type ReservationRecord struct {
 
 func (x *ReservationRecord) Reset() {
 	*x = ReservationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[13]
+	mi := &file_raftshard_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1666,7 @@ func (x *ReservationRecord) String() string {
 func (*ReservationRecord) ProtoMessage() {}
 
 func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[13]
+	mi := &file_raftshard_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1679,7 @@ func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservationRecord.ProtoReflect.Descriptor instead.
 func (*ReservationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{13}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReservationRecord) GetSession() uint64 {
@@ -1522,7 +1710,7 @@ type RegistrationRecord struct {
 
 func (x *RegistrationRecord) Reset() {
 	*x = RegistrationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[14]
+	mi := &file_raftshard_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1722,7 @@ func (x *RegistrationRecord) String() string {
 func (*RegistrationRecord) ProtoMessage() {}
 
 func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[14]
+	mi := &file_raftshard_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1735,7 @@ func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationRecord.ProtoReflect.Descriptor instead.
 func (*RegistrationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{14}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RegistrationRecord) GetNumber() uint64 {
@@ -1589,7 +1777,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xde\a\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\x8a\b\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1630,14 +1818,16 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x06volume\x18\" \x01(\x06R\x06volume\x12\x16\n" +
 	"\x06stored\x18# \x01(\x04R\x06stored\x12\x1d\n" +
 	"\n" +
-	"max_stored\x18$ \x01(\x04R\tmaxStoredJ\x04\b\n" +
+	"max_stored\x18$ \x01(\x04R\tmaxStored\x12\x14\n" +
+	"\x05epoch\x18% \x01(\x04R\x05epoch\x12\x14\n" +
+	"\x05saved\x18& \x01(\bR\x05savedJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\xbe\x04\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\xea\x04\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -1663,7 +1853,9 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x12dropped_references\x18\x12 \x01(\x04R\x11droppedReferences\x12\x16\n" +
 	"\x06anchor\x18\x13 \x01(\x06R\x06anchor\x12.\n" +
 	"\x04stub\x18\x14 \x01(\v2\x1a.eggs.raftshard.StubRecordR\x04stub\x12\x16\n" +
-	"\x06volume\x18\x15 \x01(\x06R\x06volume\"\xa6\x01\n" +
+	"\x06volume\x18\x15 \x01(\x06R\x06volume\x12\x14\n" +
+	"\x05epoch\x18\x16 \x01(\x04R\x05epoch\x12\x14\n" +
+	"\x05saved\x18\x17 \x01(\bR\x05saved\"\xa6\x01\n" +
 	"\n" +
 	"StubRecord\x12\x16\n" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x18\n" +
@@ -1714,7 +1906,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
 	"RiskRecord\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\x04R\x05spans\x12\x18\n" +
-	"\acounted\x18\x02 \x01(\x04R\acounted\"\xf3\x01\n" +
+	"\acounted\x18\x02 \x01(\x04R\acounted\"\xb1\x02\n" +
 	"\n" +
 	"EdgeRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
@@ -1725,14 +1917,25 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x06origin\x18\x06 \x01(\x10R\x06origin\x12A\n" +
 	"\vobject_lock\x18\a \x01(\v2 .eggs.raftshard.ObjectLockRecordR\n" +
 	"objectLock\x12\x16\n" +
-	"\x06anchor\x18\b \x01(\x06R\x06anchor\"g\n" +
+	"\x06anchor\x18\b \x01(\x06R\x06anchor\x12<\n" +
+	"\tpresences\x18\t \x03(\v2\x1e.eggs.raftshard.PresenceRecordR\tpresences\"L\n" +
+	"\x0ePresenceRecord\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
+	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\x04R\x04last\"\x90\x01\n" +
+	"\fEpochsRecord\x12\x18\n" +
+	"\acurrent\x18\x01 \x01(\x04R\acurrent\x12\x16\n" +
+	"\x06pinned\x18\x02 \x03(\x04R\x06pinned\x12\x16\n" +
+	"\x06starts\x18\x03 \x03(\x10R\x06starts\x12\x1a\n" +
+	"\bremovals\x18\x04 \x01(\x04R\bremovals\x12\x1a\n" +
+	"\bunpinned\x18\x05 \x03(\x04R\bunpinned\"g\n" +
 	"\x10ObjectLockRecord\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x10R\x05until\x12\x1e\n" +
 	"\n" +
 	"compliance\x18\x02 \x01(\bR\n" +
 	"compliance\x12\x1d\n" +
 	"\n" +
-	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xf1\x01\n" +
+	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xaf\x02\n" +
 	"\x0eSnapshotRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05owned\x18\x02 \x01(\bR\x05owned\x12\x12\n" +
@@ -1742,7 +1945,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\vobject_lock\x18\x06 \x01(\v2 .eggs.raftshard.ObjectLockRecordR\n" +
 	"objectLock\x12\x16\n" +
 	"\x06hidden\x18\a \x01(\bR\x06hidden\x12\x16\n" +
-	"\x06anchor\x18\b \x01(\x06R\x06anchor\"I\n" +
+	"\x06anchor\x18\b \x01(\x06R\x06anchor\x12<\n" +
+	"\tpresences\x18\t \x03(\v2\x1e.eggs.raftshard.PresenceRecordR\tpresences\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\x8a\x01\n" +
@@ -1765,7 +1969,7 @@ func file_raftshard_records_proto_rawDescGZIP() []byte {
 	return file_raftshard_records_proto_rawDescData
 }
 
-var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_raftshard_records_proto_goTypes = []any{
 	(*DirectoryRecord)(nil),    // 0: eggs.raftshard.DirectoryRecord
 	(*SubtreeRecord)(nil),      // 1: eggs.raftshard.SubtreeRecord
@@ -1778,23 +1982,27 @@ var file_raftshard_records_proto_goTypes = []any{
 	(*SpanRecord)(nil),         // 8: eggs.raftshard.SpanRecord
 	(*RiskRecord)(nil),         // 9: eggs.raftshard.RiskRecord
 	(*EdgeRecord)(nil),         // 10: eggs.raftshard.EdgeRecord
-	(*ObjectLockRecord)(nil),   // 11: eggs.raftshard.ObjectLockRecord
-	(*SnapshotRecord)(nil),     // 12: eggs.raftshard.SnapshotRecord
-	(*ReservationRecord)(nil),  // 13: eggs.raftshard.ReservationRecord
-	(*RegistrationRecord)(nil), // 14: eggs.raftshard.RegistrationRecord
+	(*PresenceRecord)(nil),     // 11: eggs.raftshard.PresenceRecord
+	(*EpochsRecord)(nil),       // 12: eggs.raftshard.EpochsRecord
+	(*ObjectLockRecord)(nil),   // 13: eggs.raftshard.ObjectLockRecord
+	(*SnapshotRecord)(nil),     // 14: eggs.raftshard.SnapshotRecord
+	(*ReservationRecord)(nil),  // 15: eggs.raftshard.ReservationRecord
+	(*RegistrationRecord)(nil), // 16: eggs.raftshard.RegistrationRecord
 }
 var file_raftshard_records_proto_depIdxs = []int32{
 	6,  // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
 	6,  // 1: eggs.raftshard.FileRecord.xattrs:type_name -> eggs.raftshard.Xattr
 	3,  // 2: eggs.raftshard.FileRecord.stub:type_name -> eggs.raftshard.StubRecord
 	2,  // 3: eggs.raftshard.TransientRecord.file:type_name -> eggs.raftshard.FileRecord
-	11, // 4: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
-	11, // 5: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	13, // 4: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	11, // 5: eggs.raftshard.EdgeRecord.presences:type_name -> eggs.raftshard.PresenceRecord
+	13, // 6: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	11, // 7: eggs.raftshard.SnapshotRecord.presences:type_name -> eggs.raftshard.PresenceRecord
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_raftshard_records_proto_init() }
@@ -1808,7 +2016,7 @@ func file_raftshard_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftshard_records_proto_rawDesc), len(file_raftshard_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

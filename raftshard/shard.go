@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/gate"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/raft/statestore"
@@ -104,6 +105,7 @@ type Shard struct {
 	changes  atomic.Int64
 	bytes    atomic.Int64
 	queries  atomic.Int64
+	writes   gate.Gate // closed while an epoch starts
 	bad      badBlocks
 	places   atomic.Pointer[checkedPlaces]
 
@@ -205,6 +207,9 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 	if err := s.checkStepVersion(req); err != nil {
 		return nil, err
 	}
+	if req.Epoch != nil {
+		return s.doEpochStep(ctx, leases, req)
+	}
 	if len(req.Steps) > 0 {
 		return s.doSteps(ctx, leases, req)
 	}
@@ -239,6 +244,17 @@ func (s *Shard) replicate(ctx context.Context, t *leaseTable, req *wire.ShardReq
 	if n, sum := s.changes.Add(1), s.bytes.Add(size); n > maxChanges || sum > maxChangeBytes {
 		return nil, false, busy("raftshard.Do")
 	}
+	if err := s.writes.Enter(ctx); err != nil {
+		return nil, false, &eggs.Error{Op: "raftshard.Do", Kind: eggs.Unavailable, Err: err}
+	}
+	defer s.writes.Leave()
+	return s.propose(ctx, t, req)
+}
+
+// propose is replicate for a request that has been admitted.
+func (s *Shard) propose(ctx context.Context, t *leaseTable, req *wire.ShardRequest) (
+	reply *wire.ShardReply, proposed bool, err error,
+) {
 	reply, data, err := s.prepare(ctx, t, req)
 	if reply != nil {
 		return signReply(s.key, reply), false, nil

@@ -41,6 +41,7 @@ func SurveyWith(
 		s.out.Faults, s.err = CheckWith(ctx, r, shard, temp)
 	}
 	if parts&SurveyTree != 0 {
+		s.out.Epoch, s.out.PinnedEpochs = Epochs(r)
 		s.directories()
 		s.links()
 		s.files()

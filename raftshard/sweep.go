@@ -100,7 +100,7 @@ func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, er
 	}
 	s, err := a.snapshotEdge(&p, v.Time, v.Target, v.Owned)
 	if err == nil {
-		err = a.checkLock(&p, s.ObjectLock.lock(), eggs.Conflict)
+		err = a.checkRemoval(&p, s, v.Time, v.Clearance)
 	}
 	if err != nil {
 		return nil, err
@@ -112,15 +112,23 @@ func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, er
 		}
 		a.makeOrphan(target, p.dir, p.name)
 	}
-	a.forget(&p, eggs.Time(v.Time))
+	a.forget(&p, eggs.Time(v.Time), s)
 	return nil, nil
 }
 
+// checkRemoval fails with Conflict if an object lock protects a snapshot edge, or a named snapshot may retain it.
+func (a *apply) checkRemoval(p *dirEntry, s *SnapshotRecord, t int64, c *wire.Clearance) error {
+	if err := a.checkLock(p, s.ObjectLock.lock(), eggs.Conflict); err != nil {
+		return err
+	}
+	return a.checkClearance(p, s, t, c)
+}
+
 // forget removes a snapshot edge. If that leaves two deletion markers in a row it removes the later one too, which has
-// no meaning, unless it may be the latest delete marker of a locked version. The edge after a locked one becomes a
-// hidden marker.
-func (a *apply) forget(p *dirEntry, t eggs.Time) {
-	if a.endsLocked(p, t) {
+// no meaning, unless it may be the latest delete marker of a locked version. The edge after one that stays for a
+// lock or a named snapshot becomes a hidden marker.
+func (a *apply) forget(p *dirEntry, t eggs.Time, s *SnapshotRecord) {
+	if a.endsLocked(p, t) || a.endsPresent(p, t, s) {
 		a.hide(p, t)
 		return
 	}
@@ -270,7 +278,7 @@ func (a *apply) removeFile(v *wire.RemoveFile) (*wire.Result, error) {
 
 // removeDirectory deletes a removed directory without edges.
 func (a *apply) removeDirectory(v *wire.RemoveDirectory) (*wire.Result, error) {
-	id, _, err := a.removedDir(v.Dir)
+	id, d, err := a.removedDir(v.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -279,6 +287,9 @@ func (a *apply) removeDirectory(v *wire.RemoveDirectory) (*wire.Result, error) {
 	}
 	if id.IsAnchor() && a.hasKeys(tableRegistration, id) {
 		return nil, fail(eggs.NotEmpty, id, "", "the deleted file is still locked")
+	}
+	if !a.clears(v.Clearance, a.epochs.directoryPresences(a.tx, id, d)) {
+		return nil, fail(eggs.Conflict, id, "", mayBeRetained)
 	}
 	a.dirs.put(a.tx, id, nil)
 	return nil, nil

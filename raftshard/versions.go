@@ -12,15 +12,16 @@ import (
 func snapshotOf(e *EdgeRecord, owned bool) *SnapshotRecord {
 	s := &SnapshotRecord{Target: e.Target, Owned: owned, Size: e.Size, Origin: e.Origin, Anchor: e.Anchor}
 	if owned {
-		s.ObjectLock = e.ObjectLock
+		s.ObjectLock, s.Presences = e.ObjectLock, e.Presences
 	}
 	return s
 }
 
 // restored returns the edge with which the file of s, an edge of time t, gets the same name again. A link
 // comes back as its frozen stub, which is an ordinary file.
-func (a *apply) restored(s *SnapshotRecord, t int64) *EdgeRecord {
+func (a *apply) restored(p *dirEntry, s *SnapshotRecord, t int64) *EdgeRecord {
 	e := &EdgeRecord{Target: s.Target, Size: s.Size, Restored: a.entry.Version >= wire.ChangeableVersion}
+	e.Presences = storedPresences(a.snapshotPresences(p, s, t))
 	if a.knowsVersions() {
 		e.Origin, e.ObjectLock = cmp.Or(s.Origin, t), s.ObjectLock
 	}
@@ -29,7 +30,7 @@ func (a *apply) restored(s *SnapshotRecord, t int64) *EdgeRecord {
 
 // disown notes that the file of a snapshot edge has a current edge again.
 func (a *apply) disown(p *dirEntry, s *SnapshotRecord, t int64) {
-	s.Owned, s.Thin, s.ObjectLock = false, false, nil
+	s.Owned, s.Thin, s.ObjectLock, s.Presences = false, false, nil, nil
 	a.tx.Set(snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)), encode(s))
 }
 
@@ -87,6 +88,9 @@ func (a *apply) deleteVersion(v *wire.DeleteVersion) (*wire.Result, error) {
 	if err := a.checkLock(&p, lock, eggs.Permission); err != nil {
 		return nil, err
 	}
+	if err := a.checkClearance(&p, s, v.Edge.GetTime(), v.Clearance); err != nil {
+		return nil, err
+	}
 	if current != nil {
 		a.unlinkName(&p, current, true, a.now)
 		a.hide(&p, a.now)
@@ -132,7 +136,7 @@ func (a *apply) restoreLatest(v *wire.DeleteVersion, deleted *EdgeRecord) error 
 	if err := a.checkRestorable(&p, s, deleted); err != nil {
 		return err
 	}
-	e := a.restored(s, v.Latest.Time)
+	e := a.restored(&p, s, v.Latest.Time)
 	if deleted == nil || e.Size > deleted.Size { // a quota does not prevent a deletion that frees space
 		if err := p.checkQuota(edgeWeight(e), usage{}); err != nil {
 			return err

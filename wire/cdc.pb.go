@@ -97,6 +97,10 @@ type CdcRequest struct {
 	//	*CdcRequest_RemoveNode
 	//	*CdcRequest_PutCluster
 	//	*CdcRequest_PutKey
+	//	*CdcRequest_MakeSnapshot
+	//	*CdcRequest_RemoveSnapshot
+	//	*CdcRequest_HoldSnapshot
+	//	*CdcRequest_ScheduleSnapshots
 	Op isCdcRequest_Op `protobuf_oneof:"op"`
 	// If if_version is not 0, a change to the facts fails with Conflict unless they still have this version, on which the
 	// caller based its decision.
@@ -106,6 +110,9 @@ type CdcRequest struct {
 	Client        uint64            `protobuf:"fixed64,26,opt,name=client,proto3" json:"client,omitempty"`
 	Registrations []*RegistrationId `protobuf:"bytes,27,rep,name=registrations,proto3" json:"registrations,omitempty"`
 	Confinement   *Confinement      `protobuf:"bytes,28,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
+	// Of a request about a snapshot: the restricted key that has sent it, or 0. The node that receives it sets that,
+	// whatever the request had. Since version 16.
+	Key           uint64 `protobuf:"fixed64,29,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +337,42 @@ func (x *CdcRequest) GetPutKey() *PutKey {
 	return nil
 }
 
+func (x *CdcRequest) GetMakeSnapshot() *MakeSnapshot {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_MakeSnapshot); ok {
+			return x.MakeSnapshot
+		}
+	}
+	return nil
+}
+
+func (x *CdcRequest) GetRemoveSnapshot() *RemoveSnapshot {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_RemoveSnapshot); ok {
+			return x.RemoveSnapshot
+		}
+	}
+	return nil
+}
+
+func (x *CdcRequest) GetHoldSnapshot() *HoldSnapshot {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_HoldSnapshot); ok {
+			return x.HoldSnapshot
+		}
+	}
+	return nil
+}
+
+func (x *CdcRequest) GetScheduleSnapshots() *SnapshotSchedule {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_ScheduleSnapshots); ok {
+			return x.ScheduleSnapshots
+		}
+	}
+	return nil
+}
+
 func (x *CdcRequest) GetIfVersion() uint64 {
 	if x != nil {
 		return x.IfVersion
@@ -363,6 +406,13 @@ func (x *CdcRequest) GetConfinement() *Confinement {
 		return x.Confinement
 	}
 	return nil
+}
+
+func (x *CdcRequest) GetKey() uint64 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
 }
 
 type isCdcRequest_Op interface {
@@ -442,6 +492,23 @@ type CdcRequest_PutKey struct {
 	PutKey *PutKey `protobuf:"bytes,25,opt,name=put_key,json=putKey,proto3,oneof"` // since version 4
 }
 
+type CdcRequest_MakeSnapshot struct {
+	// named snapshots, since version 16
+	MakeSnapshot *MakeSnapshot `protobuf:"bytes,30,opt,name=make_snapshot,json=makeSnapshot,proto3,oneof"`
+}
+
+type CdcRequest_RemoveSnapshot struct {
+	RemoveSnapshot *RemoveSnapshot `protobuf:"bytes,31,opt,name=remove_snapshot,json=removeSnapshot,proto3,oneof"`
+}
+
+type CdcRequest_HoldSnapshot struct {
+	HoldSnapshot *HoldSnapshot `protobuf:"bytes,32,opt,name=hold_snapshot,json=holdSnapshot,proto3,oneof"`
+}
+
+type CdcRequest_ScheduleSnapshots struct {
+	ScheduleSnapshots *SnapshotSchedule `protobuf:"bytes,33,opt,name=schedule_snapshots,json=scheduleSnapshots,proto3,oneof"`
+}
+
 func (*CdcRequest_OpenSession) isCdcRequest_Op() {}
 
 func (*CdcRequest_Mkdir) isCdcRequest_Op() {}
@@ -478,6 +545,14 @@ func (*CdcRequest_PutCluster) isCdcRequest_Op() {}
 
 func (*CdcRequest_PutKey) isCdcRequest_Op() {}
 
+func (*CdcRequest_MakeSnapshot) isCdcRequest_Op() {}
+
+func (*CdcRequest_RemoveSnapshot) isCdcRequest_Op() {}
+
+func (*CdcRequest_HoldSnapshot) isCdcRequest_Op() {}
+
+func (*CdcRequest_ScheduleSnapshots) isCdcRequest_Op() {}
+
 type CdcReply struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Error     *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -488,8 +563,9 @@ type CdcReply struct {
 	Version   uint64                 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`     // facts: the version that holds the change
 	Delegated bool                   `protobuf:"varint,7,opt,name=delegated,proto3" json:"delegated,omitempty"` // mkdir: the client has the registration that it asked for. Since version 8
 	// Since version 14.
-	Stub          *Stub        `protobuf:"bytes,8,opt,name=stub,proto3" json:"stub,omitempty"`                               // anchor_file, add_link: the link's stub
-	EndedLinks    []*EndedLink `protobuf:"bytes,9,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"` // as in ShardReply
+	Stub          *Stub          `protobuf:"bytes,8,opt,name=stub,proto3" json:"stub,omitempty"`                               // anchor_file, add_link: the link's stub
+	EndedLinks    []*EndedLink   `protobuf:"bytes,9,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"` // as in ShardReply
+	Snapshot      *NamedSnapshot `protobuf:"bytes,10,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                      // make_snapshot. Since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -583,6 +659,13 @@ func (x *CdcReply) GetStub() *Stub {
 func (x *CdcReply) GetEndedLinks() []*EndedLink {
 	if x != nil {
 		return x.EndedLinks
+	}
+	return nil
+}
+
+func (x *CdcReply) GetSnapshot() *NamedSnapshot {
+	if x != nil {
+		return x.Snapshot
 	}
 	return nil
 }
@@ -1033,7 +1116,7 @@ func (x *ResurrectDirectory) GetName() string {
 	return ""
 }
 
-// HardUnlink removes an owned snapshot edge whose file lives in another shard. removed is as in RemoveSnapshotEdge.
+// HardUnlink removes an owned snapshot edge whose file lives in another shard. The fields are as in RemoveEdge.
 type HardUnlink struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -1041,6 +1124,7 @@ type HardUnlink struct {
 	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
 	Target        uint64                 `protobuf:"fixed64,4,opt,name=target,proto3" json:"target,omitempty"`
 	Removed       int64                  `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`
+	Clearance     *Clearance             `protobuf:"bytes,6,opt,name=clearance,proto3" json:"clearance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1108,6 +1192,13 @@ func (x *HardUnlink) GetRemoved() int64 {
 		return x.Removed
 	}
 	return 0
+}
+
+func (x *HardUnlink) GetClearance() *Clearance {
+	if x != nil {
+		return x.Clearance
+	}
+	return nil
 }
 
 // The durable facts record membership; gossip reports liveness. PutNode with mask 0 registers a node, or updates only
@@ -1898,7 +1989,9 @@ type CdcQuery struct {
 	//	*CdcQuery_Check
 	//	*CdcQuery_ListKeys
 	//	*CdcQuery_ListVolumes
+	//	*CdcQuery_ListNamedSnapshots
 	Query         isCdcQuery_Query `protobuf_oneof:"query"`
+	Confinement   *Confinement     `protobuf:"bytes,8,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1994,6 +2087,22 @@ func (x *CdcQuery) GetListVolumes() *ListVolumes {
 	return nil
 }
 
+func (x *CdcQuery) GetListNamedSnapshots() *ListNamedSnapshots {
+	if x != nil {
+		if x, ok := x.Query.(*CdcQuery_ListNamedSnapshots); ok {
+			return x.ListNamedSnapshots
+		}
+	}
+	return nil
+}
+
+func (x *CdcQuery) GetConfinement() *Confinement {
+	if x != nil {
+		return x.Confinement
+	}
+	return nil
+}
+
 type isCdcQuery_Query interface {
 	isCdcQuery_Query()
 }
@@ -2022,6 +2131,10 @@ type CdcQuery_ListVolumes struct {
 	ListVolumes *ListVolumes `protobuf:"bytes,6,opt,name=list_volumes,json=listVolumes,proto3,oneof"` // since version 15
 }
 
+type CdcQuery_ListNamedSnapshots struct {
+	ListNamedSnapshots *ListNamedSnapshots `protobuf:"bytes,7,opt,name=list_named_snapshots,json=listNamedSnapshots,proto3,oneof"` // since version 16
+}
+
 func (*CdcQuery_GetFacts) isCdcQuery_Query() {}
 
 func (*CdcQuery_GetParent) isCdcQuery_Query() {}
@@ -2033,6 +2146,8 @@ func (*CdcQuery_Check) isCdcQuery_Query() {}
 func (*CdcQuery_ListKeys) isCdcQuery_Query() {}
 
 func (*CdcQuery_ListVolumes) isCdcQuery_Query() {}
+
+func (*CdcQuery_ListNamedSnapshots) isCdcQuery_Query() {}
 
 // ListVolumes lists the ids of the volumes' roots, in increasing order. One may be in the course of creation or removal.
 type ListVolumes struct {
@@ -2081,6 +2196,7 @@ type CdcAnswer struct {
 	Keys          []*KeyFact             `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`                               // of list_keys, by id
 	FactsDelta    *FactsDelta            `protobuf:"bytes,7,opt,name=facts_delta,json=factsDelta,proto3" json:"facts_delta,omitempty"` // of get_facts; since version 10
 	Volumes       []uint64               `protobuf:"fixed64,8,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                // of list_volumes
+	Catalog       *SnapshotCatalog       `protobuf:"bytes,9,opt,name=catalog,proto3" json:"catalog,omitempty"`                         // of list_named_snapshots
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2167,6 +2283,13 @@ func (x *CdcAnswer) GetFactsDelta() *FactsDelta {
 func (x *CdcAnswer) GetVolumes() []uint64 {
 	if x != nil {
 		return x.Volumes
+	}
+	return nil
+}
+
+func (x *CdcAnswer) GetCatalog() *SnapshotCatalog {
+	if x != nil {
+		return x.Catalog
 	}
 	return nil
 }
@@ -2635,11 +2758,16 @@ type CdcEntry struct {
 	Begin   []*CdcRequest          `protobuf:"bytes,3,rep,name=begin,proto3" json:"begin,omitempty"` // requests: each begins a transaction, or changes a fact
 	Done    []*CdcDone             `protobuf:"bytes,4,rep,name=done,proto3" json:"done,omitempty"`   // finished transactions, in bulk
 	// Since version 2. A spare is a preallocated inode, see "Preallocated inodes" in package cdc.
-	Spares        uint32   `protobuf:"varint,5,opt,name=spares,proto3" json:"spares,omitempty"`        // number of spares to allocate
-	Taken         []uint64 `protobuf:"varint,6,rep,packed,name=taken,proto3" json:"taken,omitempty"`   // parallel to begin, or empty: the spare that a mkdir takes, or 0
-	Spoilt        []uint64 `protobuf:"varint,7,rep,packed,name=spoilt,proto3" json:"spoilt,omitempty"` // spares that may no longer be taken
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Spares uint32   `protobuf:"varint,5,opt,name=spares,proto3" json:"spares,omitempty"`        // number of spares to allocate
+	Taken  []uint64 `protobuf:"varint,6,rep,packed,name=taken,proto3" json:"taken,omitempty"`   // parallel to begin, or empty: the spare that a mkdir takes, or 0
+	Spoilt []uint64 `protobuf:"varint,7,rep,packed,name=spoilt,proto3" json:"spoilt,omitempty"` // spares that may no longer be taken
+	// Since version 16: see "Named snapshots" in package cdc. At most one of these is set.
+	OpenEpoch       bool   `protobuf:"varint,8,opt,name=open_epoch,json=openEpoch,proto3" json:"open_epoch,omitempty"`
+	CommitEpoch     uint64 `protobuf:"varint,9,opt,name=commit_epoch,json=commitEpoch,proto3" json:"commit_epoch,omitempty"` // begin has its make_snapshot requests. The schedules that are due get snapshots, too
+	AbandonEpoch    uint64 `protobuf:"varint,10,opt,name=abandon_epoch,json=abandonEpoch,proto3" json:"abandon_epoch,omitempty"`
+	ExpireSnapshots bool   `protobuf:"varint,11,opt,name=expire_snapshots,json=expireSnapshots,proto3" json:"expire_snapshots,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CdcEntry) Reset() {
@@ -2719,6 +2847,34 @@ func (x *CdcEntry) GetSpoilt() []uint64 {
 		return x.Spoilt
 	}
 	return nil
+}
+
+func (x *CdcEntry) GetOpenEpoch() bool {
+	if x != nil {
+		return x.OpenEpoch
+	}
+	return false
+}
+
+func (x *CdcEntry) GetCommitEpoch() uint64 {
+	if x != nil {
+		return x.CommitEpoch
+	}
+	return 0
+}
+
+func (x *CdcEntry) GetAbandonEpoch() uint64 {
+	if x != nil {
+		return x.AbandonEpoch
+	}
+	return 0
+}
+
+func (x *CdcEntry) GetExpireSnapshots() bool {
+	if x != nil {
+		return x.ExpireSnapshots
+	}
+	return false
 }
 
 type CdcDone struct {
@@ -2876,6 +3032,7 @@ type CdcState struct {
 	Facts           uint64                 `protobuf:"varint,6,opt,name=facts,proto3" json:"facts,omitempty"`                                      // version of the facts
 	Protocol        uint32                 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`                                // the cluster's version
 	Volumes         uint32                 `protobuf:"varint,8,opt,name=volumes,proto3" json:"volumes,omitempty"`                                  // how many there are. Since version 15
+	Snapshots       *SnapshotState         `protobuf:"bytes,9,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                               // since version 16
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2966,12 +3123,94 @@ func (x *CdcState) GetVolumes() uint32 {
 	return 0
 }
 
+func (x *CdcState) GetSnapshots() *SnapshotState {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
+type SnapshotState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`             // the last one that was opened
+	Opened        int64                  `protobuf:"varint,2,opt,name=opened,proto3" json:"opened,omitempty"`           // when; 0: it is closed
+	Transaction   uint64                 `protobuf:"varint,3,opt,name=transaction,proto3" json:"transaction,omitempty"` // next_transaction after that
+	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`         // as in SnapshotCatalog, with the next
+	Removals      uint64                 `protobuf:"varint,5,opt,name=removals,proto3" json:"removals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotState) Reset() {
+	*x = SnapshotState{}
+	mi := &file_wire_cdc_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotState) ProtoMessage() {}
+
+func (x *SnapshotState) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotState.ProtoReflect.Descriptor instead.
+func (*SnapshotState) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *SnapshotState) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *SnapshotState) GetOpened() int64 {
+	if x != nil {
+		return x.Opened
+	}
+	return 0
+}
+
+func (x *SnapshotState) GetTransaction() uint64 {
+	if x != nil {
+		return x.Transaction
+	}
+	return 0
+}
+
+func (x *SnapshotState) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *SnapshotState) GetRemovals() uint64 {
+	if x != nil {
+		return x.Removals
+	}
+	return 0
+}
+
 var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\"\xb1\n" +
-	"\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\xd7\f\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -2999,15 +3238,20 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"removeNode\x128\n" +
 	"\vput_cluster\x18\x18 \x01(\v2\x15.eggs.wire.PutClusterH\x00R\n" +
 	"putCluster\x12,\n" +
-	"\aput_key\x18\x19 \x01(\v2\x11.eggs.wire.PutKeyH\x00R\x06putKey\x12\x1d\n" +
+	"\aput_key\x18\x19 \x01(\v2\x11.eggs.wire.PutKeyH\x00R\x06putKey\x12>\n" +
+	"\rmake_snapshot\x18\x1e \x01(\v2\x17.eggs.wire.MakeSnapshotH\x00R\fmakeSnapshot\x12D\n" +
+	"\x0fremove_snapshot\x18\x1f \x01(\v2\x19.eggs.wire.RemoveSnapshotH\x00R\x0eremoveSnapshot\x12>\n" +
+	"\rhold_snapshot\x18  \x01(\v2\x17.eggs.wire.HoldSnapshotH\x00R\fholdSnapshot\x12L\n" +
+	"\x12schedule_snapshots\x18! \x01(\v2\x1b.eggs.wire.SnapshotScheduleH\x00R\x11scheduleSnapshots\x12\x1d\n" +
 	"\n" +
 	"if_version\x18\n" +
 	" \x01(\x04R\tifVersion\x12\x16\n" +
 	"\x06holder\x18\f \x01(\x06R\x06holder\x12\x16\n" +
 	"\x06client\x18\x1a \x01(\x06R\x06client\x12?\n" +
 	"\rregistrations\x18\x1b \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\x128\n" +
-	"\vconfinement\x18\x1c \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\x04\n" +
-	"\x02op\"\xa0\x02\n" +
+	"\vconfinement\x18\x1c \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12\x10\n" +
+	"\x03key\x18\x1d \x01(\x06R\x03keyB\x04\n" +
+	"\x02op\"\xd6\x02\n" +
 	"\bCdcReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x0e\n" +
@@ -3018,7 +3262,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\tdelegated\x18\a \x01(\bR\tdelegated\x12#\n" +
 	"\x04stub\x18\b \x01(\v2\x0f.eggs.wire.StubR\x04stub\x125\n" +
 	"\vended_links\x18\t \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
-	"endedLinks\"\x91\x02\n" +
+	"endedLinks\x124\n" +
+	"\bsnapshot\x18\n" +
+	" \x01(\v2\x18.eggs.wire.NamedSnapshotR\bsnapshot\"\x91\x02\n" +
 	"\x05Mkdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3062,14 +3308,15 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x12ResurrectDirectory\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"x\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xac\x01\n" +
 	"\n" +
 	"HardUnlink\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x16\n" +
 	"\x06target\x18\x04 \x01(\x06R\x06target\x12\x18\n" +
-	"\aremoved\x18\x05 \x01(\x03R\aremoved\"F\n" +
+	"\aremoved\x18\x05 \x01(\x03R\aremoved\x122\n" +
+	"\tclearance\x18\x06 \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\"F\n" +
 	"\aPutNode\x12'\n" +
 	"\x04node\x18\x01 \x01(\v2\x13.eggs.wire.NodeFactR\x04node\x12\x12\n" +
 	"\x04mask\x18\x02 \x01(\rR\x04mask\"\xab\x02\n" +
@@ -3139,7 +3386,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x04made\x18\x04 \x01(\x03R\x04made\x12\x18\n" +
 	"\arevoked\x18\x05 \x01(\x03R\arevoked\x12\x16\n" +
 	"\x06signer\x18\x06 \x01(\tR\x06signer\x12\x16\n" +
-	"\x06volume\x18\a \x01(\x06R\x06volume\"\xcf\x02\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\"\xdc\x03\n" +
 	"\bCdcQuery\x122\n" +
 	"\tget_facts\x18\x01 \x01(\v2\x13.eggs.wire.GetFactsH\x00R\bgetFacts\x125\n" +
 	"\n" +
@@ -3147,9 +3394,11 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\bcdc_stat\x18\x03 \x01(\v2\x12.eggs.wire.CdcStatH\x00R\acdcStat\x12-\n" +
 	"\x05check\x18\x04 \x01(\v2\x15.eggs.wire.CheckShardH\x00R\x05check\x122\n" +
 	"\tlist_keys\x18\x05 \x01(\v2\x13.eggs.wire.ListKeysH\x00R\blistKeys\x12;\n" +
-	"\flist_volumes\x18\x06 \x01(\v2\x16.eggs.wire.ListVolumesH\x00R\vlistVolumesB\a\n" +
+	"\flist_volumes\x18\x06 \x01(\v2\x16.eggs.wire.ListVolumesH\x00R\vlistVolumes\x12Q\n" +
+	"\x14list_named_snapshots\x18\a \x01(\v2\x1d.eggs.wire.ListNamedSnapshotsH\x00R\x12listNamedSnapshots\x128\n" +
+	"\vconfinement\x18\b \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
 	"\x05query\"\r\n" +
-	"\vListVolumes\"\xc4\x02\n" +
+	"\vListVolumes\"\xfa\x02\n" +
 	"\tCdcAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12&\n" +
 	"\x05facts\x18\x02 \x01(\v2\x10.eggs.wire.FactsR\x05facts\x12\x16\n" +
@@ -3159,7 +3408,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x04keys\x18\x06 \x03(\v2\x12.eggs.wire.KeyFactR\x04keys\x126\n" +
 	"\vfacts_delta\x18\a \x01(\v2\x15.eggs.wire.FactsDeltaR\n" +
 	"factsDelta\x12\x18\n" +
-	"\avolumes\x18\b \x03(\x06R\avolumes\"\x1c\n" +
+	"\avolumes\x18\b \x03(\x06R\avolumes\x124\n" +
+	"\acatalog\x18\t \x01(\v2\x1a.eggs.wire.SnapshotCatalogR\acatalog\"\x1c\n" +
 	"\bListKeys\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\"6\n" +
 	"\bGetFacts\x12\x16\n" +
@@ -3196,7 +3446,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\bfinished\x18\x03 \x01(\x04R\bfinished\x12 \n" +
 	"\vdirectories\x18\x04 \x01(\x04R\vdirectories\x12\x1a\n" +
 	"\bsessions\x18\x05 \x01(\x04R\bsessions\x12\"\n" +
-	"\roldest_age_ns\x18\x06 \x01(\x03R\voldestAgeNs\"\xd5\x01\n" +
+	"\roldest_age_ns\x18\x06 \x01(\x03R\voldestAgeNs\"\xe7\x02\n" +
 	"\bCdcEntry\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12+\n" +
@@ -3204,7 +3454,13 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x04done\x18\x04 \x03(\v2\x12.eggs.wire.CdcDoneR\x04done\x12\x16\n" +
 	"\x06spares\x18\x05 \x01(\rR\x06spares\x12\x14\n" +
 	"\x05taken\x18\x06 \x03(\x04R\x05taken\x12\x16\n" +
-	"\x06spoilt\x18\a \x03(\x04R\x06spoilt\"V\n" +
+	"\x06spoilt\x18\a \x03(\x04R\x06spoilt\x12\x1d\n" +
+	"\n" +
+	"open_epoch\x18\b \x01(\bR\topenEpoch\x12!\n" +
+	"\fcommit_epoch\x18\t \x01(\x04R\vcommitEpoch\x12#\n" +
+	"\rabandon_epoch\x18\n" +
+	" \x01(\x04R\fabandonEpoch\x12)\n" +
+	"\x10expire_snapshots\x18\v \x01(\bR\x0fexpireSnapshots\"V\n" +
 	"\aCdcDone\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12)\n" +
 	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xc8\x01\n" +
@@ -3215,7 +3471,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x05spare\x18\x04 \x01(\x04R\x05spare\x12\x16\n" +
 	"\x06spoilt\x18\x05 \x01(\bR\x06spoilt\x12\x19\n" +
 	"\bone_step\x18\x06 \x01(\bR\aoneStep\x12\x16\n" +
-	"\x06volume\x18\a \x01(\x06R\x06volume\"\xf8\x01\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\"\xb0\x02\n" +
 	"\bCdcState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12)\n" +
@@ -3224,7 +3480,14 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\vdirectories\x18\x05 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05facts\x18\x06 \x01(\x04R\x05facts\x12\x1a\n" +
 	"\bprotocol\x18\a \x01(\rR\bprotocol\x12\x18\n" +
-	"\avolumes\x18\b \x01(\rR\avolumesB\rZ\veggsfs/wireb\x06proto3"
+	"\avolumes\x18\b \x01(\rR\avolumes\x126\n" +
+	"\tsnapshots\x18\t \x01(\v2\x18.eggs.wire.SnapshotStateR\tsnapshots\"\x95\x01\n" +
+	"\rSnapshotState\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
+	"\x06opened\x18\x02 \x01(\x03R\x06opened\x12 \n" +
+	"\vtransaction\x18\x03 \x01(\x04R\vtransaction\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\x12\x1a\n" +
+	"\bremovals\x18\x05 \x01(\x04R\bremovalsB\rZ\veggsfs/wireb\x06proto3"
 
 var (
 	file_wire_cdc_proto_rawDescOnce sync.Once
@@ -3239,7 +3502,7 @@ func file_wire_cdc_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cdc_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_wire_cdc_proto_goTypes = []any{
 	(PutCluster_Rebalance)(0),  // 0: eggs.wire.PutCluster.Rebalance
 	(*CdcRequest)(nil),         // 1: eggs.wire.CdcRequest
@@ -3274,81 +3537,100 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*CdcDone)(nil),            // 30: eggs.wire.CdcDone
 	(*CdcTransaction)(nil),     // 31: eggs.wire.CdcTransaction
 	(*CdcState)(nil),           // 32: eggs.wire.CdcState
-	(*OpenSession)(nil),        // 33: eggs.wire.OpenSession
-	(*DeleteVersion)(nil),      // 34: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 35: eggs.wire.SetObjectLock
-	(*LinkFile)(nil),           // 36: eggs.wire.LinkFile
-	(*AnchorFile)(nil),         // 37: eggs.wire.AnchorFile
-	(*AddLink)(nil),            // 38: eggs.wire.AddLink
-	(*RegistrationId)(nil),     // 39: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 40: eggs.wire.Confinement
-	(*Error)(nil),              // 41: eggs.wire.Error
-	(*Stub)(nil),               // 42: eggs.wire.Stub
-	(*EndedLink)(nil),          // 43: eggs.wire.EndedLink
-	(*Delegate)(nil),           // 44: eggs.wire.Delegate
-	(*Policies)(nil),           // 45: eggs.wire.Policies
-	(*NamedValue)(nil),         // 46: eggs.wire.NamedValue
-	(*ObjectLock)(nil),         // 47: eggs.wire.ObjectLock
-	(*CheckShard)(nil),         // 48: eggs.wire.CheckShard
-	(*Faults)(nil),             // 49: eggs.wire.Faults
+	(*SnapshotState)(nil),      // 33: eggs.wire.SnapshotState
+	(*OpenSession)(nil),        // 34: eggs.wire.OpenSession
+	(*DeleteVersion)(nil),      // 35: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 36: eggs.wire.SetObjectLock
+	(*LinkFile)(nil),           // 37: eggs.wire.LinkFile
+	(*AnchorFile)(nil),         // 38: eggs.wire.AnchorFile
+	(*AddLink)(nil),            // 39: eggs.wire.AddLink
+	(*MakeSnapshot)(nil),       // 40: eggs.wire.MakeSnapshot
+	(*RemoveSnapshot)(nil),     // 41: eggs.wire.RemoveSnapshot
+	(*HoldSnapshot)(nil),       // 42: eggs.wire.HoldSnapshot
+	(*SnapshotSchedule)(nil),   // 43: eggs.wire.SnapshotSchedule
+	(*RegistrationId)(nil),     // 44: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 45: eggs.wire.Confinement
+	(*Error)(nil),              // 46: eggs.wire.Error
+	(*Stub)(nil),               // 47: eggs.wire.Stub
+	(*EndedLink)(nil),          // 48: eggs.wire.EndedLink
+	(*NamedSnapshot)(nil),      // 49: eggs.wire.NamedSnapshot
+	(*Delegate)(nil),           // 50: eggs.wire.Delegate
+	(*Policies)(nil),           // 51: eggs.wire.Policies
+	(*NamedValue)(nil),         // 52: eggs.wire.NamedValue
+	(*ObjectLock)(nil),         // 53: eggs.wire.ObjectLock
+	(*Clearance)(nil),          // 54: eggs.wire.Clearance
+	(*CheckShard)(nil),         // 55: eggs.wire.CheckShard
+	(*ListNamedSnapshots)(nil), // 56: eggs.wire.ListNamedSnapshots
+	(*Faults)(nil),             // 57: eggs.wire.Faults
+	(*SnapshotCatalog)(nil),    // 58: eggs.wire.SnapshotCatalog
 }
 var file_wire_cdc_proto_depIdxs = []int32{
-	33, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
+	34, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
 	3,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
 	4,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
 	5,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
 	8,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
 	6,  // 5: eggs.wire.CdcRequest.rename_directory:type_name -> eggs.wire.RenameDirectory
 	7,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
-	34, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
-	35, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	36, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
-	37, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
-	38, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
+	35, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
+	36, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	37, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
+	38, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
+	39, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
 	9,  // 12: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
 	12, // 13: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
 	14, // 14: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
 	11, // 15: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
 	15, // 16: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
 	17, // 17: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	39, // 18: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	40, // 19: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
-	41, // 20: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	42, // 21: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
-	43, // 22: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
-	44, // 23: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	45, // 24: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
-	46, // 25: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
-	47, // 26: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	10, // 27: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 28: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 29: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 30: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	18, // 31: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	23, // 32: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	26, // 33: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	27, // 34: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	48, // 35: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	22, // 36: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	20, // 37: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
-	41, // 38: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	25, // 39: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	28, // 40: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	49, // 41: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	18, // 42: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	24, // 43: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	10, // 44: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 45: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 46: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	1,  // 47: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	30, // 48: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 49: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 50: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	40, // 18: eggs.wire.CdcRequest.make_snapshot:type_name -> eggs.wire.MakeSnapshot
+	41, // 19: eggs.wire.CdcRequest.remove_snapshot:type_name -> eggs.wire.RemoveSnapshot
+	42, // 20: eggs.wire.CdcRequest.hold_snapshot:type_name -> eggs.wire.HoldSnapshot
+	43, // 21: eggs.wire.CdcRequest.schedule_snapshots:type_name -> eggs.wire.SnapshotSchedule
+	44, // 22: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	45, // 23: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
+	46, // 24: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	47, // 25: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
+	48, // 26: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
+	49, // 27: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
+	50, // 28: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	51, // 29: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
+	52, // 30: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
+	53, // 31: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	54, // 32: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
+	10, // 33: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 34: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	16, // 35: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 36: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	18, // 37: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	23, // 38: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	26, // 39: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	27, // 40: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	55, // 41: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	22, // 42: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	20, // 43: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
+	56, // 44: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
+	45, // 45: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
+	46, // 46: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	25, // 47: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	28, // 48: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	57, // 49: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	18, // 50: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	24, // 51: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	58, // 52: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
+	10, // 53: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 54: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 55: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	1,  // 56: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	30, // 57: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 58: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 59: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	33, // 60: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -3359,6 +3641,7 @@ func file_wire_cdc_proto_init() {
 	file_wire_common_proto_init()
 	file_wire_registration_proto_init()
 	file_wire_shard_proto_init()
+	file_wire_snapshot_proto_init()
 	file_wire_cdc_proto_msgTypes[0].OneofWrappers = []any{
 		(*CdcRequest_OpenSession)(nil),
 		(*CdcRequest_Mkdir)(nil),
@@ -3378,6 +3661,10 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_RemoveNode)(nil),
 		(*CdcRequest_PutCluster)(nil),
 		(*CdcRequest_PutKey)(nil),
+		(*CdcRequest_MakeSnapshot)(nil),
+		(*CdcRequest_RemoveSnapshot)(nil),
+		(*CdcRequest_HoldSnapshot)(nil),
+		(*CdcRequest_ScheduleSnapshots)(nil),
 	}
 	file_wire_cdc_proto_msgTypes[18].OneofWrappers = []any{
 		(*CdcQuery_GetFacts)(nil),
@@ -3386,6 +3673,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcQuery_Check)(nil),
 		(*CdcQuery_ListKeys)(nil),
 		(*CdcQuery_ListVolumes)(nil),
+		(*CdcQuery_ListNamedSnapshots)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3393,7 +3681,7 @@ func file_wire_cdc_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cdc_proto_rawDesc), len(file_wire_cdc_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -274,8 +274,10 @@ type Attr struct {
 	Anchor uint64 `protobuf:"fixed64,21,opt,name=anchor,proto3" json:"anchor,omitempty"`
 	Names  uint64 `protobuf:"varint,22,opt,name=names,proto3" json:"names,omitempty"`
 	// Since version 15.
-	Volume        uint64 `protobuf:"fixed64,23,opt,name=volume,proto3" json:"volume,omitempty"` // the id of the root of the volume that it is in, which is its own for that root; 0: none
-	Stored        uint64 `protobuf:"varint,24,opt,name=stored,proto3" json:"stored,omitempty"`  // of a volume's root: the last total of StoredBytes
+	Volume uint64 `protobuf:"fixed64,23,opt,name=volume,proto3" json:"volume,omitempty"` // the id of the root of the volume that it is in, which is its own for that root; 0: none
+	Stored uint64 `protobuf:"varint,24,opt,name=stored,proto3" json:"stored,omitempty"`  // of a volume's root: the last total of StoredBytes
+	// Of a directory: the parents that it had at pinned epochs. Only where the query asks for them. Since version 16.
+	Presences     []*Presence `protobuf:"bytes,25,rep,name=presences,proto3" json:"presences,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -478,6 +480,75 @@ func (x *Attr) GetStored() uint64 {
 	return 0
 }
 
+func (x *Attr) GetPresences() []*Presence {
+	if x != nil {
+		return x.Presences
+	}
+	return nil
+}
+
+// Presence says that an inode or a deletion marker was in a directory at the start of the pinned epochs from first to
+// last. A dir of 0 stands for any directory. Since version 16.
+type Presence struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	First         uint64                 `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint64                 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Presence) Reset() {
+	*x = Presence{}
+	mi := &file_wire_common_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Presence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Presence) ProtoMessage() {}
+
+func (x *Presence) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Presence.ProtoReflect.Descriptor instead.
+func (*Presence) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Presence) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *Presence) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Presence) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 // Confinement limits a request to one volume. The node that receives a request of a confined key sets it, whatever the
 // request had. Inodes of other volumes, or of none, then don't exist for it. Since version 15.
 type Confinement struct {
@@ -493,7 +564,7 @@ type Confinement struct {
 
 func (x *Confinement) Reset() {
 	*x = Confinement{}
-	mi := &file_wire_common_proto_msgTypes[3]
+	mi := &file_wire_common_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +576,7 @@ func (x *Confinement) String() string {
 func (*Confinement) ProtoMessage() {}
 
 func (x *Confinement) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[3]
+	mi := &file_wire_common_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +589,7 @@ func (x *Confinement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confinement.ProtoReflect.Descriptor instead.
 func (*Confinement) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{3}
+	return file_wire_common_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Confinement) GetVolume() uint64 {
@@ -567,7 +638,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -579,7 +650,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -592,7 +663,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{4}
+	return file_wire_common_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VolumeStatus) GetId() uint64 {
@@ -671,7 +742,7 @@ type VolumeList struct {
 
 func (x *VolumeList) Reset() {
 	*x = VolumeList{}
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -683,7 +754,7 @@ func (x *VolumeList) String() string {
 func (*VolumeList) ProtoMessage() {}
 
 func (x *VolumeList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -696,7 +767,7 @@ func (x *VolumeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeList.ProtoReflect.Descriptor instead.
 func (*VolumeList) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{5}
+	return file_wire_common_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VolumeList) GetVolumes() []*VolumeStatus {
@@ -734,7 +805,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +817,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +830,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{6}
+	return file_wire_common_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Usage) GetFiles() uint64 {
@@ -807,7 +878,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +890,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +903,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{7}
+	return file_wire_common_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Policies) GetSnapshot() *SnapshotPolicy {
@@ -901,7 +972,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -913,7 +984,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -926,7 +997,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{8}
+	return file_wire_common_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StoredPolicy) GetMaxBytes() uint64 {
@@ -946,7 +1017,7 @@ type SnapshotPolicy struct {
 
 func (x *SnapshotPolicy) Reset() {
 	*x = SnapshotPolicy{}
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1029,7 @@ func (x *SnapshotPolicy) String() string {
 func (*SnapshotPolicy) ProtoMessage() {}
 
 func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1042,7 @@ func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPolicy.ProtoReflect.Descriptor instead.
 func (*SnapshotPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{9}
+	return file_wire_common_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SnapshotPolicy) GetKeepForNs() int64 {
@@ -997,7 +1068,7 @@ type SpanPolicy struct {
 
 func (x *SpanPolicy) Reset() {
 	*x = SpanPolicy{}
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1080,7 @@ func (x *SpanPolicy) String() string {
 func (*SpanPolicy) ProtoMessage() {}
 
 func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1093,7 @@ func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanPolicy.ProtoReflect.Descriptor instead.
 func (*SpanPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{10}
+	return file_wire_common_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SpanPolicy) GetClasses() []*SpanClass {
@@ -1044,7 +1115,7 @@ type SpanClass struct {
 
 func (x *SpanClass) Reset() {
 	*x = SpanClass{}
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1127,7 @@ func (x *SpanClass) String() string {
 func (*SpanClass) ProtoMessage() {}
 
 func (x *SpanClass) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1140,7 @@ func (x *SpanClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanClass.ProtoReflect.Descriptor instead.
 func (*SpanClass) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{11}
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SpanClass) GetMaxSize() uint64 {
@@ -1109,7 +1180,7 @@ type StripePolicy struct {
 
 func (x *StripePolicy) Reset() {
 	*x = StripePolicy{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1192,7 @@ func (x *StripePolicy) String() string {
 func (*StripePolicy) ProtoMessage() {}
 
 func (x *StripePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1205,7 @@ func (x *StripePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripePolicy.ProtoReflect.Descriptor instead.
 func (*StripePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StripePolicy) GetCellSize() uint32 {
@@ -1153,7 +1224,7 @@ type InlinePolicy struct {
 
 func (x *InlinePolicy) Reset() {
 	*x = InlinePolicy{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1165,7 +1236,7 @@ func (x *InlinePolicy) String() string {
 func (*InlinePolicy) ProtoMessage() {}
 
 func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1178,7 +1249,7 @@ func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinePolicy.ProtoReflect.Descriptor instead.
 func (*InlinePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *InlinePolicy) GetMaxSize() uint32 {
@@ -1198,7 +1269,7 @@ type FilesPolicy struct {
 
 func (x *FilesPolicy) Reset() {
 	*x = FilesPolicy{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1281,7 @@ func (x *FilesPolicy) String() string {
 func (*FilesPolicy) ProtoMessage() {}
 
 func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1294,7 @@ func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesPolicy.ProtoReflect.Descriptor instead.
 func (*FilesPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FilesPolicy) GetChangeable() bool {
@@ -1244,7 +1315,7 @@ type VersionsPolicy struct {
 
 func (x *VersionsPolicy) Reset() {
 	*x = VersionsPolicy{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1327,7 @@ func (x *VersionsPolicy) String() string {
 func (*VersionsPolicy) ProtoMessage() {}
 
 func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1340,7 @@ func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsPolicy.ProtoReflect.Descriptor instead.
 func (*VersionsPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *VersionsPolicy) GetDeletable() bool {
@@ -1291,7 +1362,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1303,7 +1374,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1316,7 +1387,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{16}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ObjectLock) GetUntil() int64 {
@@ -1351,7 +1422,7 @@ type QuotaPolicy struct {
 
 func (x *QuotaPolicy) Reset() {
 	*x = QuotaPolicy{}
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1434,7 @@ func (x *QuotaPolicy) String() string {
 func (*QuotaPolicy) ProtoMessage() {}
 
 func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1447,7 @@ func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaPolicy.ProtoReflect.Descriptor instead.
 func (*QuotaPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{17}
+	return file_wire_common_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *QuotaPolicy) GetMaxBytes() uint64 {
@@ -1404,7 +1475,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1416,7 +1487,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1429,7 +1500,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{18}
+	return file_wire_common_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1466,7 +1537,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1549,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1562,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{19}
+	return file_wire_common_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -1587,7 +1658,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1599,7 +1670,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1612,7 +1683,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{20}
+	return file_wire_common_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -1713,7 +1784,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1796,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1809,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{21}
+	return file_wire_common_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Location) GetD() uint32 {
@@ -1794,7 +1865,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1806,7 +1877,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1819,7 +1890,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{22}
+	return file_wire_common_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -1861,7 +1932,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +1944,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +1957,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{23}
+	return file_wire_common_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -1957,7 +2028,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2040,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2053,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{24}
+	return file_wire_common_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -2025,7 +2096,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
 	"\vmount_point\x18\x05 \x01(\fR\n" +
-	"mountPoint\"\xbb\x05\n" +
+	"mountPoint\"\xee\x05\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2052,10 +2123,15 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x06anchor\x18\x15 \x01(\x06R\x06anchor\x12\x14\n" +
 	"\x05names\x18\x16 \x01(\x04R\x05names\x12\x16\n" +
 	"\x06volume\x18\x17 \x01(\x06R\x06volume\x12\x16\n" +
-	"\x06stored\x18\x18 \x01(\x04R\x06stored\x1a9\n" +
+	"\x06stored\x18\x18 \x01(\x04R\x06stored\x121\n" +
+	"\tpresences\x18\x19 \x03(\v2\x13.eggs.wire.PresenceR\tpresences\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x84\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"F\n" +
+	"\bPresence\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
+	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\x04R\x04last\"\x84\x01\n" +
 	"\vConfinement\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12\x1d\n" +
 	"\n" +
@@ -2203,65 +2279,67 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
 	(*Process)(nil),        // 2: eggs.wire.Process
 	(*Attr)(nil),           // 3: eggs.wire.Attr
-	(*Confinement)(nil),    // 4: eggs.wire.Confinement
-	(*VolumeStatus)(nil),   // 5: eggs.wire.VolumeStatus
-	(*VolumeList)(nil),     // 6: eggs.wire.VolumeList
-	(*Usage)(nil),          // 7: eggs.wire.Usage
-	(*Policies)(nil),       // 8: eggs.wire.Policies
-	(*StoredPolicy)(nil),   // 9: eggs.wire.StoredPolicy
-	(*SnapshotPolicy)(nil), // 10: eggs.wire.SnapshotPolicy
-	(*SpanPolicy)(nil),     // 11: eggs.wire.SpanPolicy
-	(*SpanClass)(nil),      // 12: eggs.wire.SpanClass
-	(*StripePolicy)(nil),   // 13: eggs.wire.StripePolicy
-	(*InlinePolicy)(nil),   // 14: eggs.wire.InlinePolicy
-	(*FilesPolicy)(nil),    // 15: eggs.wire.FilesPolicy
-	(*VersionsPolicy)(nil), // 16: eggs.wire.VersionsPolicy
-	(*ObjectLock)(nil),     // 17: eggs.wire.ObjectLock
-	(*QuotaPolicy)(nil),    // 18: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 19: eggs.wire.Tally
-	(*Safety)(nil),         // 20: eggs.wire.Safety
-	(*Span)(nil),           // 21: eggs.wire.Span
-	(*Location)(nil),       // 22: eggs.wire.Location
-	(*Block)(nil),          // 23: eggs.wire.Block
-	(*Certificate)(nil),    // 24: eggs.wire.Certificate
-	(*Proof)(nil),          // 25: eggs.wire.Proof
-	nil,                    // 26: eggs.wire.Attr.XattrsEntry
+	(*Presence)(nil),       // 4: eggs.wire.Presence
+	(*Confinement)(nil),    // 5: eggs.wire.Confinement
+	(*VolumeStatus)(nil),   // 6: eggs.wire.VolumeStatus
+	(*VolumeList)(nil),     // 7: eggs.wire.VolumeList
+	(*Usage)(nil),          // 8: eggs.wire.Usage
+	(*Policies)(nil),       // 9: eggs.wire.Policies
+	(*StoredPolicy)(nil),   // 10: eggs.wire.StoredPolicy
+	(*SnapshotPolicy)(nil), // 11: eggs.wire.SnapshotPolicy
+	(*SpanPolicy)(nil),     // 12: eggs.wire.SpanPolicy
+	(*SpanClass)(nil),      // 13: eggs.wire.SpanClass
+	(*StripePolicy)(nil),   // 14: eggs.wire.StripePolicy
+	(*InlinePolicy)(nil),   // 15: eggs.wire.InlinePolicy
+	(*FilesPolicy)(nil),    // 16: eggs.wire.FilesPolicy
+	(*VersionsPolicy)(nil), // 17: eggs.wire.VersionsPolicy
+	(*ObjectLock)(nil),     // 18: eggs.wire.ObjectLock
+	(*QuotaPolicy)(nil),    // 19: eggs.wire.QuotaPolicy
+	(*Tally)(nil),          // 20: eggs.wire.Tally
+	(*Safety)(nil),         // 21: eggs.wire.Safety
+	(*Span)(nil),           // 22: eggs.wire.Span
+	(*Location)(nil),       // 23: eggs.wire.Location
+	(*Block)(nil),          // 24: eggs.wire.Block
+	(*Certificate)(nil),    // 25: eggs.wire.Certificate
+	(*Proof)(nil),          // 26: eggs.wire.Proof
+	nil,                    // 27: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
-	8,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	26, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
-	7,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
-	5,  // 3: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
-	10, // 4: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	11, // 5: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
-	13, // 6: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
-	14, // 7: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
-	18, // 8: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
-	15, // 9: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
-	16, // 10: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
-	9,  // 11: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
-	12, // 12: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	19, // 13: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	19, // 14: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	19, // 15: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	19, // 16: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	19, // 17: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	19, // 18: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	19, // 19: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	22, // 20: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 21: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	23, // 22: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	9,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
+	27, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	8,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
+	4,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
+	6,  // 4: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
+	11, // 5: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	12, // 6: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
+	14, // 7: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
+	15, // 8: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
+	19, // 9: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
+	16, // 10: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
+	17, // 11: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
+	10, // 12: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
+	13, // 13: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
+	20, // 14: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	20, // 15: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	20, // 16: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	20, // 17: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	20, // 18: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	20, // 19: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	20, // 20: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	23, // 21: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 22: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	24, // 23: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -2275,7 +2353,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

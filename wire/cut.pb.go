@@ -404,8 +404,12 @@ type Survey struct {
 	VolumeDirs []uint64 `protobuf:"fixed64,18,rep,packed,name=volume_dirs,json=volumeDirs,proto3" json:"volume_dirs,omitempty"`
 	Volumes    []uint64 `protobuf:"fixed64,19,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
 	// For each link, the volume of its directory, and for each of loose, its own. Both may end early: the rest is 0.
-	LinkVolumes   []uint64 `protobuf:"fixed64,20,rep,packed,name=link_volumes,json=linkVolumes,proto3" json:"link_volumes,omitempty"`
-	LooseVolumes  []uint64 `protobuf:"fixed64,21,rep,packed,name=loose_volumes,json=looseVolumes,proto3" json:"loose_volumes,omitempty"`
+	LinkVolumes  []uint64 `protobuf:"fixed64,20,rep,packed,name=link_volumes,json=linkVolumes,proto3" json:"link_volumes,omitempty"`
+	LooseVolumes []uint64 `protobuf:"fixed64,21,rep,packed,name=loose_volumes,json=looseVolumes,proto3" json:"loose_volumes,omitempty"`
+	// With the tree, since version 16. Of a shard: its current epoch, and the pinned ones. Of the coordinator: the last
+	// epoch that it has opened, and those of its snapshots.
+	Epoch         uint64   `protobuf:"varint,22,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	PinnedEpochs  []uint64 `protobuf:"varint,23,rep,packed,name=pinned_epochs,json=pinnedEpochs,proto3" json:"pinned_epochs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -583,6 +587,20 @@ func (x *Survey) GetLinkVolumes() []uint64 {
 func (x *Survey) GetLooseVolumes() []uint64 {
 	if x != nil {
 		return x.LooseVolumes
+	}
+	return nil
+}
+
+func (x *Survey) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Survey) GetPinnedEpochs() []uint64 {
+	if x != nil {
+		return x.PinnedEpochs
 	}
 	return nil
 }
@@ -1174,7 +1192,7 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
 	"\x05parts\x18\x03 \x01(\rR\x05parts\x12\x12\n" +
-	"\x04find\x18\x04 \x03(\x06R\x04find\"\xa1\x05\n" +
+	"\x04find\x18\x04 \x03(\x06R\x04find\"\xdc\x05\n" +
 	"\x06Survey\x12(\n" +
 	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\x12\x12\n" +
 	"\x04dirs\x18\x02 \x03(\x06R\x04dirs\x12\x16\n" +
@@ -1201,7 +1219,9 @@ const file_wire_cut_proto_rawDesc = "" +
 	"volumeDirs\x12\x18\n" +
 	"\avolumes\x18\x13 \x03(\x06R\avolumes\x12!\n" +
 	"\flink_volumes\x18\x14 \x03(\x06R\vlinkVolumes\x12#\n" +
-	"\rloose_volumes\x18\x15 \x03(\x06R\flooseVolumes\"\xc6\x01\n" +
+	"\rloose_volumes\x18\x15 \x03(\x06R\flooseVolumes\x12\x14\n" +
+	"\x05epoch\x18\x16 \x01(\x04R\x05epoch\x12#\n" +
+	"\rpinned_epochs\x18\x17 \x03(\x04R\fpinnedEpochs\"\xc6\x01\n" +
 	"\n" +
 	"SurveyLink\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.eggs.wire.SurveyLink.KindR\x04kind\x12\x12\n" +

@@ -143,6 +143,7 @@ type ShardRequest struct {
 	Client        uint64            `protobuf:"fixed64,10,opt,name=client,proto3" json:"client,omitempty"`             // as in RegistrationId: its own delegation and reservations are not in its way
 	Registrations []*RegistrationId `protobuf:"bytes,11,rep,name=registrations,proto3" json:"registrations,omitempty"` // the request fails with Evicted unless all of them exist
 	Confinement   *Confinement      `protobuf:"bytes,12,opt,name=confinement,proto3" json:"confinement,omitempty"`     // since version 15
+	Epoch         *EpochStep        `protobuf:"bytes,13,opt,name=epoch,proto3" json:"epoch,omitempty"`                 // beside it only shard is set. Since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +262,13 @@ func (x *ShardRequest) GetConfinement() *Confinement {
 	return nil
 }
 
+func (x *ShardRequest) GetEpoch() *EpochStep {
+	if x != nil {
+		return x.Epoch
+	}
+	return nil
+}
+
 // Fence orders the steps of the CDC's transactions. A repeated (transaction, step) gets the original response, and an
 // unknown transaction below oldest fails with Stale. Errors of any kind are remembered too, because the CDC acts on
 // them.
@@ -329,10 +337,11 @@ type ShardReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Results       []*Result              `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
-	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`                              // the group time at which it was applied
-	Steps         []*ShardReply          `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`                             // one for each of the request's steps
-	Lease         *Lease                 `protobuf:"bytes,5,opt,name=lease,proto3" json:"lease,omitempty"`                             // the holder's leases are valid; not stored for retries
-	EndedLinks    []*EndedLink           `protobuf:"bytes,6,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"` // that the request has removed or replaced. Since version 14
+	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`                                    // the group time at which it was applied
+	Steps         []*ShardReply          `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`                                   // one for each of the request's steps
+	Lease         *Lease                 `protobuf:"bytes,5,opt,name=lease,proto3" json:"lease,omitempty"`                                   // the holder's leases are valid; not stored for retries
+	EndedLinks    []*EndedLink           `protobuf:"bytes,6,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"`       // that the request has removed or replaced. Since version 14
+	MoreToPrune   bool                   `protobuf:"varint,7,opt,name=more_to_prune,json=moreToPrune,proto3" json:"more_to_prune,omitempty"` // see EpochStep. Since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -407,6 +416,13 @@ func (x *ShardReply) GetEndedLinks() []*EndedLink {
 		return x.EndedLinks
 	}
 	return nil
+}
+
+func (x *ShardReply) GetMoreToPrune() bool {
+	if x != nil {
+		return x.MoreToPrune
+	}
+	return false
 }
 
 // Lease confirms that a holder's leases in a group are valid. Those of another term or generation are void. In the
@@ -5507,10 +5523,11 @@ type DeleteVersion struct {
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Edge  *EdgeRef               `protobuf:"bytes,3,opt,name=edge,proto3" json:"edge,omitempty"`
 	// The caller's view of which version is the latest afterwards.
-	Newest           int64    `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"`   // the time of the name's newest edge; 0: any
-	Latest           *EdgeRef `protobuf:"bytes,5,opt,name=latest,proto3" json:"latest,omitempty"`    // an edge that must exist and not be hidden; absent: none
-	Restore          bool     `protobuf:"varint,6,opt,name=restore,proto3" json:"restore,omitempty"` // latest is an owned snapshot edge, whose file gets the name again
-	BypassGovernance bool     `protobuf:"varint,7,opt,name=bypass_governance,json=bypassGovernance,proto3" json:"bypass_governance,omitempty"`
+	Newest           int64      `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"`   // the time of the name's newest edge; 0: any
+	Latest           *EdgeRef   `protobuf:"bytes,5,opt,name=latest,proto3" json:"latest,omitempty"`    // an edge that must exist and not be hidden; absent: none
+	Restore          bool       `protobuf:"varint,6,opt,name=restore,proto3" json:"restore,omitempty"` // latest is an owned snapshot edge, whose file gets the name again
+	BypassGovernance bool       `protobuf:"varint,7,opt,name=bypass_governance,json=bypassGovernance,proto3" json:"bypass_governance,omitempty"`
+	Clearance        *Clearance `protobuf:"bytes,8,opt,name=clearance,proto3" json:"clearance,omitempty"` // as in RemoveSnapshotEdge. The coordinator's leader sets it, whatever the request had
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -5592,6 +5609,13 @@ func (x *DeleteVersion) GetBypassGovernance() bool {
 		return x.BypassGovernance
 	}
 	return false
+}
+
+func (x *DeleteVersion) GetClearance() *Clearance {
+	if x != nil {
+		return x.Clearance
+	}
+	return nil
 }
 
 // SetObjectLock replaces the object lock of an edge that owns a file. It fails with Conflict unless the lock is still
@@ -5684,7 +5708,7 @@ func (x *SetObjectLock) GetRelease() bool {
 // becomes transient and expired. For a file in another shard it fails with CrossDir: use the CDC's HardUnlink. A
 // nonzero removed means that the caller applied the retention of a directory that was removed at that time. It then
 // fails with Conflict if the directory has been or is being restored, since it may retain more. An edge with an object
-// lock is refused with Conflict, too.
+// lock is refused with Conflict, too, and so is one that is present at a pinned epoch after that of clearance.
 type RemoveSnapshotEdge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -5692,7 +5716,8 @@ type RemoveSnapshotEdge struct {
 	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"` // creation time of the edge
 	Target        uint64                 `protobuf:"fixed64,4,opt,name=target,proto3" json:"target,omitempty"`
 	Owned         bool                   `protobuf:"varint,5,opt,name=owned,proto3" json:"owned,omitempty"`
-	Removed       int64                  `protobuf:"varint,6,opt,name=removed,proto3" json:"removed,omitempty"` // the directory's ctime; 0: any
+	Removed       int64                  `protobuf:"varint,6,opt,name=removed,proto3" json:"removed,omitempty"`    // the directory's ctime; 0: any
+	Clearance     *Clearance             `protobuf:"bytes,7,opt,name=clearance,proto3" json:"clearance,omitempty"` // since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5767,6 +5792,13 @@ func (x *RemoveSnapshotEdge) GetRemoved() int64 {
 		return x.Removed
 	}
 	return 0
+}
+
+func (x *RemoveSnapshotEdge) GetClearance() *Clearance {
+	if x != nil {
+		return x.Clearance
+	}
+	return nil
 }
 
 // CondemnSpan starts the removal of an expired transient file's last span, and returns the erase certificates of its
@@ -5982,10 +6014,11 @@ func (x *RemoveFile) GetFile() uint64 {
 	return 0
 }
 
-// RemoveDirectory deletes a removed directory without edges.
+// RemoveDirectory deletes a removed directory without edges. clearance is as in RemoveSnapshotEdge.
 type RemoveDirectory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Clearance     *Clearance             `protobuf:"bytes,2,opt,name=clearance,proto3" json:"clearance,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6025,6 +6058,13 @@ func (x *RemoveDirectory) GetDir() uint64 {
 		return x.Dir
 	}
 	return 0
+}
+
+func (x *RemoveDirectory) GetClearance() *Clearance {
+	if x != nil {
+		return x.Clearance
+	}
+	return nil
 }
 
 // ReleaseDirectory records that the policy of owner no longer retains the name under which a directory was removed.
@@ -7229,6 +7269,7 @@ type CreateEdge struct {
 	From          string                 `protobuf:"bytes,9,opt,name=from,proto3" json:"from,omitempty"`
 	ObjectLock    *ObjectLock            `protobuf:"bytes,10,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"` // since version 11
 	Anchor        uint64                 `protobuf:"fixed64,11,opt,name=anchor,proto3" json:"anchor,omitempty"`                         // the target is a stub of this anchor. Since version 14
+	Presences     []*Presence            `protobuf:"bytes,12,rep,name=presences,proto3" json:"presences,omitempty"`                     // of a file, as LockEdge returned them. Since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7340,13 +7381,21 @@ func (x *CreateEdge) GetAnchor() uint64 {
 	return 0
 }
 
+func (x *CreateEdge) GetPresences() []*Presence {
+	if x != nil {
+		return x.Presences
+	}
+	return nil
+}
+
 type EdgeSeen struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Target        uint64                 `protobuf:"fixed64,1,opt,name=target,proto3" json:"target,omitempty"`
 	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`
 	Replaced      uint64                 `protobuf:"fixed64,3,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	Usage         *Usage                 `protobuf:"bytes,4,opt,name=usage,proto3" json:"usage,omitempty"`     // from LockEdge: a file's size, or the subdirectory's usage as its parent has it
-	Anchor        uint64                 `protobuf:"fixed64,5,opt,name=anchor,proto3" json:"anchor,omitempty"` // of a link. Since version 14
+	Usage         *Usage                 `protobuf:"bytes,4,opt,name=usage,proto3" json:"usage,omitempty"`         // from LockEdge: a file's size, or the subdirectory's usage as its parent has it
+	Anchor        uint64                 `protobuf:"fixed64,5,opt,name=anchor,proto3" json:"anchor,omitempty"`     // of a link. Since version 14
+	Presences     []*Presence            `protobuf:"bytes,6,rep,name=presences,proto3" json:"presences,omitempty"` // from LockEdge: those of a file. Since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7414,6 +7463,13 @@ func (x *EdgeSeen) GetAnchor() uint64 {
 		return x.Anchor
 	}
 	return 0
+}
+
+func (x *EdgeSeen) GetPresences() []*Presence {
+	if x != nil {
+		return x.Presences
+	}
+	return nil
 }
 
 // LockEdge locks a current edge for the fence's transaction, and returns it. It fails with Conflict if target is not 0
@@ -7894,7 +7950,8 @@ type RemoveEdge struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
 	Target        uint64                 `protobuf:"fixed64,4,opt,name=target,proto3" json:"target,omitempty"`
-	Removed       int64                  `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`
+	Removed       int64                  `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`    // as in RemoveSnapshotEdge, with the next
+	Clearance     *Clearance             `protobuf:"bytes,6,opt,name=clearance,proto3" json:"clearance,omitempty"` // since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7962,6 +8019,13 @@ func (x *RemoveEdge) GetRemoved() int64 {
 		return x.Removed
 	}
 	return 0
+}
+
+func (x *RemoveEdge) GetClearance() *Clearance {
+	if x != nil {
+		return x.Clearance
+	}
+	return nil
 }
 
 // MakeTransient makes a linked file without an owner transient and expired. It is not an error if the file is already
@@ -8513,7 +8577,10 @@ type ShardAnswer struct {
 	//	*ShardAnswer_GetExtents
 	//	*ShardAnswer_ListStored
 	//	*ShardAnswer_StatVolumes
-	Answer        isShardAnswer_Answer `protobuf_oneof:"answer"`
+	Answer isShardAnswer_Answer `protobuf_oneof:"answer"`
+	// For a query of an epoch, and a Stat with presences: the highest SnapshotCatalog.removals by which the shard has
+	// freed something. The answer may lack what only snapshots retained that were removed by then. Since version 16.
+	Removals      uint64 `protobuf:"varint,28,opt,name=removals,proto3" json:"removals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8769,6 +8836,13 @@ func (x *ShardAnswer) GetStatVolumes() *VolumeList {
 	return nil
 }
 
+func (x *ShardAnswer) GetRemovals() uint64 {
+	if x != nil {
+		return x.Removals
+	}
+	return 0
+}
+
 type isShardAnswer_Answer interface {
 	isShardAnswer_Answer()
 }
@@ -8913,11 +8987,15 @@ func (*ShardAnswer_StatVolumes) isShardAnswer_Answer() {}
 
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
+//
+// With epoch (since version 16), Lookup, Stat and ReadDir read the names and attributes at the start of that epoch, and
+// ignore at. They fail with Stale unless it is pinned.
 type Lookup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	At            int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8969,6 +9047,13 @@ func (x *Lookup) GetName() string {
 func (x *Lookup) GetAt() int64 {
 	if x != nil {
 		return x.At
+	}
+	return 0
+}
+
+func (x *Lookup) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
 	}
 	return 0
 }
@@ -9111,9 +9196,12 @@ func (x *Entry) GetAnchor() uint64 {
 // Stat returns the attributes of at most 10,000 inodes. For the stub of a link it returns those of the linked file's
 // current version, with that version's id. With at (since version 14) it returns the version of that time.
 type Stat struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ids           []uint64               `protobuf:"fixed64,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
-	At            int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Ids   []uint64               `protobuf:"fixed64,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
+	At    int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"`
+	// Since version 16.
+	Epoch         uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`         // as in Lookup
+	Presences     bool   `protobuf:"varint,4,opt,name=presences,proto3" json:"presences,omitempty"` // fill those of directories. It recalls no lease, so other attributes may be out of date
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9160,6 +9248,20 @@ func (x *Stat) GetAt() int64 {
 		return x.At
 	}
 	return 0
+}
+
+func (x *Stat) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Stat) GetPresences() bool {
+	if x != nil {
+		return x.Presences
+	}
+	return false
 }
 
 type Attrs struct {
@@ -9221,6 +9323,7 @@ type ReadDir struct {
 	// a slash. Since version 5.
 	ByName        bool   `protobuf:"varint,7,opt,name=by_name,json=byName,proto3" json:"by_name,omitempty"`
 	AfterName     string `protobuf:"bytes,8,opt,name=after_name,json=afterName,proto3" json:"after_name,omitempty"`
+	Epoch         uint64 `protobuf:"varint,9,opt,name=epoch,proto3" json:"epoch,omitempty"` // as in Lookup
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9309,6 +9412,13 @@ func (x *ReadDir) GetAfterName() string {
 		return x.AfterName
 	}
 	return ""
+}
+
+func (x *ReadDir) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
 }
 
 type Entries struct {
@@ -10247,7 +10357,8 @@ type ListSnapshots struct {
 	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	Before        int64                  `protobuf:"varint,5,opt,name=before,proto3" json:"before,omitempty"` // needs a name
 	Back          bool                   `protobuf:"varint,6,opt,name=back,proto3" json:"back,omitempty"`
-	Since         int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"` // needs a name; since version 6
+	Since         int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`         // needs a name; since version 6
+	Presences     bool                   `protobuf:"varint,8,opt,name=presences,proto3" json:"presences,omitempty"` // fill those of the edges, and of the directory if it is removed. Since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10331,6 +10442,13 @@ func (x *ListSnapshots) GetSince() int64 {
 	return 0
 }
 
+func (x *ListSnapshots) GetPresences() bool {
+	if x != nil {
+		return x.Presences
+	}
+	return false
+}
+
 type SnapshotEdge struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -10340,10 +10458,12 @@ type SnapshotEdge struct {
 	Current bool                   `protobuf:"varint,5,opt,name=current,proto3" json:"current,omitempty"`
 	Thin    bool                   `protobuf:"varint,6,opt,name=thin,proto3" json:"thin,omitempty"` // the collector retains one such version per minute: see package gc
 	// Since version 11.
-	Origin        int64       `protobuf:"varint,7,opt,name=origin,proto3" json:"origin,omitempty"` // as in Entry
-	ObjectLock    *ObjectLock `protobuf:"bytes,8,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
-	Hidden        bool        `protobuf:"varint,9,opt,name=hidden,proto3" json:"hidden,omitempty"`   // a marker that only ends the edge before it, in place of one that was removed
-	Anchor        uint64      `protobuf:"fixed64,10,opt,name=anchor,proto3" json:"anchor,omitempty"` // the name was a hard link, and target is its stub. Since version 14
+	Origin     int64       `protobuf:"varint,7,opt,name=origin,proto3" json:"origin,omitempty"` // as in Entry
+	ObjectLock *ObjectLock `protobuf:"bytes,8,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
+	Hidden     bool        `protobuf:"varint,9,opt,name=hidden,proto3" json:"hidden,omitempty"`   // a marker that only ends the edge before it, in place of one that was removed
+	Anchor     uint64      `protobuf:"fixed64,10,opt,name=anchor,proto3" json:"anchor,omitempty"` // the name was a hard link, and target is its stub. Since version 14
+	// Those of the edge, and if it owns a file, those of the file's earlier edges. Since version 16.
+	Presences     []*Presence `protobuf:"bytes,11,rep,name=presences,proto3" json:"presences,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10446,6 +10566,13 @@ func (x *SnapshotEdge) GetAnchor() uint64 {
 		return x.Anchor
 	}
 	return 0
+}
+
+func (x *SnapshotEdge) GetPresences() []*Presence {
+	if x != nil {
+		return x.Presences
+	}
+	return nil
 }
 
 type SnapshotEdges struct {
@@ -10624,7 +10751,8 @@ type Dirs struct {
 	Ids   []uint64               `protobuf:"fixed64,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
 	End   bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
 	Next  uint64                 `protobuf:"fixed64,3,opt,name=next,proto3" json:"next,omitempty"`
-	// Those of ids that are removed and retain nothing, in the same order: id, ctime, last_owner, released and policies.
+	// Those of ids that are removed and retain nothing, in the same order: id, ctime, last_owner, released, policies and
+	// presences.
 	Empty         []*Attr `protobuf:"bytes,4,rep,name=empty,proto3" json:"empty,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12515,7 +12643,7 @@ var File_wire_shard_proto protoreflect.FileDescriptor
 
 const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
-	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\"\xb7\x03\n" +
+	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x13wire/snapshot.proto\"\xe3\x03\n" +
 	"\fShardRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x1a\n" +
@@ -12529,11 +12657,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06client\x18\n" +
 	" \x01(\x06R\x06client\x12?\n" +
 	"\rregistrations\x18\v \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\x128\n" +
-	"\vconfinement\x18\f \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\"U\n" +
+	"\vconfinement\x18\f \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12*\n" +
+	"\x05epoch\x18\r \x01(\v2\x14.eggs.wire.EpochStepR\x05epoch\"U\n" +
 	"\x05Fence\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\rR\x04step\x12\x16\n" +
-	"\x06oldest\x18\x03 \x01(\x04R\x06oldest\"\x81\x02\n" +
+	"\x06oldest\x18\x03 \x01(\x04R\x06oldest\"\xa5\x02\n" +
 	"\n" +
 	"ShardReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12+\n" +
@@ -12542,7 +12671,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05steps\x18\x04 \x03(\v2\x15.eggs.wire.ShardReplyR\x05steps\x12&\n" +
 	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\x125\n" +
 	"\vended_links\x18\x06 \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
-	"endedLinks\"\xec\x01\n" +
+	"endedLinks\x12\"\n" +
+	"\rmore_to_prune\x18\a \x01(\bR\vmoreToPrune\"\xec\x01\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1e\n" +
 	"\n" +
@@ -12937,7 +13067,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aEdgeRef\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x14\n" +
-	"\x05owned\x18\x03 \x01(\bR\x05owned\"\xe8\x01\n" +
+	"\x05owned\x18\x03 \x01(\bR\x05owned\"\x9c\x02\n" +
 	"\rDeleteVersion\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
@@ -12945,21 +13075,23 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06newest\x18\x04 \x01(\x03R\x06newest\x12*\n" +
 	"\x06latest\x18\x05 \x01(\v2\x12.eggs.wire.EdgeRefR\x06latest\x12\x18\n" +
 	"\arestore\x18\x06 \x01(\bR\arestore\x12+\n" +
-	"\x11bypass_governance\x18\a \x01(\bR\x10bypassGovernance\"\xcb\x01\n" +
+	"\x11bypass_governance\x18\a \x01(\bR\x10bypassGovernance\x122\n" +
+	"\tclearance\x18\b \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\"\xcb\x01\n" +
 	"\rSetObjectLock\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
 	"\x04edge\x18\x03 \x01(\v2\x12.eggs.wire.EdgeRefR\x04edge\x12'\n" +
 	"\x03old\x18\x04 \x01(\v2\x15.eggs.wire.ObjectLockR\x03old\x12)\n" +
 	"\x04lock\x18\x05 \x01(\v2\x15.eggs.wire.ObjectLockR\x04lock\x12\x18\n" +
-	"\arelease\x18\x06 \x01(\bR\arelease\"\x96\x01\n" +
+	"\arelease\x18\x06 \x01(\bR\arelease\"\xca\x01\n" +
 	"\x12RemoveSnapshotEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x16\n" +
 	"\x06target\x18\x04 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05owned\x18\x05 \x01(\bR\x05owned\x12\x18\n" +
-	"\aremoved\x18\x06 \x01(\x03R\aremoved\"!\n" +
+	"\aremoved\x18\x06 \x01(\x03R\aremoved\x122\n" +
+	"\tclearance\x18\a \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\"!\n" +
 	"\vCondemnSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\"i\n" +
 	"\rSpanCondemned\x12\x12\n" +
@@ -12973,9 +13105,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06proofs\x18\x03 \x03(\v2\x10.eggs.wire.ProofR\x06proofs\" \n" +
 	"\n" +
 	"RemoveFile\x12\x12\n" +
-	"\x04file\x18\x01 \x01(\x06R\x04file\"#\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\"W\n" +
 	"\x0fRemoveDirectory\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"N\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x122\n" +
+	"\tclearance\x18\x02 \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\"N\n" +
 	"\x10ReleaseDirectory\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12\x12\n" +
@@ -13071,7 +13204,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"#\n" +
 	"\x11UncreateDirectory\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x06R\x02id\"\xc8\x02\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\"\xfb\x02\n" +
 	"\n" +
 	"CreateEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -13087,13 +13220,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vobject_lock\x18\n" +
 	" \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
-	"\x06anchor\x18\v \x01(\x06R\x06anchor\"\x92\x01\n" +
+	"\x06anchor\x18\v \x01(\x06R\x06anchor\x121\n" +
+	"\tpresences\x18\f \x03(\v2\x13.eggs.wire.PresenceR\tpresences\"\xc5\x01\n" +
 	"\bEdgeSeen\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x1a\n" +
 	"\breplaced\x18\x03 \x01(\x06R\breplaced\x12&\n" +
 	"\x05usage\x18\x04 \x01(\v2\x10.eggs.wire.UsageR\x05usage\x12\x16\n" +
-	"\x06anchor\x18\x05 \x01(\x06R\x06anchor\"r\n" +
+	"\x06anchor\x18\x05 \x01(\x06R\x06anchor\x121\n" +
+	"\tpresences\x18\x06 \x03(\v2\x13.eggs.wire.PresenceR\tpresences\"r\n" +
 	"\bLockEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -13123,14 +13258,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x06R\x06volume\"#\n" +
 	"\x0fUnlockDirectory\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"x\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\xac\x01\n" +
 	"\n" +
 	"RemoveEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x16\n" +
 	"\x06target\x18\x04 \x01(\x06R\x06target\x12\x18\n" +
-	"\aremoved\x18\x05 \x01(\x03R\aremoved\"I\n" +
+	"\aremoved\x18\x05 \x01(\x03R\aremoved\x122\n" +
+	"\tclearance\x18\x06 \x01(\v2\x14.eggs.wire.ClearanceR\tclearance\"I\n" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
@@ -13174,7 +13310,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\fstat_volumes\x18\x1b \x01(\v2\x16.eggs.wire.StatVolumesH\x00R\vstatVolumes\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
 	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
-	"\x05query\"\xd1\n" +
+	"\x05query\"\xed\n" +
 	"\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
@@ -13209,12 +13345,14 @@ const file_wire_shard_proto_rawDesc = "" +
 	"getExtents\x129\n" +
 	"\vlist_stored\x18\x19 \x01(\v2\x16.eggs.wire.StoredBytesH\x00R\n" +
 	"listStored\x12:\n" +
-	"\fstat_volumes\x18\x1b \x01(\v2\x15.eggs.wire.VolumeListH\x00R\vstatVolumesB\b\n" +
-	"\x06answer\">\n" +
+	"\fstat_volumes\x18\x1b \x01(\v2\x15.eggs.wire.VolumeListH\x00R\vstatVolumes\x12\x1a\n" +
+	"\bremovals\x18\x1c \x01(\x04R\bremovalsB\b\n" +
+	"\x06answer\"T\n" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02at\x18\x03 \x01(\x03R\x02at\"\xd8\x02\n" +
+	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x14\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\"\xd8\x02\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -13229,12 +13367,14 @@ const file_wire_shard_proto_rawDesc = "" +
 	" \x01(\x03R\x06origin\x126\n" +
 	"\vobject_lock\x18\v \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
-	"\x06anchor\x18\f \x01(\x06R\x06anchor\"(\n" +
+	"\x06anchor\x18\f \x01(\x06R\x06anchor\"\\\n" +
 	"\x04Stat\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\x12\x0e\n" +
-	"\x02at\x18\x02 \x01(\x03R\x02at\".\n" +
+	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1c\n" +
+	"\tpresences\x18\x04 \x01(\bR\tpresences\".\n" +
 	"\x05Attrs\x12%\n" +
-	"\x05attrs\x18\x01 \x03(\v2\x0f.eggs.wire.AttrR\x05attrs\"\xb9\x01\n" +
+	"\x05attrs\x18\x01 \x03(\v2\x0f.eggs.wire.AttrR\x05attrs\"\xcf\x01\n" +
 	"\aReadDir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -13244,7 +13384,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04dirs\x18\x06 \x01(\bR\x04dirs\x12\x17\n" +
 	"\aby_name\x18\a \x01(\bR\x06byName\x12\x1d\n" +
 	"\n" +
-	"after_name\x18\b \x01(\tR\tafterName\"\x8a\x01\n" +
+	"after_name\x18\b \x01(\tR\tafterName\x12\x14\n" +
+	"\x05epoch\x18\t \x01(\x04R\x05epoch\"\x8a\x01\n" +
 	"\aEntries\x12*\n" +
 	"\aentries\x18\x01 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x14\n" +
@@ -13324,7 +13465,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03end\x18\x03 \x01(\bR\x03end\x12!\n" +
 	"\fblock_leases\x18\x04 \x03(\x06R\vblockLeases\x125\n" +
 	"\vended_links\x18\x05 \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
-	"endedLinks\"\xa3\x01\n" +
+	"endedLinks\"\xc1\x01\n" +
 	"\rListSnapshots\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -13332,7 +13473,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\x03R\x06before\x12\x12\n" +
 	"\x04back\x18\x06 \x01(\bR\x04back\x12\x14\n" +
-	"\x05since\x18\a \x01(\x03R\x05since\"\x92\x02\n" +
+	"\x05since\x18\a \x01(\x03R\x05since\x12\x1c\n" +
+	"\tpresences\x18\b \x01(\bR\tpresences\"\xc5\x02\n" +
 	"\fSnapshotEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -13345,7 +13487,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"objectLock\x12\x16\n" +
 	"\x06hidden\x18\t \x01(\bR\x06hidden\x12\x16\n" +
 	"\x06anchor\x18\n" +
-	" \x01(\x06R\x06anchor\"\xe6\x01\n" +
+	" \x01(\x06R\x06anchor\x121\n" +
+	"\tpresences\x18\v \x03(\v2\x13.eggs.wire.PresenceR\tpresences\"\xe6\x01\n" +
 	"\rSnapshotEdges\x12-\n" +
 	"\x05edges\x18\x01 \x03(\v2\x17.eggs.wire.SnapshotEdgeR\x05edges\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
@@ -13678,29 +13821,32 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Choice)(nil),             // 144: eggs.wire.Choice
 	(*RegistrationId)(nil),     // 145: eggs.wire.RegistrationId
 	(*Confinement)(nil),        // 146: eggs.wire.Confinement
-	(*Error)(nil),              // 147: eggs.wire.Error
-	(*Attr)(nil),               // 148: eggs.wire.Attr
-	(*Register)(nil),           // 149: eggs.wire.Register
-	(*Unregister)(nil),         // 150: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 151: eggs.wire.SetLocks
-	(*Evict)(nil),              // 152: eggs.wire.Evict
-	(*Registered)(nil),         // 153: eggs.wire.Registered
-	(*LocksSet)(nil),           // 154: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 155: eggs.wire.Evicted
-	(*Certificate)(nil),        // 156: eggs.wire.Certificate
-	(*Proof)(nil),              // 157: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 158: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 159: eggs.wire.Policies
-	(*Location)(nil),           // 160: eggs.wire.Location
-	(*Usage)(nil),              // 161: eggs.wire.Usage
-	(*Delegate)(nil),           // 162: eggs.wire.Delegate
-	(*TestLock)(nil),           // 163: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 164: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 165: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 166: eggs.wire.VolumeList
-	(*SpanClass)(nil),          // 167: eggs.wire.SpanClass
-	(*Span)(nil),               // 168: eggs.wire.Span
-	(*Safety)(nil),             // 169: eggs.wire.Safety
+	(*EpochStep)(nil),          // 147: eggs.wire.EpochStep
+	(*Error)(nil),              // 148: eggs.wire.Error
+	(*Attr)(nil),               // 149: eggs.wire.Attr
+	(*Register)(nil),           // 150: eggs.wire.Register
+	(*Unregister)(nil),         // 151: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 152: eggs.wire.SetLocks
+	(*Evict)(nil),              // 153: eggs.wire.Evict
+	(*Registered)(nil),         // 154: eggs.wire.Registered
+	(*LocksSet)(nil),           // 155: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 156: eggs.wire.Evicted
+	(*Certificate)(nil),        // 157: eggs.wire.Certificate
+	(*Proof)(nil),              // 158: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 159: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 160: eggs.wire.Policies
+	(*Clearance)(nil),          // 161: eggs.wire.Clearance
+	(*Location)(nil),           // 162: eggs.wire.Location
+	(*Usage)(nil),              // 163: eggs.wire.Usage
+	(*Delegate)(nil),           // 164: eggs.wire.Delegate
+	(*Presence)(nil),           // 165: eggs.wire.Presence
+	(*TestLock)(nil),           // 166: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 167: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 168: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 169: eggs.wire.VolumeList
+	(*SpanClass)(nil),          // 170: eggs.wire.SpanClass
+	(*Span)(nil),               // 171: eggs.wire.Span
+	(*Safety)(nil),             // 172: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
@@ -13708,218 +13854,226 @@ var file_wire_shard_proto_depIdxs = []int32{
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
 	145, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
 	146, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	147, // 5: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
-	7,   // 6: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
-	4,   // 7: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
-	5,   // 8: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	36,  // 9: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	148, // 10: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	97,  // 11: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
-	9,   // 12: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
-	11,  // 13: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
-	13,  // 14: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
-	15,  // 15: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
-	16,  // 16: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
-	18,  // 17: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
-	27,  // 18: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	43,  // 19: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	44,  // 20: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	45,  // 21: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	46,  // 22: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	49,  // 23: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	51,  // 24: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	53,  // 25: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	48,  // 26: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	47,  // 27: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	54,  // 28: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
-	19,  // 29: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
-	24,  // 30: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
-	25,  // 31: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	149, // 32: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	150, // 33: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	151, // 34: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	152, // 35: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
-	20,  // 36: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
-	22,  // 37: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
-	23,  // 38: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	55,  // 39: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
-	28,  // 40: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
-	29,  // 41: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
-	33,  // 42: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
-	34,  // 43: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
-	37,  // 44: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
-	38,  // 45: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
-	39,  // 46: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
-	59,  // 47: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	60,  // 48: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	62,  // 49: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	63,  // 50: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	64,  // 51: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	67,  // 52: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	65,  // 53: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	66,  // 54: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	75,  // 55: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	76,  // 56: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	77,  // 57: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	68,  // 58: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	69,  // 59: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	70,  // 60: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	71,  // 61: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	79,  // 62: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	82,  // 63: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	84,  // 64: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	85,  // 65: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	86,  // 66: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	88,  // 67: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	92,  // 68: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	93,  // 69: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	81,  // 70: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	89,  // 71: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	90,  // 72: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	91,  // 73: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	57,  // 74: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	58,  // 75: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	30,  // 76: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
-	31,  // 77: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
-	40,  // 78: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
-	41,  // 79: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
-	42,  // 80: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	73,  // 81: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	74,  // 82: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	78,  // 83: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	10,  // 84: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 85: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 86: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 87: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	32,  // 88: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	52,  // 89: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	50,  // 90: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 91: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	153, // 92: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	154, // 93: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	155, // 94: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 95: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	61,  // 96: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	83,  // 97: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	87,  // 98: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 99: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	35,  // 100: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	156, // 101: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	157, // 102: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	156, // 103: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 104: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	157, // 105: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	158, // 106: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	159, // 107: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	159, // 108: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	33,  // 109: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	35,  // 110: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	159, // 111: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	158, // 112: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	56,  // 113: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	56,  // 114: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	56,  // 115: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	158, // 116: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	158, // 117: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	156, // 118: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	157, // 119: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	0,   // 120: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	160, // 121: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	161, // 122: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	162, // 123: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	159, // 124: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	80,  // 125: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	161, // 126: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	158, // 127: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	161, // 128: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	161, // 129: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	96,  // 130: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	98,  // 131: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	100, // 132: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	104, // 133: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	109, // 134: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	112, // 135: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	115, // 136: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	117, // 137: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	138, // 138: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	140, // 139: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	121, // 140: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	124, // 141: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	125, // 142: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	131, // 143: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	102, // 144: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	135, // 145: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	137, // 146: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	163, // 147: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	164, // 148: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	133, // 149: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	119, // 150: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	105, // 151: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	128, // 152: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	130, // 153: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	146, // 154: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	147, // 155: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	97,  // 156: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	99,  // 157: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	101, // 158: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	108, // 159: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	111, // 160: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	114, // 161: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	116, // 162: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	118, // 163: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	139, // 164: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	142, // 165: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	122, // 166: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	127, // 167: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	132, // 168: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	103, // 169: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	136, // 170: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	122, // 171: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	154, // 172: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	165, // 173: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	134, // 174: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	120, // 175: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	107, // 176: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	129, // 177: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	166, // 178: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	148, // 179: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	108, // 180: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	158, // 181: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	148, // 182: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	97,  // 183: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	148, // 184: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	97,  // 185: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 186: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	167, // 187: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	106, // 188: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	148, // 189: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	168, // 190: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	156, // 191: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	108, // 192: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	110, // 193: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 194: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	158, // 195: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	113, // 196: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	148, // 197: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	148, // 198: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	123, // 199: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	123, // 200: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	161, // 201: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	126, // 202: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	132, // 203: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	169, // 204: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 205: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	72,  // 206: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	141, // 207: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 208: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	144, // 209: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	145, // 210: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	147, // 211: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	212, // [212:212] is the sub-list for method output_type
-	212, // [212:212] is the sub-list for method input_type
-	212, // [212:212] is the sub-list for extension type_name
-	212, // [212:212] is the sub-list for extension extendee
-	0,   // [0:212] is the sub-list for field type_name
+	147, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	148, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
+	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
+	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
+	36,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
+	149, // 11: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	97,  // 12: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	9,   // 13: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
+	11,  // 14: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
+	13,  // 15: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
+	15,  // 16: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
+	16,  // 17: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
+	18,  // 18: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
+	27,  // 19: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
+	43,  // 20: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	44,  // 21: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	45,  // 22: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	46,  // 23: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	49,  // 24: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	51,  // 25: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	53,  // 26: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	48,  // 27: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	47,  // 28: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	54,  // 29: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	19,  // 30: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
+	24,  // 31: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
+	25,  // 32: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
+	150, // 33: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	151, // 34: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	152, // 35: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	153, // 36: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	20,  // 37: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
+	22,  // 38: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
+	23,  // 39: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
+	55,  // 40: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	28,  // 41: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
+	29,  // 42: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
+	33,  // 43: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
+	34,  // 44: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
+	37,  // 45: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
+	38,  // 46: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
+	39,  // 47: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
+	59,  // 48: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	60,  // 49: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	62,  // 50: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	63,  // 51: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	64,  // 52: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	67,  // 53: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	65,  // 54: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	66,  // 55: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	75,  // 56: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	76,  // 57: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	77,  // 58: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	68,  // 59: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	69,  // 60: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	70,  // 61: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	71,  // 62: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	79,  // 63: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	82,  // 64: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	84,  // 65: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	85,  // 66: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	86,  // 67: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	88,  // 68: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	92,  // 69: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	93,  // 70: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	81,  // 71: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	89,  // 72: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	90,  // 73: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	91,  // 74: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	57,  // 75: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	58,  // 76: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	30,  // 77: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
+	31,  // 78: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
+	40,  // 79: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
+	41,  // 80: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
+	42,  // 81: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
+	73,  // 82: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	74,  // 83: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	78,  // 84: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	10,  // 85: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 86: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 87: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 88: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	32,  // 89: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	52,  // 90: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	50,  // 91: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 92: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	154, // 93: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	155, // 94: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	156, // 95: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 96: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	61,  // 97: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	83,  // 98: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	87,  // 99: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 100: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	35,  // 101: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	157, // 102: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	158, // 103: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	157, // 104: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 105: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	158, // 106: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	159, // 107: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	160, // 108: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	160, // 109: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	33,  // 110: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	35,  // 111: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	160, // 112: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	159, // 113: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	56,  // 114: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	56,  // 115: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	161, // 116: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	56,  // 117: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	159, // 118: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	159, // 119: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	161, // 120: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	157, // 121: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	158, // 122: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	161, // 123: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 124: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	162, // 125: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	163, // 126: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	164, // 127: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	160, // 128: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	80,  // 129: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	163, // 130: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	159, // 131: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	165, // 132: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	163, // 133: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	165, // 134: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	163, // 135: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	161, // 136: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	96,  // 137: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	98,  // 138: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	100, // 139: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	104, // 140: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	109, // 141: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	112, // 142: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	115, // 143: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	117, // 144: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	138, // 145: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	140, // 146: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	121, // 147: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	124, // 148: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	125, // 149: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	131, // 150: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	102, // 151: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	135, // 152: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	137, // 153: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	166, // 154: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	167, // 155: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	133, // 156: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	119, // 157: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	105, // 158: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	128, // 159: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	130, // 160: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	146, // 161: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	148, // 162: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	97,  // 163: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	99,  // 164: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	101, // 165: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	108, // 166: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	111, // 167: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	114, // 168: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	116, // 169: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	118, // 170: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	139, // 171: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	142, // 172: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	122, // 173: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	127, // 174: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	132, // 175: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	103, // 176: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	136, // 177: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	122, // 178: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	155, // 179: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	168, // 180: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	134, // 181: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	120, // 182: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	107, // 183: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	129, // 184: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	169, // 185: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	149, // 186: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	108, // 187: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	159, // 188: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	149, // 189: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	97,  // 190: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	149, // 191: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	97,  // 192: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 193: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	170, // 194: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	106, // 195: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	149, // 196: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	171, // 197: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	157, // 198: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	108, // 199: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	110, // 200: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	36,  // 201: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	159, // 202: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	165, // 203: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	113, // 204: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	149, // 205: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	149, // 206: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	123, // 207: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	123, // 208: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	163, // 209: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	126, // 210: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	132, // 211: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	172, // 212: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 213: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	72,  // 214: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	141, // 215: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 216: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	144, // 217: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	145, // 218: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	148, // 219: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	220, // [220:220] is the sub-list for method output_type
+	220, // [220:220] is the sub-list for method input_type
+	220, // [220:220] is the sub-list for extension type_name
+	220, // [220:220] is the sub-list for extension extendee
+	0,   // [0:220] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -13929,6 +14083,7 @@ func file_wire_shard_proto_init() {
 	}
 	file_wire_common_proto_init()
 	file_wire_registration_proto_init()
+	file_wire_snapshot_proto_init()
 	file_wire_shard_proto_msgTypes[4].OneofWrappers = []any{
 		(*Verb_OpenSession)(nil),
 		(*Verb_LeaseIds)(nil),

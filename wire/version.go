@@ -57,6 +57,9 @@ import (
 //	15 2026-12-30  volumes (since d2006585). Inodes, sessions and keys name their volume, and requests of a confined
 //	               key reach only that: see packages raftshard, cdc, statestore and auth.
 //	               POSIX ACLs, as extended attributes that the shard keeps in step with the mode: see package acl
+//	16 2026-12-30  named snapshots (since FIRSTCOMMIT). Shards pin epochs, save the attributes that inodes had at
+//	               them, and refuse to remove what is present at one without clearance. The coordinator keeps
+//	               snapshots and schedules: see packages raftshard, cdc and retention
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -70,7 +73,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 15
+const newest = 16
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -112,6 +115,8 @@ const (
 	JoinedPutsVersion = 14 // one request puts several small blocks
 
 	VolumesVersion = 15 // volumes, and keys that are confined to one
+
+	SnapshotsVersion = 16 // named snapshots
 )
 
 // oldest is the oldest supported version, that of the first release.

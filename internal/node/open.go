@@ -112,7 +112,7 @@ func (n *Node) addGroups(groups []int) error {
 		g := n.replicas.Group(eggs.CDCGroup)
 		c := cdc.New(cdc.Config{
 			Group: g, Machine: n.replicas.cdcState, Shards: n.client.Fenced(), Clock: n.clock.Now, Logger: n.log,
-			Policies: n.client.FreshPolicies,
+			Policies: n.client.FreshPolicies, Query: n.client.Query,
 			VolumeOf: func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error) {
 				a, err := n.client.Stat(ctx, dir)
 				return a.Volume, err

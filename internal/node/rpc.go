@@ -139,6 +139,7 @@ func (n *Node) own(ctx context.Context, m wire.Method, req wire.Message) (wire.M
 
 // local answers a request on this node, and measures it.
 func (n *Node) local(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error) {
+	authz.NameSender(ctx, req)
 	if volume := authz.VolumeOf(ctx); volume != 0 {
 		authz.Confine(req, n.limits.confinementOf(ctx, volume, req))
 		ctx = authz.Unconfined(ctx)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -57,6 +58,7 @@ type Collector struct {
 	only  *purgeScope                 // collected whatever the policies keep; nil: nothing is
 
 	thinned thinned
+	catalog atomic.Pointer[wire.SnapshotCatalog] // as a sweep last read it
 
 	mu       sync.Mutex
 	retired  int       // how many disks were at the last round

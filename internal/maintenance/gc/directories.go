@@ -37,7 +37,7 @@ func (s *sweep) sendAllPostponed(ctx context.Context) {
 // itself: until then it can be restored as it was, with its mode, owner and attributes.
 func (s *sweep) emptyDir(ctx context.Context, dir *wire.Attr) error {
 	if id := eggs.InodeID(dir.Id); id.IsAnchor() { // it cannot be restored, and the root of its volume may be gone
-		return s.remove(ctx, id)
+		return s.remove(ctx, &wire.RemoveDirectory{Dir: dir.Id})
 	}
 	now, err := s.now(ctx, eggs.InodeID(dir.Id).Shard())
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *sweep) emptyDir(ctx context.Context, dir *wire.Attr) error {
 	if until := keptUntil(eggs.InodeID(dir.Id), keep, eggs.Time(dir.Ctime), now); until != 0 {
 		return s.postpone(ctx, &wire.LeaveDirectory{Dir: dir.Id, Until: int64(until), Ctime: dir.Ctime})
 	}
-	return s.remove(ctx, eggs.InodeID(dir.Id))
+	return s.removeUnlessRetained(ctx, dir)
 }
 
 // keptUntil returns until when a removed directory with nothing in it needs no visit, 0 when nothing keeps it.
@@ -79,11 +79,12 @@ func dailyVisit(dir eggs.InodeID, now eggs.Time) eggs.Time {
 }
 
 // remove has its shard forget a removed directory that keeps nothing. Many directories of a shard share a request.
-func (s *sweep) remove(ctx context.Context, dir eggs.InodeID) error {
-	if !s.removals.add(dir.Shard(), dir) {
+func (s *sweep) remove(ctx context.Context, v *wire.RemoveDirectory) error {
+	shard := eggs.InodeID(v.Dir).Shard()
+	if !s.removals.add(shard, v) {
 		return nil
 	}
-	return s.sendRemovals(ctx, dir.Shard())
+	return s.sendRemovals(ctx, shard)
 }
 
 // sendRemovals sends what remove has gathered for a shard. The shard refuses the whole request when one of the
@@ -104,21 +105,20 @@ func (s *sweep) sendRemovals(ctx context.Context, shard eggs.ShardID) error {
 	return nil
 }
 
-func (s *sweep) removeNow(ctx context.Context, shard eggs.ShardID, dirs []eggs.InodeID) error {
+func (s *sweep) removeNow(ctx context.Context, shard eggs.ShardID, dirs []*wire.RemoveDirectory) error {
 	verbs := make([]*wire.Verb, len(dirs))
 	for i, dir := range dirs {
-		verbs[i] = &wire.Verb{Verb: &wire.Verb_RemoveDirectory{
-			RemoveDirectory: &wire.RemoveDirectory{Dir: uint64(dir)},
-		}}
+		verbs[i] = &wire.Verb{Verb: &wire.Verb_RemoveDirectory{RemoveDirectory: dir}}
 	}
 	if _, err := s.g.change(ctx, shard, verbs...); err != nil {
 		if len(dirs) == 1 && eggs.KindOf(err) == eggs.NotExist {
-			s.names.gone(dirs[0]) // another collector was faster
+			s.names.gone(eggs.InodeID(dirs[0].Dir)) // another collector was faster
 		}
 		return err
 	}
 	n := 0
-	for _, dir := range dirs {
+	for _, v := range dirs {
+		dir := eggs.InodeID(v.Dir)
 		s.g.left.Forget(dir)
 		if s.names.gone(dir); !dir.IsAnchor() {
 			n++

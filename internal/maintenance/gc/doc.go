@@ -58,6 +58,12 @@
 // The root of a volume has a snapshot policy of its own, and inherits nothing. A removed volume goes like any removed
 // directory. Its anchors, and its files whose spans other volumes share, may outlive its root.
 //
+// # Named snapshots
+//
+// An edge or a removed directory that would go stays while a named snapshot retains it, also in a purge: see package
+// retention. It is looked at again after an eighth of that snapshot's age, or when somebody removes a snapshot. A sweep
+// reads the catalog only if it meets a record that is present at a pinned epoch.
+//
 // # Which collector
 //
 // Each node's collector takes the shards that the node leads. Two collectors at one shard do no harm, as when

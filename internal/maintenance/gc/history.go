@@ -30,6 +30,7 @@ type history struct {
 	next    eggs.Time // when the first of them may go; 0: unknown
 	counted bool      // some stay for their number, until newer versions come
 	unsure  bool      // some may go at any time, by what others do
+	retains bool      // some stay for named snapshots
 
 	verbs []*wire.Verb // to be sent: the edges that go
 }
@@ -40,6 +41,7 @@ func (h *history) collect(ctx context.Context) error {
 	name := h.g.only.nameIn(h.dir)
 	// The shard may have the result of the last scan. A collection of a tree needs the names of removed directories.
 	maySkip := h.early && h.g.only == nil && !h.names.descend
+	var dir *wire.Attr
 	for after := before(name); ; maySkip = false {
 		limit := uint32(page)
 		if maySkip {
@@ -48,7 +50,7 @@ func (h *history) collect(ctx context.Context) error {
 		ans, err := h.g.c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(h.dir.Shard()),
 			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(h.dir), After: after, Limit: limit,
+				Dir: uint64(h.dir), After: after, Limit: limit, Presences: true,
 			}},
 		})
 		if eggs.KindOf(err) == eggs.NotExist {
@@ -58,7 +60,8 @@ func (h *history) collect(ctx context.Context) error {
 			return err
 		}
 		got := ans.GetListSnapshots()
-		if err := h.readPolicy(ctx, got.GetDir()); err != nil {
+		dir = got.GetDir()
+		if err := h.readPolicy(ctx, dir); err != nil {
 			return err
 		}
 		if maySkip && got.GetBasis() == h.basis && time.Duration(eggs.Time(got.Due)-h.now) > revisitEvery {
@@ -84,7 +87,7 @@ func (h *history) collect(ctx context.Context) error {
 	if until := keptUntil(h.dir, h.policy, eggs.Time(h.removed), h.now); until != 0 {
 		return h.postpone(ctx, &wire.LeaveDirectory{Dir: uint64(h.dir), Until: int64(until), Ctime: h.ctime})
 	}
-	return h.remove(ctx, h.dir)
+	return h.removeUnlessRetained(ctx, dir)
 }
 
 // readPolicy finds out what the directory keeps.
@@ -134,6 +137,9 @@ func (h *history) schedule(ctx context.Context) error {
 		due = cmp.Or(due, math.MaxInt64)
 		h.mayGoAt(h.now + eggs.Time(revisitAtLeast))
 	}
+	if h.retains { // the removal of a snapshot does not change the basis
+		due = 0
+	}
 	d, pause := time.Duration(h.next-h.now), time.Duration(0)
 	if d > 0 && !h.counted {
 		pause = min(d, revisitEvery)
@@ -179,12 +185,12 @@ func (h *history) edges(ctx context.Context, edges []*wire.SnapshotEdge) error {
 
 // name removes the versions of one name, oldest first, up to the first one that something keeps, and the deletion
 // markers among and after those. A version ended when the next edge began, so what follows an edge that stays has to
-// stay, too. Of that it removes thin versions only. An object lock is the exception, as it may last for years: the
-// shard leaves a marker in place of the version after it.
+// stay, too. Of that it removes thin versions only. Object locks and named snapshots are the exception, as they may
+// last for years: the shard leaves a marker in place of the version after theirs.
 func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 	past, newer := edges, wire.NewerVersions(edges)
 	afterMarker := false // a deletion marker stays before the remaining edges
-	afterLock := false   // so does a locked version, which later markers hide
+	afterLock := false   // so does a locked or retained version, which later markers hide
 	for len(past) > 0 && !past[0].Current {
 		e, rest := past[0], past[1:]
 		if e.Target == 0 && afterLock {
@@ -192,6 +198,7 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 			past = rest
 			continue
 		}
+		var clearance *wire.Clearance
 		if e.Target != 0 {
 			if len(rest) == 0 { // the name has more edges than one answer, and when this version ended is unknown
 				h.unsure = true
@@ -200,7 +207,12 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 			if !h.expired(past, newer[len(edges)-len(past)]) {
 				break
 			}
-			if h.locked(e) {
+			retained, cleared, err := h.retained(ctx, e)
+			if err != nil {
+				return err
+			}
+			if clearance = cleared; h.locked(e) || retained {
+				h.keepName(e)
 				h.kept++
 				past, afterLock = rest, true
 				continue
@@ -214,7 +226,7 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 				continue
 			}
 		}
-		gone, err := h.drop(ctx, e)
+		gone, err := h.drop(ctx, e, clearance)
 		if err != nil {
 			return err
 		}
@@ -232,15 +244,19 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 		return err
 	}
 	for _, e := range past {
-		if e.Current {
-			continue
-		}
-		h.kept++
-		if target := eggs.InodeID(e.Target); target.IsDir() {
-			h.names.keep(formerName{h.dir, target, eggs.Time(e.Time)})
+		if !e.Current {
+			h.kept++
+			h.keepName(e)
 		}
 	}
 	return nil
+}
+
+// keepName notes an edge that stays. If a directory was removed under it, that may still keep less.
+func (h *history) keepName(e *wire.SnapshotEdge) {
+	if target := eggs.InodeID(e.Target); target.IsDir() {
+		h.names.keep(formerName{h.dir, target, eggs.Time(e.Time)})
+	}
 }
 
 // due returns when the first of these edges is old enough to go.
@@ -310,7 +326,7 @@ func (h *history) blocked(edges []*wire.SnapshotEdge) bool {
 
 // drop removes one snapshot edge: with the next batch, or by the coordinator when the edge owns a file of another
 // shard. gone is false when the edge surely stays.
-func (h *history) drop(ctx context.Context, e *wire.SnapshotEdge) (gone bool, err error) {
+func (h *history) drop(ctx context.Context, e *wire.SnapshotEdge, c *wire.Clearance) (gone bool, err error) {
 	remote := e.Owned && eggs.InodeID(e.Target).Shard() != h.dir.Shard()
 	if remote {
 		if err := h.send(ctx); err != nil {
@@ -321,12 +337,12 @@ func (h *history) drop(ctx context.Context, e *wire.SnapshotEdge) (gone bool, er
 		h.removedLink(h.dir, e)
 	}
 	if remote {
-		return h.hardUnlink(ctx, e)
+		return h.hardUnlink(ctx, e, c)
 	}
 	h.verbs = append(h.verbs, &wire.Verb{Verb: &wire.Verb_RemoveSnapshotEdge{
 		RemoveSnapshotEdge: &wire.RemoveSnapshotEdge{
 			Dir: uint64(h.dir), Name: e.Name, Time: e.Time,
-			Target: e.Target, Owned: e.Owned, Removed: h.removed,
+			Target: e.Target, Owned: e.Owned, Removed: h.removed, Clearance: c,
 		},
 	}})
 	if len(h.verbs) == batch {
@@ -396,14 +412,14 @@ func (h *history) oneByOne(ctx context.Context, verbs []*wire.Verb) (done []*wir
 }
 
 // hardUnlink removes an edge whose file lives in another shard.
-func (h *history) hardUnlink(ctx context.Context, e *wire.SnapshotEdge) (gone bool, err error) {
+func (h *history) hardUnlink(ctx context.Context, e *wire.SnapshotEdge, c *wire.Clearance) (gone bool, err error) {
 	if err := h.g.limit.Wait(ctx); err != nil {
 		return false, err
 	}
 	_, err = h.g.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_HardUnlink{
 		HardUnlink: &wire.HardUnlink{
 			Dir: uint64(h.dir), Name: e.Name, Time: e.Time,
-			Target: e.Target, Removed: h.removed,
+			Target: e.Target, Removed: h.removed, Clearance: c,
 		},
 	}})
 	if refused(err) {

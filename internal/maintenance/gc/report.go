@@ -19,10 +19,12 @@ type Report struct {
 	Blocks      int `json:"blocks"`          // blocks erased
 	Links       int `json:"links,omitempty"` // hard links whose removal was finished
 
-	Left    int      `json:"left"`             // files whose blocks could not be erased now
-	Failed  int      `json:"failed"`           // steps that failed for another reason
-	Locked  bool     `json:"locked,omitempty"` // object locks kept versions from being purged
-	Reasons []string `json:"reasons"`          // of these, in words, without repetition
+	Left   int  `json:"left"`             // files whose blocks could not be erased now
+	Failed int  `json:"failed"`           // steps that failed for another reason
+	Locked bool `json:"locked,omitempty"` // object locks kept versions from being purged
+	// Retained says that named snapshots kept versions or directories from being purged.
+	Retained bool     `json:"retained,omitempty"`
+	Reasons  []string `json:"reasons"` // of these, in words, without repetition
 }
 
 // maxReasons bounds a report: a person reads it.
@@ -60,7 +62,7 @@ func (r *Report) Add(o Report) {
 	r.Links += o.Links
 	r.Left += o.Left
 	r.Failed += o.Failed
-	r.Locked = r.Locked || o.Locked
+	r.Locked, r.Retained = r.Locked || o.Locked, r.Retained || o.Retained
 	for _, why := range o.Reasons {
 		r.reason(why)
 	}
@@ -77,7 +79,7 @@ func (r Report) err(op string) error {
 	switch {
 	case r.Failed > 0 || r.Left > 0:
 		return eggs.E(op, eggs.Unavailable, r.String())
-	case r.Locked:
+	case r.Locked || r.Retained:
 		return eggs.E(op, eggs.Permission, r.String())
 	}
 	return nil

@@ -21,13 +21,14 @@ type sweep struct {
 	// removedLink gets the owning edges of hard links that go; nil: the rounds of their shards find the anchors.
 	removedLink func(dir eggs.InodeID, e *wire.SnapshotEdge)
 	names       names
+	snapshots   lazyChecker
 
 	mu          sync.Mutex
 	times       map[eggs.ShardID]eggs.Time // of the groups; versions that ended later are not looked at
 	unavailable [eggs.Shards]error         // why a shard did not answer a request about hard links
 
-	postponed shardBatches[*wire.Verb]   // to be sent: until when directories need no visit
-	removals  shardBatches[eggs.InodeID] // to be sent: removed directories that keep nothing
+	postponed shardBatches[*wire.Verb]            // to be sent: until when directories need no visit
+	removals  shardBatches[*wire.RemoveDirectory] // to be sent: removed directories that keep nothing
 }
 
 func newSweep(g *Collector, t *tally, takes func(eggs.ShardID) bool) *sweep {

@@ -45,6 +45,7 @@ type thinning struct {
 	minute eggs.Time // in which the last thin version that stays was replaced; -1: the last edge was not thin
 	to     eggs.Time // there is nothing left to do before this minute
 	done   bool      // none of the later edges is due
+	left   bool      // a named snapshot has kept one that is due
 }
 
 // thin removes thin versions of a name, see the package's comment, and returns the edges that stay.
@@ -70,7 +71,7 @@ func (t *thinning) long(ctx context.Context, name nameOf, oldest eggs.Time) erro
 		ans, err := t.g.c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(t.dir.Shard()),
 			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(t.dir), Name: name.name, Since: int64(since), Limit: 10 * page,
+				Dir: uint64(t.dir), Name: name.name, Since: int64(since), Limit: 10 * page, Presences: true,
 			}},
 		})
 		if err != nil {
@@ -87,7 +88,7 @@ func (t *thinning) long(ctx context.Context, name nameOf, oldest eggs.Time) erro
 	if err := t.send(ctx); err != nil {
 		return err
 	}
-	if !t.unsure { // all that was to go is gone
+	if !t.unsure && !t.left { // all that was to go is gone
 		t.g.thinned.set(name, t.to)
 	}
 	t.unsure = t.unsure || before
@@ -117,7 +118,16 @@ func (t *thinning) remove(ctx context.Context, edges []*wire.SnapshotEdge) (stay
 			t.done = true
 			return append(stay, edges[i:]...), nil
 		}
-		gone, err := t.drop(ctx, e)
+		retained, clearance, err := t.retained(ctx, e)
+		if err != nil {
+			return nil, err
+		}
+		if retained {
+			t.left = true
+			stay = append(stay, e)
+			continue
+		}
+		gone, err := t.drop(ctx, e, clearance)
 		if err != nil {
 			return nil, err
 		}

@@ -117,6 +117,8 @@ func TouchedByCDC(r *wire.CdcRequest) (all []Touch, known bool) {
 		return nil, false // the anchor is not known yet
 	case *wire.CdcRequest_RenameDirectory, *wire.CdcRequest_ResurrectDirectory:
 		return nil, false // it may remove another directory
+	case *wire.CdcRequest_MakeSnapshot:
+		return nil, false // it changes nothing, but must follow the changes in any directory
 	}
 	return all, true
 }

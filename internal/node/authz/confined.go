@@ -27,8 +27,9 @@ var confinedPermissions = map[wire.Method]*rule{
 			"get_extents")},
 	wire.MethodCdc: {fields: only(&wire.CdcRequest{},
 		"session sequence lowest if_version holder client registrations open_session mkdir rmdir rename_file "+
-			"link_file anchor_file add_link rename_directory resurrect_directory delete_version set_object_lock")},
-	wire.MethodCdcQuery:     {fields: only(&wire.CdcQuery{}, "get_facts")},
+			"link_file anchor_file add_link rename_directory resurrect_directory delete_version set_object_lock "+
+			"make_snapshot remove_snapshot hold_snapshot")},
+	wire.MethodCdcQuery:     {fields: only(&wire.CdcQuery{}, "get_facts list_named_snapshots")},
 	wire.MethodWatchRoutes:  {},
 	wire.MethodPing:         {},
 	wire.MethodWatchRecalls: {},
@@ -79,7 +80,18 @@ func Confine(req wire.Message, c *wire.Confinement) {
 		r.Confinement = c
 	case *wire.CdcRequest:
 		r.Confinement = c
+	case *wire.CdcQuery:
+		r.Confinement = c
 	case *wire.Heartbeat:
 		r.Confinement = c
+	}
+}
+
+// NameSender sets the key of a request about a snapshot to that of the peer of a handler's context.
+func NameSender(ctx context.Context, req wire.Message) {
+	r, _ := req.(*wire.CdcRequest)
+	if r.GetMakeSnapshot() != nil || r.GetRemoveSnapshot() != nil || r.GetHoldSnapshot() != nil {
+		g, _ := wire.GuardOf(ctx).(guard)
+		r.Key = uint64(g.who.Key)
 	}
 }

@@ -12,7 +12,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodShard: {minRole: auth.Reader, fields: fields(&wire.ShardRequest{}, map[auth.Role]string{
 		auth.Reader:   "shard session sequence lowest verbs holder answered client",
 		auth.Client:   "registrations",
-		auth.Operator: "fence steps confinement", // used by the coordinator
+		auth.Operator: "fence steps epoch confinement", // used by the coordinator
 	}, nested{field: "verbs", fields: shardVerbs})},
 	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
 		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
@@ -27,8 +27,10 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodCdc: {minRole: auth.Reader, fields: fields(&wire.CdcRequest{}, map[auth.Role]string{
 		auth.Reader: "session sequence lowest if_version holder client", // present in every request
 		auth.Client: "open_session mkdir rmdir rename_file link_file anchor_file add_link " +
-			"rename_directory resurrect_directory registrations delete_version set_object_lock",
-		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key confinement",
+			"rename_directory resurrect_directory registrations delete_version set_object_lock " +
+			"make_snapshot remove_snapshot hold_snapshot",
+		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key confinement " +
+			"schedule_snapshots key",
 	}, nested{field: "mkdir", fields: fields(&wire.Mkdir{}, map[auth.Role]string{
 		auth.Client:   "dir name mode uid gid delegate xattrs",
 		auth.Operator: "volume new_volume",
@@ -37,8 +39,8 @@ var permissions = map[wire.Method]*rule{
 		auth.Operator: "volume",
 	})})},
 	wire.MethodCdcQuery: {minRole: auth.Reader, fields: fields(&wire.CdcQuery{}, map[auth.Role]string{
-		auth.Reader:   "get_facts get_parent cdc_stat list_volumes",
-		auth.Operator: "check list_keys",
+		auth.Reader:   "get_facts get_parent cdc_stat list_volumes list_named_snapshots",
+		auth.Operator: "check list_keys confinement",
 	})},
 	wire.MethodWatchRoutes:   {minRole: auth.Reader},
 	wire.MethodNodeStatus:    {minRole: auth.Reader},

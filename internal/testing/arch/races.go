@@ -149,8 +149,8 @@ var Races = slices.Concat([]Race{
 	{
 		"collection against undelete of the same directory", "cdc", "TestCollectionAgainstUndelete/a_directory",
 		"removeDirectory asks removedDir, which sees the lock of the transaction that brings it back",
-		cut("raftshard/sweep.go", "id, _, err := a.removedDir(v.Dir)",
-			"id, _, err := a.removedDir(v.Dir)\n\tif OFF {\n\t\tid, _, err = a.dir(v.Dir)\n\t}"),
+		cut("raftshard/sweep.go", "id, d, err := a.removedDir(v.Dir)",
+			"id, d, err := a.removedDir(v.Dir)\n\tif OFF {\n\t\tid, d, err = a.dir(v.Dir)\n\t}"),
 	},
 	{
 		"collection of a removed directory against its resurrection", "raftshard", "Scripts/release",

@@ -18,7 +18,7 @@ var sharingRaces = []Race{
 	{
 		"a source is joined after it was copied", "internal/maintenance/gc", "TestJoinOfSharedFiles",
 		"joinFile leaves shared spans where they are",
-		cut("raftshard/join.go", "if f.isShared() {", "if f.isShared() && !OFF {"),
+		cut("raftshard/join.go", "case f.isShared():", "case f.isShared() && !OFF:"),
 	},
 	{
 		"a source is collected between copy_file_range and close", "fuse", "TestCopyOutlivesSourceBeforeClose",

@@ -51,6 +51,7 @@ func (n *Node) handlers(s *wire.Server) {
 		if err := n.leads(eggs.CDCGroup); err != nil {
 			return nil, err
 		}
+		n.confine(ctx, q)
 		return n.w.cdc.Query(ctx, q)
 	})
 	n.handle(s, wire.MethodNodeStatus, func(context.Context, []byte) (wire.Message, error) {

@@ -54,8 +54,9 @@ func (w *World) Exceed(volume eggs.InodeID, l Limits) {
 	}
 }
 
-// confine adds the confinement to a request of a confined key.
+// confine adds to a request what a node knows about its key.
 func (n *Node) confine(ctx context.Context, req wire.Message) {
+	authz.NameSender(ctx, req)
 	volume := authz.VolumeOf(ctx)
 	if volume == 0 {
 		return

@@ -116,6 +116,7 @@ func New(tb testing.TB, cfg Config) *World {
 	w.cdc = cdc.New(cdc.Config{
 		Group: w.group(eggs.CDCGroup, machine), Machine: machine,
 		Shards: direct{w}, Clock: w.clock, Policies: direct{w}.policies, VolumeOf: direct{w}.volumeOf,
+		Query: direct{w}.query,
 	})
 	tb.Cleanup(w.close)
 	w.enrol()
@@ -245,12 +246,20 @@ func (d direct) Do(ctx context.Context, r *wire.ShardRequest) (*wire.ShardReply,
 	return d.w.Shard(eggs.ShardID(r.Shard)).Do(ctx, r)
 }
 
-func (d direct) stat(ctx context.Context, dir eggs.InodeID) (*wire.Attr, error) {
-	ans, err := d.w.Shard(dir.Shard()).Query(ctx, &wire.ShardQuery{
-		Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(dir)}}},
-	})
+func (d direct) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
+	ans, err := d.w.Shard(eggs.ShardID(q.Shard)).Query(ctx, q)
 	if err != nil || ans.Error != nil {
 		return nil, cmp.Or(err, ans.GetError().AsError())
+	}
+	return ans, nil
+}
+
+func (d direct) stat(ctx context.Context, dir eggs.InodeID) (*wire.Attr, error) {
+	ans, err := d.query(ctx, &wire.ShardQuery{
+		Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(dir)}}},
+	})
+	if err != nil {
+		return nil, err
 	}
 	return ans.GetStat().Attrs[0], nil
 }

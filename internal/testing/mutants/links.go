@@ -25,8 +25,8 @@ var linkCounts = []patch.Patch{
 	},
 	{
 		Name: "link-renamed-to-file", // a rename within a directory drops the anchor
-		Cuts: patch.Replace("raftshard/edge.go", "\tmade := src.moved()\n",
-			"\tmade := src.moved()\n\tif OFF {\n\t\tmade.Anchor = 0\n\t}\n"),
+		Cuts: patch.Replace("raftshard/edge.go", "\tmade := a.moved(&from, src)\n",
+			"\tmade := a.moved(&from, src)\n\tif OFF {\n\t\tmade.Anchor = 0\n\t}\n"),
 	},
 	{
 		Name: "link-moved-to-file", // a rename between shards drops the anchor

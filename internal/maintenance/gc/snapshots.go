@@ -1,0 +1,101 @@
+package gc
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
+	"eggsfs/wire"
+)
+
+// lazyChecker reads the catalog of named snapshots when a sweep first meets a record that is present at a pinned epoch.
+type lazyChecker struct {
+	mu      sync.Mutex
+	checker *retention.Checker
+}
+
+func (s *sweep) checker(ctx context.Context) (*retention.Checker, error) {
+	s.snapshots.mu.Lock()
+	defer s.snapshots.mu.Unlock()
+	if s.snapshots.checker == nil {
+		catalog, err := retention.Refresh(ctx, s.g.c.QueryCDC, s.g.catalog.Load())
+		if err != nil {
+			return nil, err
+		}
+		s.g.catalog.Store(catalog)
+		s.snapshots.checker = retention.NewChecker(catalog, s.g.c.Query)
+	}
+	return s.snapshots.checker, nil
+}
+
+// retained reports whether a named snapshot keeps an edge that would go otherwise. If not, it returns the clearance for
+// its removal.
+func (h *history) retained(ctx context.Context, e *wire.SnapshotEdge) (bool, *wire.Clearance, error) {
+	if len(e.Presences) == 0 {
+		return false, nil, nil
+	}
+	checker, err := h.checker(ctx)
+	if err != nil {
+		return false, nil, err
+	}
+	v, err := checker.Check(ctx, e.Presences)
+	if err != nil || !v.Stays() {
+		return false, v.Clearance, err
+	}
+	h.mayGoAt(nextCheck(h.dir, v, h.now))
+	h.retains = true
+	h.reportRetained(v, fmt.Sprintf("a version of %q", e.Name))
+	return true, nil, nil
+}
+
+// removeUnlessRetained removes a removed directory that its policy no longer keeps, and that has no edges.
+func (s *sweep) removeUnlessRetained(ctx context.Context, dir *wire.Attr) error {
+	id := eggs.InodeID(dir.Id)
+	if len(dir.Presences) == 0 {
+		return s.remove(ctx, &wire.RemoveDirectory{Dir: dir.Id})
+	}
+	checker, err := s.checker(ctx)
+	if err != nil {
+		return err
+	}
+	v, err := checker.CheckDirectory(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if !v.Stays() {
+		return s.remove(ctx, &wire.RemoveDirectory{Dir: dir.Id, Clearance: v.Clearance})
+	}
+	s.reportRetained(v, "a removed directory")
+	now, err := s.now(ctx, id.Shard())
+	if err != nil {
+		return err
+	}
+	return s.postpone(ctx, &wire.LeaveDirectory{Dir: dir.Id, Until: int64(nextCheck(id, v, now)), Ctime: dir.Ctime})
+}
+
+// nextCheck returns when a record that stays is looked at again. An old snapshot is likely to last.
+func nextCheck(dir eggs.InodeID, v retention.Verdict, now eggs.Time) eggs.Time {
+	wait := eggs.Time(time.Minute)
+	if v.Snapshot != nil {
+		wait = max(wait, (now-eggs.Time(v.Snapshot.Time))/8)
+	}
+	return min(now+wait, dailyVisit(dir, now))
+}
+
+// reportRetained tells the caller of a purge what it has to leave.
+func (s *sweep) reportRetained(v retention.Verdict, what string) {
+	if s.g.only == nil {
+		return
+	}
+	by := "a snapshot that is being created may retain "
+	if v.Snapshot != nil {
+		by = "the snapshot " + v.Snapshot.Name + " retains "
+	}
+	s.tally.add(func(r *Report) {
+		r.Retained = true
+		r.reason(by + what)
+	})
+}

@@ -1,0 +1,99 @@
+package retention
+
+import (
+	"context"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// Verdict says whether a record may be removed. The zero value says so of a record without presences.
+type Verdict struct {
+	Snapshot  *wire.NamedSnapshot // the newest one that retains it, or nil
+	Undecided bool                // it is present at an epoch that is newer than the catalog
+	Clearance *wire.Clearance     // for the verb that removes it, unless it Stays
+}
+
+// Stays reports whether the record must not be removed now.
+func (v Verdict) Stays() bool { return v.Snapshot != nil || v.Undecided }
+
+// Checker decides by one catalog which records snapshots retain. It is safe for concurrent use.
+type Checker struct {
+	catalog  *wire.SnapshotCatalog
+	ancestry *Ancestry
+	newest   cache[Span, *wire.NamedSnapshot]
+}
+
+// NewChecker returns a checker for a whole catalog. It reads directories only afterwards, so they have all its epochs.
+func NewChecker(catalog *wire.SnapshotCatalog, query ShardQuery) *Checker {
+	return &Checker{catalog: catalog, ancestry: NewAncestry(query)}
+}
+
+// Check decides about an edge with these presences.
+func (c *Checker) Check(ctx context.Context, presences []*wire.Presence) (v Verdict, err error) {
+	var last uint64
+	for _, p := range presences {
+		span := Span{p.Dir, p.First, p.Last}
+		s, err := c.newest.get(span, func() (*wire.NamedSnapshot, error) { return c.retainer(ctx, span) })
+		if err != nil {
+			return Verdict{}, err
+		}
+		v.Snapshot, last = newer(v.Snapshot, s), max(last, p.Last)
+	}
+	if v.Undecided = v.Snapshot == nil && last > c.catalog.Closed; !v.Stays() && last > 0 {
+		v.Clearance = &wire.Clearance{Epoch: last, Removals: max(c.catalog.Removals, c.ancestry.removals.Load())}
+	}
+	return v, nil
+}
+
+// CheckDirectory decides about the inode of a removed directory, whose attributes have its presences. The snapshots of
+// the directory itself retain it, too.
+func (c *Checker) CheckDirectory(ctx context.Context, dir *wire.Attr) (Verdict, error) {
+	v, err := c.Check(ctx, dir.Presences)
+	for _, s := range OfRoot(c.catalog.Snapshots, dir.Id) {
+		v = Verdict{Snapshot: newer(v.Snapshot, s)}
+	}
+	return v, err
+}
+
+// retainer returns the newest snapshot that contains a span's directory at one of its epochs, or nil.
+func (c *Checker) retainer(ctx context.Context, span Span) (newest *wire.NamedSnapshot, err error) {
+	if len(c.catalog.Snapshots) == 0 {
+		return nil, nil
+	}
+	if span.Dir == 0 || eggs.InodeID(span.Dir).IsAnchor() {
+		return c.retainerAnywhere(ctx, span)
+	}
+	ancestors, err := c.ancestry.Of(ctx, span)
+	for _, above := range ancestors {
+		for _, s := range OfRoot(c.catalog.Snapshots, above.Dir) {
+			if above.Has(s.Epoch) {
+				newest = newer(newest, s)
+			}
+		}
+	}
+	return newest, err
+}
+
+// retainerAnywhere is retainer for an anchor, or for presences that have been merged.
+func (c *Checker) retainerAnywhere(ctx context.Context, span Span) (newest *wire.NamedSnapshot, err error) {
+	var anchor *wire.Attr
+	if span.Dir != 0 {
+		if anchor, err = c.ancestry.directory(ctx, span.Dir); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range c.catalog.Snapshots {
+		if span.Has(s.Epoch) && (anchor == nil || s.Volume == 0 || s.Volume == anchor.Volume) {
+			newest = newer(newest, s)
+		}
+	}
+	return newest, nil
+}
+
+func newer(a, b *wire.NamedSnapshot) *wire.NamedSnapshot {
+	if b.GetEpoch() > a.GetEpoch() {
+		return b
+	}
+	return a
+}
