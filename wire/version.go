@@ -57,7 +57,7 @@ import (
 //	15 2026-12-30  volumes (since d2006585). Inodes, sessions and keys name their volume, and requests of a confined
 //	               key reach only that: see packages raftshard, cdc, statestore and auth.
 //	               POSIX ACLs, as extended attributes that the shard keeps in step with the mode: see package acl
-//	16 2026-12-30  named snapshots (since FIRSTCOMMIT). Shards pin epochs, save the attributes that inodes had at
+//	16 2026-12-30  named snapshots (since 3ca32da1). Shards pin epochs, save the attributes that inodes had at
 //	               them, and refuse to remove what is present at one without clearance. The coordinator keeps
 //	               snapshots and schedules: see packages raftshard, cdc and retention
 //
