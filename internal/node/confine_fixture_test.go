@@ -62,6 +62,8 @@ func (c *rawCaller) parse(m wire.Method, text string) proto.Message {
 		req, text = &wire.ShardRequest{}, fmt.Sprintf("shard:%d %s", c.shard, text)
 	case wire.MethodCdc:
 		req = &wire.CdcRequest{}
+	case wire.MethodCdcQuery:
+		req = &wire.CdcQuery{}
 	case wire.MethodShardQuery:
 		req, text = &wire.ShardQuery{}, fmt.Sprintf("shard:%d holder:%d %s", c.shard, c.holder, text)
 	default:
@@ -79,7 +81,7 @@ func (c *rawCaller) parse(m wire.Method, text string) proto.Message {
 // send returns the reply. An error of the call becomes a reply, too.
 func (c *rawCaller) send(m wire.Method, req proto.Message) proto.Message {
 	reply := map[wire.Method]wire.Message{
-		wire.MethodShard: &wire.ShardReply{}, wire.MethodCdc: &wire.CdcReply{},
+		wire.MethodShard: &wire.ShardReply{}, wire.MethodCdc: &wire.CdcReply{}, wire.MethodCdcQuery: &wire.CdcAnswer{},
 		wire.MethodShardQuery: &wire.ShardAnswer{}, wire.MethodHeartbeat: &wire.HeartbeatReply{},
 	}[m]
 	c.addCookies(req.ProtoReflect(), m == wire.MethodCdc)

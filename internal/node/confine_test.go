@@ -73,8 +73,8 @@ var confinedRequests = map[wire.Method][]string{
 // idKinds classifies the fields of those requests that have the type of ids, by their names. The values are the foreign
 // fixtures that are put in them. The others hold what is public, or what nobody can guess.
 var idKinds = map[string]string{
-	"dir from_dir to_dir anchor": "root dir other removed anchor",
-	"id ids target":              "root dir other removed anchor file deleted symlink open dirty stub ended leased",
+	"dir from_dir to_dir anchor root roots":                       "root dir other removed anchor",
+	"id ids target":                                               "root dir other removed anchor file deleted symlink open dirty stub ended leased",
 	"file files scratch source stub after first replaces follows": "file deleted symlink open dirty scratch stub ended",
 	"lease":   "lease",
 	"session": "session",
@@ -87,7 +87,7 @@ var idKinds = map[string]string{
 // otherNumbers are the 64-bit fields of those requests that are not ids.
 const otherNumbers = "sequence lowest if_version offset offsets size sizes source_offset length after number start end " +
 	"max_size max_bytes max_files mtime atime ctime life_ns free_since origin dir_time time until newest at before " +
-	"since keep_for_ns"
+	"since keep_for_ns epoch removals expire_after_ns unless_version"
 
 // foreignFixtures returns the names of the fixtures for a field, and fails for a new one.
 func foreignFixtures(t *testing.T, f protoreflect.FieldDescriptor) []string {
@@ -457,7 +457,8 @@ func TestConfinedRequestsAreComplete(t *testing.T) {
 			if authz.CheckRequest(who, c.method, body) != nil || f.Name() == "get_facts" {
 				continue
 			}
-			if !strings.Contains(strings.Join(confinedRequests[c.method], " "), string(f.Name())+"{") {
+			tested := slices.Concat(confinedRequests[c.method], snapshotRequests[c.method])
+			if !strings.Contains(strings.Join(tested, " "), string(f.Name())+"{") {
 				t.Errorf("confinedRequests has no %s", f.FullName())
 			}
 			checkClassified(t, f.Message())

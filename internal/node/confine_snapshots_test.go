@@ -1,0 +1,63 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
+)
+
+// snapshotRequests are those about named snapshots that a confined key may send. They are not in confinedRequests,
+// since creating a snapshot recalls the exclusive leases of all volumes. $id is a directory that has the snapshot kept.
+var snapshotRequests = map[wire.Method][]string{
+	wire.MethodShardQuery: {
+		"lookup{dir:$id name:'present' epoch:$epoch}", "stat{ids:$id epoch:$epoch}", "stat{ids:$id presences:true}",
+		"read_dir{dir:$id attrs:true epoch:$epoch}", "list_snapshots{dir:$id presences:true}",
+	},
+	wire.MethodCdcQuery: {"list_named_snapshots{roots:$id}", "list_named_snapshots{roots:$id name:'kept'}"},
+	wire.MethodCdc: {
+		"make_snapshot{root:$id name:'new'}", "hold_snapshot{root:$id name:'kept' release:true}",
+		"remove_snapshot{root:$id name:'kept'}",
+	},
+}
+
+// TestForeignSnapshots: for a confined key, the snapshots and schedules of other directories are like those of an unused
+// id, and the same request works in its own volume.
+func TestForeignSnapshots(t *testing.T) {
+	x := newConfinedTest(t)
+	epoch, mine := uint64(0), x.tenant.other
+	for _, c := range []*rawCaller{x.foreign[0].c, x.foreign[1].c, x.tenant} {
+		epoch = c.transact(fmt.Sprintf("make_snapshot{root:%d name:'kept'}", c.other)).Snapshot.Epoch
+	}
+	require.NoError(t, x.n.client.ScheduleSnapshots(t.Context(), eggs.InodeID(x.foreign[0].c.other),
+		client.SnapshotPeriod{Name: "weekly", Keep: 1}))
+	try := func(m wire.Method, text string, id uint64) string {
+		text = x.tenant.newFixture().set("id", id).set("epoch", epoch).expand(text)
+		reply := x.tenant.send(m, x.tenant.parse(m, text))
+		clearFields(reply, "version closed inode")
+		return prototext.MarshalOptions{}.Format(reply)
+	}
+	for _, m := range []wire.Method{wire.MethodShardQuery, wire.MethodCdcQuery, wire.MethodCdc} {
+		for _, text := range snapshotRequests[m] {
+			unused := try(m, text, x.unusedLike("other", mine))
+			for _, f := range x.foreign {
+				if got := try(m, text, f.c.other); got != unused {
+					t.Errorf("%s with a foreign directory:\n%s\nwith an unused id:\n%s", text, got, unused)
+				}
+			}
+			if own := try(m, text, mine); own == unused || strings.Contains(own, "error") {
+				t.Errorf("%s in the key's own volume: %s", text, own)
+			}
+		}
+	}
+	all := x.tenant.must(wire.MethodCdcQuery, "list_named_snapshots{}").(*wire.CdcAnswer).Catalog
+	if len(all.Snapshots) != 1 || all.Snapshots[0].Name != "new" || len(all.Schedules) != 0 {
+		t.Errorf("the key lists %v", all)
+	}
+}
