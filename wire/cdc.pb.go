@@ -2766,6 +2766,7 @@ type CdcEntry struct {
 	CommitEpoch     uint64 `protobuf:"varint,9,opt,name=commit_epoch,json=commitEpoch,proto3" json:"commit_epoch,omitempty"` // begin has its make_snapshot requests. The schedules that are due get snapshots, too
 	AbandonEpoch    uint64 `protobuf:"varint,10,opt,name=abandon_epoch,json=abandonEpoch,proto3" json:"abandon_epoch,omitempty"`
 	ExpireSnapshots bool   `protobuf:"varint,11,opt,name=expire_snapshots,json=expireSnapshots,proto3" json:"expire_snapshots,omitempty"`
+	SkipSchedules   bool   `protobuf:"varint,12,opt,name=skip_schedules,json=skipSchedules,proto3" json:"skip_schedules,omitempty"` // with commit_epoch: schedules neither create nor prune snapshots. Since version 16
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2873,6 +2874,13 @@ func (x *CdcEntry) GetAbandonEpoch() uint64 {
 func (x *CdcEntry) GetExpireSnapshots() bool {
 	if x != nil {
 		return x.ExpireSnapshots
+	}
+	return false
+}
+
+func (x *CdcEntry) GetSkipSchedules() bool {
+	if x != nil {
+		return x.SkipSchedules
 	}
 	return false
 }
@@ -3446,7 +3454,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\bfinished\x18\x03 \x01(\x04R\bfinished\x12 \n" +
 	"\vdirectories\x18\x04 \x01(\x04R\vdirectories\x12\x1a\n" +
 	"\bsessions\x18\x05 \x01(\x04R\bsessions\x12\"\n" +
-	"\roldest_age_ns\x18\x06 \x01(\x03R\voldestAgeNs\"\xe7\x02\n" +
+	"\roldest_age_ns\x18\x06 \x01(\x03R\voldestAgeNs\"\x8e\x03\n" +
 	"\bCdcEntry\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12+\n" +
@@ -3460,7 +3468,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\fcommit_epoch\x18\t \x01(\x04R\vcommitEpoch\x12#\n" +
 	"\rabandon_epoch\x18\n" +
 	" \x01(\x04R\fabandonEpoch\x12)\n" +
-	"\x10expire_snapshots\x18\v \x01(\bR\x0fexpireSnapshots\"V\n" +
+	"\x10expire_snapshots\x18\v \x01(\bR\x0fexpireSnapshots\x12%\n" +
+	"\x0eskip_schedules\x18\f \x01(\bR\rskipSchedules\"V\n" +
 	"\aCdcDone\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12)\n" +
 	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xc8\x01\n" +

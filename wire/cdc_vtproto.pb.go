@@ -2668,6 +2668,16 @@ func (m *CdcEntry) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SkipSchedules {
+		i--
+		if m.SkipSchedules {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x60
+	}
 	if m.ExpireSnapshots {
 		i--
 		if m.ExpireSnapshots {
@@ -4241,6 +4251,9 @@ func (m *CdcEntry) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.AbandonEpoch))
 	}
 	if m.ExpireSnapshots {
+		n += 2
+	}
+	if m.SkipSchedules {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -10890,6 +10903,26 @@ func (m *CdcEntry) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.ExpireSnapshots = bool(v != 0)
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SkipSchedules", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SkipSchedules = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -73,7 +73,7 @@ func (x RebalanceStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RebalanceStatus_State.Descriptor instead.
 func (RebalanceStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type ChangeMembers_Change int32
@@ -125,7 +125,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{24, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -774,9 +774,10 @@ type NodeStatus struct {
 	MembersOmitted bool             `protobuf:"varint,26,opt,name=members_omitted,json=membersOmitted,proto3" json:"members_omitted,omitempty"` // the live members are those of the request; members lists them only if tcp_only
 	Rebalance      *RebalanceStatus `protobuf:"bytes,30,opt,name=rebalance,proto3" json:"rebalance,omitempty"`                                  // absent while the disks are evenly full
 	// Since version 14.
-	Anchors       uint64      `protobuf:"varint,31,opt,name=anchors,proto3" json:"anchors,omitempty"`                        // in the shards that it leads: files with hard links, as in ShardStatAnswer
-	OldClients    *OldClients `protobuf:"bytes,32,opt,name=old_clients,json=oldClients,proto3" json:"old_clients,omitempty"` // absent if there are none
-	Volumes       *VolumeList `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                         // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
+	Anchors       uint64           `protobuf:"varint,31,opt,name=anchors,proto3" json:"anchors,omitempty"`                        // in the shards that it leads: files with hard links, as in ShardStatAnswer
+	OldClients    *OldClients      `protobuf:"bytes,32,opt,name=old_clients,json=oldClients,proto3" json:"old_clients,omitempty"` // absent if there are none
+	Volumes       *VolumeList      `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                         // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
+	Snapshots     *SnapshotSummary `protobuf:"bytes,34,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                     // on the CDC's leader, if there are named snapshots or schedules. Since version 16
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1021,6 +1022,146 @@ func (x *NodeStatus) GetVolumes() *VolumeList {
 	return nil
 }
 
+func (x *NodeStatus) GetSnapshots() *SnapshotSummary {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
+// SnapshotSummary counts the named snapshots and their schedules, and lists a few of each.
+type SnapshotSummary struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"` // of the leader's clock, by which schedules are overdue
+	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	Held          uint32                 `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
+	Oldest        int64                  `protobuf:"varint,4,opt,name=oldest,proto3" json:"oldest,omitempty"` // the time of the oldest snapshot
+	Newest        []*NamedSnapshot       `protobuf:"bytes,5,rep,name=newest,proto3" json:"newest,omitempty"`  // the newest first, without their keys
+	Schedules     uint32                 `protobuf:"varint,6,opt,name=schedules,proto3" json:"schedules,omitempty"`
+	Overdue       uint32                 `protobuf:"varint,7,opt,name=overdue,proto3" json:"overdue,omitempty"`                 // schedules that have missed two snapshots of a period, and are not suspended
+	Suspended     uint32                 `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`             // schedules whose root is removed
+	Failing       []*SnapshotSchedule    `protobuf:"bytes,9,rep,name=failing,proto3" json:"failing,omitempty"`                  // some of both kinds, the overdue ones first
+	DelayNs       int64                  `protobuf:"varint,10,opt,name=delay_ns,json=delayNs,proto3" json:"delay_ns,omitempty"` // the longest time for which a schedule that is not suspended has been due
+	Paused        string                 `protobuf:"bytes,11,opt,name=paused,proto3" json:"paused,omitempty"`                   // why schedules and expiry are paused
+	Error         string                 `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`                     // why the last attempt to create snapshots failed; empty after a success
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotSummary) Reset() {
+	*x = SnapshotSummary{}
+	mi := &file_wire_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotSummary) ProtoMessage() {}
+
+func (x *SnapshotSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotSummary.ProtoReflect.Descriptor instead.
+func (*SnapshotSummary) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SnapshotSummary) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *SnapshotSummary) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *SnapshotSummary) GetHeld() uint32 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
+func (x *SnapshotSummary) GetOldest() int64 {
+	if x != nil {
+		return x.Oldest
+	}
+	return 0
+}
+
+func (x *SnapshotSummary) GetNewest() []*NamedSnapshot {
+	if x != nil {
+		return x.Newest
+	}
+	return nil
+}
+
+func (x *SnapshotSummary) GetSchedules() uint32 {
+	if x != nil {
+		return x.Schedules
+	}
+	return 0
+}
+
+func (x *SnapshotSummary) GetOverdue() uint32 {
+	if x != nil {
+		return x.Overdue
+	}
+	return 0
+}
+
+func (x *SnapshotSummary) GetSuspended() uint32 {
+	if x != nil {
+		return x.Suspended
+	}
+	return 0
+}
+
+func (x *SnapshotSummary) GetFailing() []*SnapshotSchedule {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
+}
+
+func (x *SnapshotSummary) GetDelayNs() int64 {
+	if x != nil {
+		return x.DelayNs
+	}
+	return 0
+}
+
+func (x *SnapshotSummary) GetPaused() string {
+	if x != nil {
+		return x.Paused
+	}
+	return ""
+}
+
+func (x *SnapshotSummary) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // OldClients are the clients that get their routes from a node, and are too old to write through hard links.
 type OldClients struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -1034,7 +1175,7 @@ type OldClients struct {
 
 func (x *OldClients) Reset() {
 	*x = OldClients{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1187,7 @@ func (x *OldClients) String() string {
 func (*OldClients) ProtoMessage() {}
 
 func (x *OldClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1200,7 @@ func (x *OldClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldClients.ProtoReflect.Descriptor instead.
 func (*OldClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *OldClients) GetMounts() uint32 {
@@ -1097,7 +1238,7 @@ type RebalanceStatus struct {
 
 func (x *RebalanceStatus) Reset() {
 	*x = RebalanceStatus{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1250,7 @@ func (x *RebalanceStatus) String() string {
 func (*RebalanceStatus) ProtoMessage() {}
 
 func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1263,7 @@ func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceStatus.ProtoReflect.Descriptor instead.
 func (*RebalanceStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RebalanceStatus) GetState() RebalanceStatus_State {
@@ -1174,7 +1315,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1327,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1340,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BackupStatus) GetDir() string {
@@ -1254,7 +1395,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1266,7 +1407,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1279,7 +1420,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -1355,7 +1496,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1367,7 +1508,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1380,7 +1521,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Work) GetTime() int64 {
@@ -1450,7 +1591,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1603,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1616,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -1509,7 +1650,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1662,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1675,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -1626,7 +1767,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1779,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1792,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -1778,7 +1919,7 @@ type ScrubStatus struct {
 
 func (x *ScrubStatus) Reset() {
 	*x = ScrubStatus{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1790,7 +1931,7 @@ func (x *ScrubStatus) String() string {
 func (*ScrubStatus) ProtoMessage() {}
 
 func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1803,7 +1944,7 @@ func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubStatus.ProtoReflect.Descriptor instead.
 func (*ScrubStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ScrubStatus) GetOldestNs() int64 {
@@ -1842,7 +1983,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +1995,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +2008,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -1926,7 +2067,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2079,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2092,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -2007,7 +2148,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2019,7 +2160,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2173,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Event) GetTime() int64 {
@@ -2067,7 +2208,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2220,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2233,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Problem) GetWhat() string {
@@ -2129,7 +2270,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2282,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2295,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -2187,7 +2328,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2199,7 +2340,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2212,7 +2353,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -2234,7 +2375,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2246,7 +2387,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2259,7 +2400,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -2292,7 +2433,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2445,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2458,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -2338,7 +2479,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2491,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2504,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -2391,7 +2532,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2544,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2557,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -2460,7 +2601,7 @@ type ReplaceBlocks struct {
 
 func (x *ReplaceBlocks) Reset() {
 	*x = ReplaceBlocks{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2472,7 +2613,7 @@ func (x *ReplaceBlocks) String() string {
 func (*ReplaceBlocks) ProtoMessage() {}
 
 func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2485,7 +2626,7 @@ func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocks.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReplaceBlocks) GetFile() uint64 {
@@ -2555,7 +2696,7 @@ type ReplaceBlocksReply struct {
 
 func (x *ReplaceBlocksReply) Reset() {
 	*x = ReplaceBlocksReply{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2708,7 @@ func (x *ReplaceBlocksReply) String() string {
 func (*ReplaceBlocksReply) ProtoMessage() {}
 
 func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2721,7 @@ func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocksReply.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocksReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReplaceBlocksReply) GetError() *Error {
@@ -2615,7 +2756,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2627,7 +2768,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2640,7 +2781,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -2659,7 +2800,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2671,7 +2812,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2684,7 +2825,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -2704,7 +2845,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2716,7 +2857,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2729,7 +2870,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -2750,7 +2891,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +2903,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +2916,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -2808,7 +2949,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2820,7 +2961,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2833,7 +2974,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 type ListClientsReply struct {
@@ -2845,7 +2986,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2998,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +3011,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -2898,7 +3039,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2910,7 +3051,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2923,7 +3064,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -3004,7 +3145,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3016,7 +3157,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3029,7 +3170,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 type Pong struct {
@@ -3042,7 +3183,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3195,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3208,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -3095,7 +3236,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3248,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3261,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{38}
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -3146,7 +3287,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3158,7 +3299,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3171,7 +3312,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{39}
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -3221,7 +3362,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3233,7 +3374,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3246,7 +3387,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{40}
+	return file_wire_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -3282,7 +3423,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3435,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3448,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{41}
+	return file_wire_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -3335,7 +3476,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3488,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3501,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{42}
+	return file_wire_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -3388,7 +3529,7 @@ var File_wire_node_proto protoreflect.FileDescriptor
 
 const file_wire_node_proto_rawDesc = "" +
 	"\n" +
-	"\x0fwire/node.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x0ewire/cdc.proto\"\xff\x01\n" +
+	"\x0fwire/node.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x0ewire/cdc.proto\x1a\x13wire/snapshot.proto\"\xff\x01\n" +
 	"\x05Hello\x12\x1f\n" +
 	"\vmin_version\x18\x01 \x01(\rR\n" +
 	"minVersion\x12\x1f\n" +
@@ -3446,7 +3587,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
-	"\amembers\x18\x03 \x01(\fR\amembers\"\xee\b\n" +
+	"\amembers\x18\x03 \x01(\fR\amembers\"\xa8\t\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -3482,7 +3623,22 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aanchors\x18\x1f \x01(\x04R\aanchors\x126\n" +
 	"\vold_clients\x18  \x01(\v2\x15.eggs.wire.OldClientsR\n" +
 	"oldClients\x12/\n" +
-	"\avolumes\x18! \x01(\v2\x15.eggs.wire.VolumeListR\avolumes\"}\n" +
+	"\avolumes\x18! \x01(\v2\x15.eggs.wire.VolumeListR\avolumes\x128\n" +
+	"\tsnapshots\x18\" \x01(\v2\x1a.eggs.wire.SnapshotSummaryR\tsnapshots\"\xef\x02\n" +
+	"\x0fSnapshotSummary\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\x12\x12\n" +
+	"\x04held\x18\x03 \x01(\rR\x04held\x12\x16\n" +
+	"\x06oldest\x18\x04 \x01(\x03R\x06oldest\x120\n" +
+	"\x06newest\x18\x05 \x03(\v2\x18.eggs.wire.NamedSnapshotR\x06newest\x12\x1c\n" +
+	"\tschedules\x18\x06 \x01(\rR\tschedules\x12\x18\n" +
+	"\aoverdue\x18\a \x01(\rR\aoverdue\x12\x1c\n" +
+	"\tsuspended\x18\b \x01(\rR\tsuspended\x125\n" +
+	"\afailing\x18\t \x03(\v2\x1b.eggs.wire.SnapshotScheduleR\afailing\x12\x19\n" +
+	"\bdelay_ns\x18\n" +
+	" \x01(\x03R\adelayNs\x12\x16\n" +
+	"\x06paused\x18\v \x01(\tR\x06paused\x12\x14\n" +
+	"\x05error\x18\f \x01(\tR\x05error\"}\n" +
 	"\n" +
 	"OldClients\x12\x16\n" +
 	"\x06mounts\x18\x01 \x01(\rR\x06mounts\x12\"\n" +
@@ -3693,7 +3849,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -3705,103 +3861,109 @@ var file_wire_node_proto_goTypes = []any{
 	(*RouteDisk)(nil),          // 7: eggs.wire.RouteDisk
 	(*GetNodeStatus)(nil),      // 8: eggs.wire.GetNodeStatus
 	(*NodeStatus)(nil),         // 9: eggs.wire.NodeStatus
-	(*OldClients)(nil),         // 10: eggs.wire.OldClients
-	(*RebalanceStatus)(nil),    // 11: eggs.wire.RebalanceStatus
-	(*BackupStatus)(nil),       // 12: eggs.wire.BackupStatus
-	(*Minute)(nil),             // 13: eggs.wire.Minute
-	(*Work)(nil),               // 14: eggs.wire.Work
-	(*Durations)(nil),          // 15: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 16: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 17: eggs.wire.DiskStatus
-	(*ScrubStatus)(nil),        // 18: eggs.wire.ScrubStatus
-	(*DiskWork)(nil),           // 19: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 20: eggs.wire.MemberStatus
-	(*Event)(nil),              // 21: eggs.wire.Event
-	(*Problem)(nil),            // 22: eggs.wire.Problem
-	(*HostGroup)(nil),          // 23: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 24: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 25: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 26: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 27: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 28: eggs.wire.AddDiskReply
-	(*ReplaceBlocks)(nil),      // 29: eggs.wire.ReplaceBlocks
-	(*ReplaceBlocksReply)(nil), // 30: eggs.wire.ReplaceBlocksReply
-	(*ChangeKey)(nil),          // 31: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 32: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 33: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 34: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 35: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 36: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 37: eggs.wire.ClientConnection
-	(*Ping)(nil),               // 38: eggs.wire.Ping
-	(*Pong)(nil),               // 39: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 40: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 41: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 42: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 43: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 44: eggs.wire.KeptLease
-	(*Error)(nil),              // 45: eggs.wire.Error
-	(*Process)(nil),            // 46: eggs.wire.Process
-	(*SpanPolicy)(nil),         // 47: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 48: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 49: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 50: eggs.wire.Facts
-	(*Safety)(nil),             // 51: eggs.wire.Safety
-	(*Lineage)(nil),            // 52: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 53: eggs.wire.FactsDelta
-	(*VolumeList)(nil),         // 54: eggs.wire.VolumeList
-	(*RegistrationState)(nil),  // 55: eggs.wire.RegistrationState
+	(*SnapshotSummary)(nil),    // 10: eggs.wire.SnapshotSummary
+	(*OldClients)(nil),         // 11: eggs.wire.OldClients
+	(*RebalanceStatus)(nil),    // 12: eggs.wire.RebalanceStatus
+	(*BackupStatus)(nil),       // 13: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 14: eggs.wire.Minute
+	(*Work)(nil),               // 15: eggs.wire.Work
+	(*Durations)(nil),          // 16: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 17: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 18: eggs.wire.DiskStatus
+	(*ScrubStatus)(nil),        // 19: eggs.wire.ScrubStatus
+	(*DiskWork)(nil),           // 20: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 21: eggs.wire.MemberStatus
+	(*Event)(nil),              // 22: eggs.wire.Event
+	(*Problem)(nil),            // 23: eggs.wire.Problem
+	(*HostGroup)(nil),          // 24: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 25: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 26: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 27: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 28: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 29: eggs.wire.AddDiskReply
+	(*ReplaceBlocks)(nil),      // 30: eggs.wire.ReplaceBlocks
+	(*ReplaceBlocksReply)(nil), // 31: eggs.wire.ReplaceBlocksReply
+	(*ChangeKey)(nil),          // 32: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 33: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 34: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 35: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 36: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 37: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 38: eggs.wire.ClientConnection
+	(*Ping)(nil),               // 39: eggs.wire.Ping
+	(*Pong)(nil),               // 40: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 41: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 42: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 43: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 44: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 45: eggs.wire.KeptLease
+	(*Error)(nil),              // 46: eggs.wire.Error
+	(*Process)(nil),            // 47: eggs.wire.Process
+	(*SpanPolicy)(nil),         // 48: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 49: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 50: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 51: eggs.wire.Facts
+	(*Safety)(nil),             // 52: eggs.wire.Safety
+	(*Lineage)(nil),            // 53: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 54: eggs.wire.FactsDelta
+	(*VolumeList)(nil),         // 55: eggs.wire.VolumeList
+	(*NamedSnapshot)(nil),      // 56: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 57: eggs.wire.SnapshotSchedule
+	(*RegistrationState)(nil),  // 58: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	45, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	46, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	46, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	47, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
 	6,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	47, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	48, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	48, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
-	16, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	17, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	21, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	22, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	20, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	49, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	50, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	13, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	14, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	51, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	52, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	12, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	53, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
-	11, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
-	10, // 21: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	54, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
-	37, // 23: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
-	0,  // 24: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	15, // 25: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	15, // 26: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	15, // 27: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	19, // 28: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	18, // 29: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	45, // 30: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 31: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	45, // 32: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	45, // 33: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	17, // 34: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	45, // 35: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	45, // 36: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	45, // 37: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	37, // 38: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	46, // 39: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	55, // 40: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	41, // 41: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	44, // 42: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	41, // 43: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	49, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	17, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	18, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	22, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	23, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	21, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	50, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	51, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	14, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	15, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	52, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	53, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	13, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	54, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	12, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
+	11, // 21: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
+	55, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	10, // 23: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
+	56, // 24: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	57, // 25: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	38, // 26: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
+	0,  // 27: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	16, // 28: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	16, // 29: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	16, // 30: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	20, // 31: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	19, // 32: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	46, // 33: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 34: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	46, // 35: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	46, // 36: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	18, // 37: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	46, // 38: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	46, // 39: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	46, // 40: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	38, // 41: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	47, // 42: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	58, // 43: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	42, // 44: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	45, // 45: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	42, // 46: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -3812,13 +3974,14 @@ func file_wire_node_proto_init() {
 	file_wire_common_proto_init()
 	file_wire_registration_proto_init()
 	file_wire_cdc_proto_init()
+	file_wire_snapshot_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
