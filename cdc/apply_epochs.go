@@ -12,7 +12,11 @@ func (a *applier) epochChange(entry *wire.CdcEntry) *wire.CdcReply {
 	case entry.OpenEpoch:
 		return a.openEpoch()
 	case entry.CommitEpoch != 0:
-		return a.commitEpoch(entry.CommitEpoch)
+		outcome := a.commitEpoch(entry.CommitEpoch)
+		if outcome.Error == nil && !entry.SkipSchedules {
+			a.runSchedules()
+		}
+		return outcome
 	case entry.AbandonEpoch != 0:
 		a.closeEpoch(entry.AbandonEpoch)
 		return &wire.CdcReply{Id: entry.AbandonEpoch}
@@ -44,7 +48,6 @@ func (a *applier) commitEpoch(epoch uint64) *wire.CdcReply {
 	}
 	a.state.NextTransaction++
 	a.committed = opened
-	a.runSchedules()
 	return &wire.CdcReply{Id: epoch}
 }
 

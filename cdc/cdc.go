@@ -52,6 +52,13 @@ type Config struct {
 	// present at a pinned epoch.
 	Query func(context.Context, *wire.ShardQuery) (*wire.ShardAnswer, error)
 
+	// Paused reports whether snapshots must not expire and schedules must not run, because the time or the catalog may
+	// be wrong. Requests are served meanwhile. nil: never.
+	Paused func() bool
+	// Attempted is told the outcome of each attempt at an epoch, and for how long it has paused transactions. It may be
+	// nil, and must not block.
+	Attempted func(pause time.Duration, err error)
+
 	// Jitter returns how long a transaction waits where about d is right. It is also asked with d = 0 where no wait is
 	// needed. nil: a random time around d, and 0 for 0. A simulation uses it so that no two transactions go on at the
 	// same instant, nor one with the engine's proposals, which ask as transaction 0.
@@ -72,6 +79,9 @@ type CDC struct {
 	volumeOf func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)
 	query    retention.ShardQuery
 
+	paused    func() bool
+	attempted func(pause time.Duration, err error)
+
 	engineSlot chan struct{} // holds a token while an engine runs: one at a time
 	pause      gate.Gate     // holds transactions back while a client pins the state of all shards
 	epochPause gate.Gate     // and while an epoch starts
@@ -86,7 +96,7 @@ type CDC struct {
 func New(c Config) *CDC {
 	cdc := &CDC{
 		group: c.Group, machine: c.Machine, shards: c.Shards, clock: c.Clock, log: c.Logger, jitter: c.Jitter,
-		policies: c.Policies, volumeOf: c.VolumeOf, query: c.Query,
+		policies: c.Policies, volumeOf: c.VolumeOf, query: c.Query, paused: c.Paused, attempted: c.Attempted,
 		engineSlot: make(chan struct{}, 1), engineChanged: make(chan struct{}),
 	}
 	if cdc.log == nil {
@@ -94,6 +104,12 @@ func New(c Config) *CDC {
 	}
 	if cdc.jitter == nil {
 		cdc.jitter = randomJitter
+	}
+	if cdc.paused == nil {
+		cdc.paused = func() bool { return false }
+	}
+	if cdc.attempted == nil {
+		cdc.attempted = func(time.Duration, error) {}
 	}
 	c.Group.OnLead(cdc.lead)
 	return cdc

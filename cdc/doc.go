@@ -253,7 +253,8 @@
 //	5 an entry commits the epoch and creates the snapshots, if no transaction has begun since 2
 //
 // Between 3 and 4 there is an instant at which every shard is in the state that it had at its START, and no transaction
-// is unfinished (61). After any failure the epoch is abandoned, and clients repeat their requests.
+// is unfinished (61). After any failure the epoch is abandoned, and clients repeat their requests. While
+// Config.Paused says so, no snapshot expires, and schedules neither create nor prune any.
 //
 // When a closed epoch has no snapshot, the leader sends UNPIN to all shards until they have pruned it. So the epoch of
 // every listed snapshot is pinned in all shards (62). Opening, committing and removing use up a transaction's number,

@@ -57,7 +57,7 @@ func (t *epochAttempt) run(requests []*wire.CdcRequest) (answers []applied, err 
 		return nil, err
 	}
 	t.committing = true
-	_, answers, err = t.propose(&wire.CdcEntry{CommitEpoch: t.epoch, Begin: requests})
+	_, answers, err = t.propose(&wire.CdcEntry{CommitEpoch: t.epoch, Begin: requests, SkipSchedules: c.paused()})
 	return answers, err
 }
 

@@ -60,6 +60,19 @@ func (c *CDC) LocalVolumes() []uint64 {
 	return listVolumes(view)
 }
 
+// LocalSnapshots returns all snapshots and schedules as far as this replica has applied the log. It sends no message.
+// The caller must not change them.
+func (c *CDC) LocalSnapshots() ([]*wire.NamedSnapshot, []*wire.SnapshotSchedule) {
+	all := c.machine.Catalog()
+	if len(all.Schedules) == 0 {
+		return all.Snapshots, nil
+	}
+	view := c.group.Local()
+	defer view.Close()
+	schedules := &wire.SnapshotCatalog{Schedules: all.Schedules, Version: all.Version}
+	return all.Snapshots, listSnapshots(view, schedules, nil, 0).Schedules
+}
+
 // stat counts.
 func (c *CDC) stat(view statestore.Reader) *wire.CdcStatAnswer {
 	s := &wire.CdcStatAnswer{

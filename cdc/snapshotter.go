@@ -35,6 +35,10 @@ type snapshotter struct {
 	wake chan struct{} // holds a token when a request has arrived
 	hold time.Duration // for the next attempt
 
+	// After a failed attempt schedules cause no other for a while, which doubles up to longestRest.
+	scheduleRest time.Duration
+	failedAt     time.Time
+
 	mu      sync.Mutex
 	waiting []*waitingSnapshot
 }
@@ -73,6 +77,9 @@ func (s *snapshotter) make(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRe
 	cause := ctx
 	select {
 	case <-w.done:
+		if eggs.KindOf(w.err) == eggs.NoSpace {
+			return c.Reject(ctx, r, w.err)
+		}
 		return w.reply, w.err
 	case <-ctx.Done():
 	case <-s.e.ctx.Done():
@@ -108,6 +115,12 @@ func (s *snapshotter) run() {
 		notify(unpinner.wake)
 		now := c.clock()
 		scheduled, expiry := s.nextDue()
+		if wait := s.scheduleRest - time.Since(s.failedAt); wait > 0 {
+			scheduled = max(scheduled, now+eggs.Time(wait))
+		}
+		if min(scheduled, expiry) <= now && c.paused() {
+			scheduled, expiry = now+eggs.Time(clockCheck), never
+		}
 		if expiry <= now {
 			s.expire()
 		}
@@ -201,17 +214,19 @@ func (s *snapshotter) serve(waiting []*waitingSnapshot) (rest time.Duration) {
 	attempt := &epochAttempt{snapshotter: s}
 	answers, err := attempt.run(requests)
 	rest = min(restFactor*attempt.paused, longestRest)
+	if s.e.ctx.Err() == nil {
+		s.e.c.attempted(attempt.paused, err)
+	}
 	if err == nil {
-		s.hold = max(firstHold, min(2*attempt.paused, longestHold))
+		s.hold, s.scheduleRest = max(firstHold, min(2*attempt.paused, longestHold)), 0
 		s.e.c.log.Debug("epoch committed", "epoch", attempt.epoch, "pause", attempt.paused)
 	} else {
 		s.hold, rest = min(2*s.hold, longestHold), max(min(rest, 2*attempt.paused), retryRest)
-		if eggs.KindOf(err) != eggs.Indeterminate || !attempt.committing {
+		s.scheduleRest, s.failedAt = min(max(2*s.scheduleRest, retryRest), longestRest), time.Now()
+		if kind := eggs.KindOf(err); kind != eggs.NoSpace && (kind != eggs.Indeterminate || !attempt.committing) {
 			err = &eggs.Error{Op: "cdc.MakeSnapshot", Kind: eggs.Unavailable, Err: err}
 		}
-		if s.e.ctx.Err() == nil {
-			s.e.c.log.Warn("an attempt at snapshots failed", "epoch", attempt.epoch, "error", err)
-		}
+		s.e.c.log.Debug("an attempt at snapshots failed", "epoch", attempt.epoch, "error", err)
 	}
 	for i, w := range waiting {
 		if w.err = err; err == nil {
