@@ -1,7 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io"
 	"sync/atomic"
 
 	"eggsfs/eggs"
@@ -25,9 +28,15 @@ func (c *Client) InSnapshot(s NamedSnapshot) API {
 	return &snapshotView{readOnlyView: readOnlyView{c}, snapshot: s}
 }
 
-// SnapshotOf returns the snapshot that an API shows, if it is a result of InSnapshot.
+// ErrSnapshotRemoved is the cause of Kind Stale when a snapshot is removed while it is being read.
+var ErrSnapshotRemoved = errors.New("the snapshot has been removed")
+
+// SnapshotOf returns the snapshot that an API shows, if it is a result of InSnapshot or AtSnapshot.
 func SnapshotOf(c API) (s NamedSnapshot, ok bool) {
-	if v, ok := c.(*snapshotView); ok {
+	switch v := c.(type) {
+	case *snapshotView:
+		return v.snapshot, true
+	case *placedView:
 		return v.snapshot, true
 	}
 	return NamedSnapshot{}, false
@@ -44,7 +53,7 @@ func (v *snapshotView) confirm(ctx context.Context) error {
 		return err
 	}
 	if len(catalog.Snapshots) == 0 || catalog.Snapshots[0].Epoch != s.Epoch {
-		return eggs.E("", eggs.Stale, "the snapshot "+s.Name+" has been removed")
+		return &eggs.Error{Name: s.Name, Kind: eggs.Stale, Err: ErrSnapshotRemoved}
 	}
 	v.removals.Store(catalog.Removals)
 	return nil
@@ -199,12 +208,33 @@ func (v *snapshotView) statShard(ctx context.Context, shard eggs.ShardID, ids []
 // Open opens a file of the snapshot for reading.
 func (v *snapshotView) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	r, err := v.c.Open(ctx, id)
-	if eggs.KindOf(err) == eggs.NotExist {
-		if removed := v.confirm(ctx); removed != nil {
-			return nil, fail("Open", id, "", removed)
-		}
+	if err != nil {
+		return nil, v.explain(ctx, id, err)
 	}
-	return r, err
+	return snapshotReader{r.(reader), v, id}, nil
+}
+
+// explain replaces the error of a file that is gone. Callers would skip it as a file that was deleted meanwhile.
+func (v *snapshotView) explain(ctx context.Context, id eggs.InodeID, err error) error {
+	if k := eggs.KindOf(err); k != eggs.NotExist && k != eggs.Stale {
+		return err
+	}
+	return cmp.Or(fail("Read", id, "", v.confirm(ctx)), err)
+}
+
+// snapshotReader reads a file that the collector may free once its snapshot is removed.
+type snapshotReader struct {
+	reader
+	v  *snapshotView
+	id eggs.InodeID
+}
+
+func (r snapshotReader) ReadAt(p []byte, off int64) (int, error) {
+	n, err := r.reader.ReadAt(p, off)
+	if err != nil && err != io.EOF {
+		err = r.v.explain(context.Background(), r.id, err)
+	}
+	return n, err
 }
 
 // Walk finds the inode of a path from the snapshot's root.

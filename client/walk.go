@@ -11,6 +11,8 @@ import (
 // maxLinks is how many symlinks a path may lead through, as on Linux.
 const maxLinks = 40
 
+var errTooManyLinks = eggs.E("", eggs.Loop, "too many symlinks")
+
 // Walk finds the inode of an absolute path. Symlinks on the way are followed, a last one is not. Kinds NotExist,
 // NotDir, Loop.
 func (c *Client) Walk(ctx context.Context, path string) (Attr, error) {
@@ -41,11 +43,16 @@ func resolvePath(ctx context.Context, c tree, root eggs.InodeID, path string) (s
 	if err != nil {
 		return "", err
 	}
+	return joinSteps(steps[1:]), nil
+}
+
+// joinSteps returns the absolute path that has the names of some steps.
+func joinSteps(steps []pathStep) string {
 	names := make([]string, len(steps))
 	for i, s := range steps {
 		names[i] = s.name
 	}
-	return "/" + strings.Join(names[1:], "/"), nil
+	return "/" + strings.Join(names, "/")
 }
 
 // pathStep is a component of a path and its target. It has no ID if the name does not exist.
@@ -57,6 +64,20 @@ type pathStep struct {
 // walkSteps resolves a path from the root, and returns its components. With allowMissing it continues below names that
 // do not exist.
 func walkSteps(ctx context.Context, c tree, root eggs.InodeID, path string, allowMissing bool) ([]pathStep, error) {
+	steps, err := walkBy(root, path, allowMissing, func(steps []pathStep, name string) (Entry, error) {
+		return c.lookup(ctx, steps[len(steps)-1].ID, name)
+	})
+	if len(steps) == 1 {
+		steps[0].Attr, err = c.stat(ctx, root)
+	}
+	return steps, err
+}
+
+// stepLookup finds a name in the last directory of a path.
+type stepLookup func(steps []pathStep, name string) (Entry, error)
+
+// walkBy is walkSteps for lookups that depend on the path. The first step has only the root's ID.
+func walkBy(root eggs.InodeID, path string, allowMissing bool, lookup stepLookup) ([]pathStep, error) {
 	steps := []pathStep{{Attr: Attr{ID: root}}}
 	todo := strings.Split(path, "/")
 	links := 0
@@ -78,7 +99,7 @@ func walkSteps(ctx context.Context, c tree, root eggs.InodeID, path string, allo
 			steps = append(steps, pathStep{name: name})
 			continue
 		}
-		e, err := c.lookup(ctx, here.ID, name)
+		e, err := lookup(steps, name)
 		if allowMissing && errors.Is(err, eggs.NotExist) {
 			steps = append(steps, pathStep{name: name})
 			continue
@@ -88,7 +109,7 @@ func walkSteps(ctx context.Context, c tree, root eggs.InodeID, path string, allo
 		}
 		if e.Target.Kind() == eggs.KindSymlink && namesFollow(todo) {
 			if links++; links > maxLinks {
-				return nil, eggs.E("", eggs.Loop, "too many symlinks")
+				return nil, errTooManyLinks
 			}
 			if strings.HasPrefix(e.Attr.Symlink, "/") {
 				steps = steps[:1]
@@ -98,12 +119,7 @@ func walkSteps(ctx context.Context, c tree, root eggs.InodeID, path string, allo
 		}
 		steps = append(steps, pathStep{name, *e.Attr})
 	}
-	if len(steps) > 1 {
-		return steps, nil
-	}
-	a, err := c.stat(ctx, root)
-	steps[0].Attr = a
-	return steps, err
+	return steps, nil
 }
 
 // namesFollow reports whether more names follow. A symlink that a name follows is not the last.
