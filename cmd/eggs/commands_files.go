@@ -7,7 +7,7 @@ func fileCommands(o *options) []*cobra.Command {
 	return []*cobra.Command{
 		lsCommand(o), duCommand(o), findCommand(o), statCommand(o), catCommand(o), mkdirCommand(o), putCommand(o),
 		getCommand(o), syncCommand(), warmCommand(o), cpCommand(o), mvCommand(o), rmCommand(o), lnCommand(o),
-		chownCommand(o),
-		chmodCommand(o), snapshotsCommand(o), undeleteCommand(o), transientCommand(o), dfCommand(o),
+		chownCommand(o), chmodCommand(o), snapshotCommand(o), snapshotsCommand(o), undeleteCommand(o),
+		transientCommand(o), dfCommand(o),
 	}
 }

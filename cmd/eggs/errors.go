@@ -86,14 +86,7 @@ func userMessage(err error) string {
 	if _, ok := err.(*eggs.Error); !ok || !pathKinds[kind] || p == "" && kind != eggs.NoSpace {
 		return display.ErrorText(err)
 	}
-	why := ""
-	for e := errors.Unwrap(err); e != nil && why == ""; e = errors.Unwrap(e) {
-		switch e.(type) {
-		case *eggs.Error, eggs.Kind:
-		default:
-			why = strings.TrimPrefix(display.ErrorText(e), kind.String()+": ") // a node's text may repeat the kind
-		}
-	}
+	why := causeText(err, kind)
 	switch {
 	case p == "":
 		return strings.TrimSuffix(kind.String()+": "+why, ": ")
@@ -103,4 +96,16 @@ func userMessage(err error) string {
 		return quoted(p) + ": " + why
 	}
 	return quoted(p) + ": " + kind.String() + ": " + why
+}
+
+// causeText returns what an error of some kind says beyond its operations and objects, or "".
+func causeText(err error, kind eggs.Kind) (why string) {
+	for e := errors.Unwrap(err); e != nil && why == ""; e = errors.Unwrap(e) {
+		switch e.(type) {
+		case *eggs.Error, eggs.Kind:
+		default:
+			why = strings.TrimPrefix(display.ErrorText(e), kind.String()+": ") // a node's text may repeat the kind
+		}
+	}
+	return why
 }

@@ -1,0 +1,202 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs"
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/eggs"
+)
+
+// rootFields are the directory of a snapshot or a schedule in JSON.
+type rootFields struct {
+	pathField
+	ID      string `json:"id"`
+	Removed bool   `json:"removed,omitempty"` // the path is its last one
+
+	root client.SnapshotRoot
+}
+
+func rootFieldsOf(r client.SnapshotRoot) rootFields {
+	return rootFields{fieldOf(r.Path), r.ID.String(), r.Removed, r}
+}
+
+// label is the directory in a table.
+func (r rootFields) label() string {
+	switch {
+	case !r.Removed:
+		return printed(r.Path)
+	case r.Path == r.root.IDPath():
+		return r.Path + " (removed)"
+	}
+	return printed(r.Path) + " (removed, " + r.root.IDPath() + ")"
+}
+
+// snapshotRow is a snapshot in `eggs snapshot list`.
+type snapshotRow struct {
+	Name string `json:"name"`
+	rootFields
+	Time    time.Time  `json:"time"`
+	Expires *time.Time `json:"expires,omitempty"`
+	Held    bool       `json:"held"`
+	Key     string     `json:"key,omitempty"`    // the restricted key that created it
+	Period  string     `json:"period,omitempty"` // of the schedule that created it
+
+	snapshot client.NamedSnapshot
+}
+
+func snapshotRowOf(s client.NamedSnapshot, root client.SnapshotRoot) snapshotRow {
+	return snapshotRow{
+		Name: s.Name, rootFields: rootFieldsOf(root), Time: s.Time.Std().UTC(), Expires: timeUnlessZero(s.Expires),
+		Held: s.Held, Key: s.Key, Period: s.Period, snapshot: s,
+	}
+}
+
+func timeUnlessZero(t eggs.Time) *time.Time {
+	if t == 0 {
+		return nil
+	}
+	return new(t.Std().UTC())
+}
+
+// snapshotListing is the output of `eggs snapshot list`.
+type snapshotListing struct {
+	Snapshots []snapshotRow `json:"snapshots"` // by directory, from the oldest
+	Schedules []scheduleRow `json:"schedules"`
+}
+
+func snapshotListCommand(o *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list [DIR]", Short: "list snapshots and schedules", Args: args(cobra.MaximumNArgs(1)),
+		Long: `list shows the snapshots and schedules of DIR and of the directories above and below it, or
+all that the key can see. OWNER is the key that created a snapshot. Times are in UTC.
+
+` + snapshotDirHelp + "\n\n" + exitCodes,
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			l, err := listSnapshots(ctx, c, orRoot(a)[0])
+			switch {
+			case err != nil:
+				return err
+			case o.json():
+				return printJSON(l)
+			case len(l.Snapshots)+len(l.Schedules) == 0:
+				o.say("there are no named snapshots or schedules; 'eggs snapshot make' creates a snapshot")
+				return nil
+			}
+			return l.print(stdout)
+		}),
+	}
+	return cmd
+}
+
+// listSnapshots returns the snapshots and schedules at, above and below a path, which need not exist any more.
+func listSnapshots(ctx context.Context, c *client.Client, p string) (snapshotListing, error) {
+	l := snapshotListing{[]snapshotRow{}, []scheduleRow{}}
+	paths, err := spellings(ctx, c, p)
+	if err != nil {
+		return l, err
+	}
+	snapshots, err := c.NamedSnapshots(ctx)
+	if err != nil {
+		return l, err
+	}
+	schedules, err := c.SnapshotSchedules(ctx)
+	if err != nil {
+		return l, err
+	}
+	var ids []eggs.InodeID
+	for _, s := range snapshots {
+		ids = append(ids, s.Root)
+	}
+	for _, s := range schedules {
+		ids = append(ids, s.Root)
+	}
+	roots, err := c.SnapshotRoots(ctx, ids...)
+	if err != nil {
+		return l, err
+	}
+	related := func(r client.SnapshotRoot) bool {
+		return slices.ContainsFunc(paths, func(p string) bool {
+			return isAtOrBelow(p, r.Path) || isAtOrBelow(r.Path, p) || isAtOrBelow(p, r.IDPath())
+		})
+	}
+	for _, s := range snapshots {
+		if related(roots[s.Root]) {
+			l.Snapshots = append(l.Snapshots, snapshotRowOf(s, roots[s.Root]))
+		}
+	}
+	for _, s := range schedules {
+		if related(roots[s.Root]) {
+			l.Schedules = append(l.Schedules, scheduleRowOf(s, roots[s.Root]))
+		}
+	}
+	slices.SortStableFunc(l.Snapshots, func(a, b snapshotRow) int { return strings.Compare(a.Path, b.Path) })
+	slices.SortStableFunc(l.Schedules, func(a, b scheduleRow) int { return strings.Compare(a.Path, b.Path) })
+	if len(l.Snapshots)+len(l.Schedules) == 0 {
+		_, err = existingDir(ctx, c, p)
+	}
+	return l, err
+}
+
+// spellings returns the paths under which SnapshotRoots may know the directory at p: p with the symlinks of its
+// existing part resolved, and p itself, since a symlink may have replaced a removed directory.
+func spellings(ctx context.Context, c *client.Client, p string) ([]string, error) {
+	p, err := fspath.Clean(p)
+	if err != nil {
+		return nil, err
+	}
+	fsys := eggsfs.New(c).WithContext(ctx)
+	for head := p; ; head = cmp.Or(head[:strings.LastIndexByte(head, '/')], "/") {
+		name, err := fsys.EvalSymlinks(head)
+		if err == nil {
+			return []string{path.Join("/", name, p[len(head):]), p}, nil
+		}
+		if head == "/" || !errors.Is(err, eggs.NotExist) && !errors.Is(err, eggs.NotDir) && !errors.Is(err, eggs.Loop) {
+			return nil, errorAt(p, err)
+		}
+	}
+}
+
+func (l snapshotListing) print(out io.Writer) error {
+	if len(l.Snapshots) > 0 {
+		if err := printSnapshots(out, l.Snapshots); err != nil || len(l.Schedules) == 0 {
+			return err
+		}
+		fmt.Fprintln(out)
+	}
+	return printSchedules(out, l.Schedules)
+}
+
+func printSnapshots(out io.Writer, rows []snapshotRow) error {
+	w := newTable(out, "NAME\tCREATED\tEXPIRES\tHOLD\tOWNER\tDIRECTORY")
+	for _, r := range rows {
+		hold, owner := "-", cmp.Or(printed(r.Key), "(cluster)")
+		if r.Held {
+			hold = "held"
+		}
+		if r.Period != "" {
+			owner = "(schedule)"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, formatSeconds(&r.Time), formatSeconds(r.Expires), hold,
+			owner, r.label())
+	}
+	return w.Flush()
+}
+
+func formatSeconds(t *time.Time) string {
+	if t == nil {
+		return "-"
+	}
+	return t.Format(time.RFC3339)
+}

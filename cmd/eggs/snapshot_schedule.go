@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
+)
+
+// scheduleRow is a schedule in `eggs snapshot list`.
+type scheduleRow struct {
+	rootFields
+	Periods []periodRow `json:"periods"`
+}
+
+type periodRow struct {
+	Name string     `json:"name"`
+	Keep int        `json:"keep"`
+	Last *time.Time `json:"last,omitempty"`
+	Next *time.Time `json:"next,omitempty"` // absent while the directory is removed
+}
+
+func scheduleRowOf(s client.SnapshotSchedule, root client.SnapshotRoot) scheduleRow {
+	row := scheduleRow{rootFields: rootFieldsOf(root)}
+	for _, p := range s.Periods {
+		if s.Suspended {
+			p.Due = 0
+		}
+		row.Periods = append(row.Periods, periodRow{p.Name, p.Keep, timeUnlessZero(p.Last), timeUnlessZero(p.Due)})
+	}
+	return row
+}
+
+func printSchedules(out io.Writer, rows []scheduleRow) error {
+	w := newTable(out, "SCHEDULE\tLAST\tNEXT\tDIRECTORY")
+	for _, r := range rows {
+		for _, p := range r.Periods {
+			next := "suspended"
+			if p.Next != nil {
+				next = formatSeconds(p.Next)
+			}
+			fmt.Fprintf(w, "%s=%d\t%s\t%s\t%s\n", p.Name, p.Keep, formatSeconds(p.Last), next, r.label())
+		}
+	}
+	return w.Flush()
+}
+
+func snapshotScheduleCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use: "schedule DIR {PERIOD=COUNT… | none}", Short: "create snapshots of a directory periodically",
+		Args: args(cobra.MinimumNArgs(2)),
+		Long: `schedule replaces the schedule of DIR; "none" removes it. PERIOD is hourly, daily or weekly,
+and COUNT is how many of its snapshots are kept, not counting held ones. It needs the cluster key.
+
+Each period creates a snapshot at once, and then at the start of each hour, day or Monday in
+UTC, with a name such as daily-20261229-0000. Only then does it remove its oldest ones, so the
+snapshots of a period that is no longer scheduled stay until you remove them. A schedule is
+suspended while its directory is removed.
+
+` + snapshotDirHelp + "\n\n" + exitCodes,
+		Example: "  eggs snapshot schedule /data hourly=24 daily=30 weekly=8\n  eggs snapshot schedule /data none",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			periods, err := parsePeriods(a[1:])
+			if err != nil {
+				return usageError{fmt.Errorf("schedule: %w", err)}
+			}
+			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+				find, done := existingDir, "is set"
+				if len(periods) == 0 {
+					find, done = scheduledDir, "is removed"
+				}
+				dir, err := find(ctx, c, a[0])
+				if err != nil {
+					return err
+				}
+				if err := c.ScheduleSnapshots(ctx, dir, periods...); err != nil {
+					return snapshotError(a[0], "", err)
+				}
+				o.say("the schedule of %s %s; existing snapshots stay until their period creates the next one, "+
+					"or 'eggs snapshot remove' removes them", quoted(a[0]), done)
+				return nil
+			})(cmd, a)
+		},
+	}
+}
+
+// parsePeriods returns no periods for "none".
+func parsePeriods(words []string) (all []client.SnapshotPeriod, err error) {
+	if slices.Equal(words, []string{"none"}) {
+		return nil, nil
+	}
+	for _, word := range words {
+		name, count, _ := strings.Cut(word, "=")
+		keep, err := strconv.Atoi(count)
+		switch {
+		case retention.PeriodLength(name) == 0:
+			return nil, fmt.Errorf("%q: write hourly=COUNT, daily=COUNT and weekly=COUNT, or only none", word)
+		case err != nil || keep < 1:
+			return nil, fmt.Errorf("%q: the count must be at least 1; omit a period that you don't want", word)
+		case slices.ContainsFunc(all, func(p client.SnapshotPeriod) bool { return p.Name == name }):
+			return nil, errors.New(name + " is given twice")
+		}
+		all = append(all, client.SnapshotPeriod{Name: name, Keep: keep})
+	}
+	return all, nil
+}
+
+// scheduledDir returns the directory with a schedule that is at a path, or was there last.
+func scheduledDir(ctx context.Context, c *client.Client, p string) (eggs.InodeID, error) {
+	paths, err := spellings(ctx, c, p)
+	if err == nil {
+		err = c.CheckSnapshots(ctx)
+	}
+	if err != nil {
+		return 0, snapshotError(p, "", err)
+	}
+	l, err := listSnapshots(ctx, c, p)
+	if err != nil {
+		return 0, err
+	}
+	found := slices.DeleteFunc(l.Schedules, func(s scheduleRow) bool {
+		return !slices.Contains(paths, s.Path) && !slices.Contains(paths, s.root.IDPath())
+	})
+	switch len(found) {
+	case 0:
+		return 0, plainError{quoted(p) + ": the directory has no schedule; see 'eggs snapshot list'", eggs.NotExist}
+	case 1:
+		return found[0].root.ID, nil
+	}
+	var choices []string
+	for _, s := range found {
+		state := " (existing)"
+		if s.Removed {
+			state = " (removed)"
+		}
+		choices = append(choices, s.root.IDPath()+state)
+	}
+	return 0, plainError{fmt.Sprintf("%s: %d directories that had this path have a schedule: instead of it, write %s",
+		quoted(p), len(found), strings.Join(choices, " or ")), eggs.Conflict}
+}
