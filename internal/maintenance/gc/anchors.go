@@ -2,6 +2,8 @@ package gc
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -21,13 +23,13 @@ func (t *tree) noteRemovedLink(dir eggs.InodeID, e *wire.SnapshotEdge) {
 func (t *tree) followRemovedLinks(ctx context.Context) error {
 	byShard, anchors := t.removedLinks, map[eggs.InodeID]bool{}
 	t.removedLinks = map[eggs.ShardID][]*wire.EndedLink{}
-	for shard, links := range byShard {
-		t.finishLinks(ctx, shard, links)
-		for _, l := range links {
+	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
+		t.finishLinks(ctx, shard, byShard[shard])
+		for _, l := range byShard[shard] {
 			anchors[eggs.InodeID(l.Anchor)] = true
 		}
 	}
-	for anchor := range anchors {
+	for _, anchor := range slices.Sorted(maps.Keys(anchors)) {
 		if err := t.followLink(ctx, anchor, 0); err != nil {
 			return err
 		}

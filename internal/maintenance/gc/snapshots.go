@@ -3,7 +3,6 @@ package gc
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"eggsfs/eggs"
@@ -11,24 +10,18 @@ import (
 	"eggsfs/wire"
 )
 
-// lazyChecker reads the catalog of named snapshots when a sweep first meets a record that is present at a pinned epoch.
-type lazyChecker struct {
-	mu      sync.Mutex
-	checker *retention.Checker
-}
-
+// checker reads the catalog of named snapshots when a sweep first meets a record that is present at a pinned epoch. The
+// few shards that are collected at a time may each read it, instead of waiting for one request.
 func (s *sweep) checker(ctx context.Context) (*retention.Checker, error) {
-	s.snapshots.mu.Lock()
-	defer s.snapshots.mu.Unlock()
-	if s.snapshots.checker == nil {
+	if s.snapshots.Load() == nil {
 		catalog, err := retention.Refresh(ctx, s.g.c.QueryCDC, s.g.catalog.Load())
 		if err != nil {
 			return nil, err
 		}
 		s.g.catalog.Store(catalog)
-		s.snapshots.checker = retention.NewChecker(catalog, s.g.c.Query)
+		s.snapshots.CompareAndSwap(nil, retention.NewChecker(catalog, s.g.c.Query))
 	}
-	return s.snapshots.checker, nil
+	return s.snapshots.Load(), nil
 }
 
 // retained reports whether a named snapshot keeps an edge that would go otherwise. If not, it returns the clearance for

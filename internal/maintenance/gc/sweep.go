@@ -6,8 +6,10 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
@@ -21,7 +23,7 @@ type sweep struct {
 	// removedLink gets the owning edges of hard links that go; nil: the rounds of their shards find the anchors.
 	removedLink func(dir eggs.InodeID, e *wire.SnapshotEdge)
 	names       names
-	snapshots   lazyChecker
+	snapshots   atomic.Pointer[retention.Checker] // see checker
 
 	mu          sync.Mutex
 	times       map[eggs.ShardID]eggs.Time // of the groups; versions that ended later are not looked at

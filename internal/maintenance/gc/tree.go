@@ -2,6 +2,8 @@ package gc
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -105,8 +107,8 @@ func (t *tree) destroyNameless(ctx context.Context) error {
 			large = append(large, a.ID)
 		}
 	}
-	for shard, ids := range small {
-		large = append(large, t.g.removeSmall(ctx, shard, ids, t.destroyed)...)
+	for _, shard := range slices.Sorted(maps.Keys(small)) {
+		large = append(large, t.g.removeSmall(ctx, shard, small[shard], t.destroyed)...)
 	}
 	return t.g.destroyAll(ctx, large, t.destroyed)
 }
