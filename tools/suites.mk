@@ -93,7 +93,11 @@ sim-metadata: #- simulate the metadata layer with SEEDS (2000) seeds; SEED=n rep
 	@$(GO) test ./internal/testing/sim -run TestSeeds -count=1 -timeout 7200s \
 	  -args $(if $(SEED),-seed $(SEED),-seeds $(or $(SEEDS),2000)) $(SIM)
 
-sim-mutants: #- plant known bugs in the metadata, one by one, and check that the simulation finds each (a minute)
+sim-snapshots: #- simulate the metadata layer with named snapshots for SEEDS (1000) seeds; SEED=n replays one (8 minutes)
+	@$(GO) test ./internal/testing/sim -run $(if $(SEED),TestSeeds,TestSnapshots) -count=1 -timeout 7200s \
+	  -args $(if $(SEED),-seed $(SEED),-snapshot-seeds $(or $(SEEDS),1000)) $(SIM)
+
+sim-mutants: #- plant known bugs in the metadata, one by one, and check that the simulation finds each (3 minutes)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/sim -run TestMutants -count=1 -timeout 7200s -v -args $(SIM)
 
 sim-models: needs #- run the model tests of the client, leases, spool files and FUSE with more seeds than make test (minutes)

@@ -71,6 +71,8 @@ func (c *actor) think() bool {
 	d := time.Duration(c.next() % uint64(8*time.Millisecond))
 	if c.to(30) == 0 {
 		d *= 100
+	} else if c.w.seed.hasSnapshots() {
+		d *= 30
 	}
 	return sleep(c.w.ctx, d)
 }

@@ -23,6 +23,12 @@
 // One seed in three has two volumes (volumes.go). The clients of files, links and directories then work in those, some
 // with confined keys, and sometimes name a directory of another volume. At times a volume has exceeded its limits.
 //
+// Seeds from 2,000,000 on have named snapshots (snapshots.go, epochs.go), fewer of the actors above, and these:
+//
+//	snapshotsClient  creates and removes snapshots of random directories
+//	snapshotReader   reads any snapshot through the client's view, whether it is listed or not
+//	versionsClient   moves, links, joins, undeletes and purges files, deletes versions, and changes attributes
+//
 // # What is checked
 //
 // At every instant (inspect.go): the invariants of raftshard and cdc; replicas are equal; directories form no loop;
@@ -38,6 +44,10 @@
 // ended; each file is where the responses to its client say, with the bytes that were written; nothing exists that was
 // refused; no blocks are on retired disks or crowd a failure domain; clients see inherited policies; link counts
 // are exact.
+//
+// For every answer about a snapshot (snapshot_reader.go): it fits the same instant of the call that created it, by a
+// journal of all commits (journal.go). After the tree has been removed (final_snapshots.go), the snapshots are intact,
+// and retain nothing else.
 //
 // Then everything is removed, and nothing may be left (empty.go). Finally, the history of the namesClient actors must
 // be linearizable.

@@ -16,8 +16,16 @@ func (w *World) empty() {
 	defer c.Close()
 	c.clear(eggs.Root, true)
 	for _, n := range w.nodes {
-		n.startMaintenanceEvery(20*time.Minute, false)
+		n.startMaintenanceEvery(emptyInterval, false)
 	}
+	w.awaitCollection(c, w.left)
+}
+
+// emptyInterval is how often the background work runs while the simulation waits for hours.
+const emptyInterval = 20 * time.Minute
+
+// awaitCollection fails unless list is empty within a day.
+func (w *World) awaitCollection(c *actor, list func() []string) {
 	for range 24 {
 		if !sleep(w.ctx, time.Hour) {
 			return
@@ -28,7 +36,7 @@ func (w *World) empty() {
 				c.checkError("nothing", err)
 			}
 		}
-		if len(w.left()) == 0 {
+		if len(list()) == 0 {
 			w.inspect()
 			return
 		}
@@ -36,7 +44,7 @@ func (w *World) empty() {
 	if w.over() {
 		return
 	}
-	left := w.left()
+	left := list()
 	w.fault(41, "%d things are left, such as %s", len(left), strings.Join(left[:min(len(left), 8)], ", "))
 }
 
@@ -54,6 +62,9 @@ func (c *actor) clear(dir eggs.InodeID, isRoot bool) {
 		case strings.HasPrefix(e.Name, volumePrefix):
 			c.clear(e.Target, true)
 			err = c.RemoveVolume(c.w.ctx, dir, e.Name)
+			if eggs.KindOf(err) == eggs.Conflict && strings.Contains(err.Error(), "has the snapshot") {
+				continue // until the call after its removal
+			}
 		case e.Target.IsDir():
 			c.clear(e.Target, false)
 			err = c.Rmdir(c.w.ctx, dir, e.Name)
@@ -71,9 +82,12 @@ func (w *World) left() (all []string) {
 	for _, g := range w.all() {
 		tables := "despftzjrhBlvwgbunRCGNEKU"
 		if g.id == eggs.CDCGroup {
-			tables = "\x02\x03\x08\x0a\x0b"
+			tables = "\x02\x03\x08\x0a\x0b\x0c"
 		}
 		r := g.now()
+		if g.id != eggs.CDCGroup {
+			all = append(all, surplusOfEpochs(g.id, r, nil)...)
+		}
 		for _, table := range []byte(tables) {
 			each(r, table, func(k, v []byte) {
 				switch text := fmt.Sprintf("%s in group %v", printKey(k), g.id); {

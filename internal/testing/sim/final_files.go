@@ -99,7 +99,7 @@ func (w *World) checkFinalFile(f *file, is *storedFile) {
 		kept = true
 	}
 	switch {
-	case is == nil && (sure || kept):
+	case is == nil && (sure || kept && !w.seed.hasSnapshots()): // those runs purge
 		w.fault(31, "file %d, last at %v, is gone", f.token, f)
 		return
 	case is == nil:

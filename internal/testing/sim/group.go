@@ -21,20 +21,22 @@ type group struct {
 	w  *World
 	id eggs.GroupID
 
-	mu       sync.Mutex
-	log      []*proposal
-	inflight []*proposal // of the leader, not committed yet, in order
-	last     time.Time   // when the last of them commits
-	events   uint64      // counter of nextEvent
-	leader   *leadership // nil: there is none
-	term     uint64
-	replicas [nodes]*replica
+	mu        sync.Mutex
+	log       []*proposal
+	inflight  []*proposal // of the leader, not committed yet, in order
+	last      time.Time   // when the last of them commits
+	events    uint64      // counter of nextEvent
+	leader    *leadership // nil: there is none
+	term      uint64
+	replicas  [nodes]*replica
+	journaled int // entries
 }
 
 // proposal is a log entry, with the result of applying it for whoever waits.
 type proposal struct {
 	data   []byte
 	by     *leadership
+	at     time.Duration // when it was committed
 	done   chan struct{} // closed when result and err are set
 	ended  bool
 	result any
@@ -97,6 +99,14 @@ func (g *group) nextEvent() uint64 {
 
 func indeterminate(what string) error { return eggs.E("sim", eggs.Indeterminate, what) }
 
+// append commits entries. g.mu is held.
+func (g *group) append(entries ...*proposal) {
+	for _, p := range entries {
+		p.at = g.w.now()
+	}
+	g.log = append(g.log, entries...)
+}
+
 // commit puts the first proposal in flight into the log, unless its leader was deposed meanwhile.
 func (g *group) commit(p *proposal) {
 	g.mu.Lock()
@@ -105,7 +115,7 @@ func (g *group) commit(p *proposal) {
 		return
 	}
 	g.inflight = g.inflight[1:]
-	g.log = append(g.log, p)
+	g.append(p)
 	name := g.nextEvent()
 	if g.w.faultsOn() && g.w.seed.one(80, name, 1) {
 		p.end(nil, indeterminate("committed, but not acknowledged"))
@@ -127,7 +137,7 @@ func (g *group) endLeadership(ignorance, gap time.Duration) {
 	if o == nil {
 		return
 	}
-	g.log = append(g.log, g.inflight[:int(g.nextEvent()%uint64(len(g.inflight)+1))]...)
+	g.append(g.inflight[:int(g.nextEvent()%uint64(len(g.inflight)+1))]...)
 	g.leaveUnknown(g.inflight)
 	g.leader, g.inflight, g.last = nil, nil, time.Time{}
 	if ignorance <= 0 {

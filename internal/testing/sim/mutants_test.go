@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,14 +28,18 @@ func TestMutants(t *testing.T) {
 	}
 	fmt.Println("| planted | found by | after seeds | seconds |\n|---|---|---|---|")
 	only := regexp.MustCompile(*plantFlag)
-	for _, m := range mutants.Simulation {
+	for i, m := range slices.Concat(mutants.Simulation, mutants.Snapshots) {
+		first := Seed(*firstFlag)
+		if i >= len(mutants.Simulation) {
+			first += firstWithSnapshots
+		}
 		if !only.MatchString(m.Name) {
 			continue
 		}
 		t.Setenv(patch.Variable, m.Name)
 		began, found, n := time.Now(), "", 0
 		for ; found == "" && n < *mostFlag; n++ {
-			if r := runSeed(t, Seed(*firstFlag+uint64(n))); len(r.Faults) > 0 {
+			if r := runSeed(t, first+Seed(n)); len(r.Faults) > 0 {
 				line, _, _ := strings.Cut(r.Faults[0], "\n")
 				_, found, _ = strings.Cut(line, "invariant ")
 			}

@@ -13,7 +13,11 @@ func (w *World) nemesis(ctx context.Context) {
 	s := &stream{seed: w.seed, id: w.seed.of('n')}
 	var repairs sync.WaitGroup
 	defer repairs.Wait()
-	for sleep(ctx, w.seed.between(time.Millisecond, 120*time.Millisecond, 'N', s.next())) {
+	longest := 120 * time.Millisecond
+	if w.seed.hasSnapshots() { // an epoch needs all leaders at once
+		longest <<= 2 + w.seed.of('N')%3
+	}
+	for sleep(ctx, w.seed.between(time.Millisecond, longest, 'N', s.next())) {
 		groups := w.all()
 		g := groups[s.to(len(groups))]
 		switch s.to(6) {

@@ -188,6 +188,9 @@ type shardRouter struct {
 
 // Do implements cdc.Shards.
 func (s shardRouter) Do(ctx context.Context, r *wire.ShardRequest) (*wire.ShardReply, error) {
+	if r.Epoch != nil {
+		return s.epochStep(ctx, r)
+	}
 	m, err := s.w.send(ctx, message{s.from, eggs.GroupID(r.Shard), r})
 	reply, _ := m.(*wire.ShardReply)
 	return reply, err

@@ -38,7 +38,8 @@ func (g *group) newReplica(n *node) *replica {
 		r.machine = m
 		r.cdc = cdc.New(cdc.Config{
 			Group: r, Machine: m, Shards: shardRouter{g.w, n.name()}, Clock: n.clock,
-			Logger: g.w.logger(), Jitter: g.w.pause,
+			Logger: g.w.logger(), Jitter: g.w.pause, Query: shardRouter{g.w, n.name()}.queryOrRefusal,
+			Policies: deletableEverywhere,
 		})
 		return r
 	}
@@ -51,6 +52,12 @@ func (g *group) newReplica(n *node) *replica {
 		Writable: n.writable, Peers: shardRouter{g.w, n.name()}.Query,
 	})
 	return r
+}
+
+// deletableEverywhere is cdc.Config.Policies.
+func deletableEverywhere(context.Context, eggs.InodeID) (p eggs.Policies, _ error) {
+	p.Versions.Deletable = true
+	return p, nil
 }
 
 // spread is the time within which the consequences of one event begin, each at an instant of its own.

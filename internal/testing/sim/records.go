@@ -31,6 +31,30 @@ func record[T any, R interface {
 	return m
 }
 
+// stored returns the record of a key, or nil.
+func stored[T any, R interface {
+	*T
+	UnmarshalVT([]byte) error
+}](r statestore.Reader, key []byte) *T {
+	if v, ok := r.Get(key); ok {
+		return record[T, R](v)
+	}
+	return nil
+}
+
+// storedContent returns a digest of the spans of a linked file, or 0 if there is no such file.
+func storedContent(r statestore.Reader, id eggs.InodeID) uint64 {
+	f := stored[raftshard.FileRecord](r, fileKey('f', uint64(id)))
+	if f == nil || f.Nameless {
+		return 0
+	}
+	digest := uint64(1)
+	for _, s := range storedSpans(r, uint64(id), f.Size) {
+		digest = Seed(digest).of(s.size, uint64(s.crc))
+	}
+	return digest
+}
+
 // storedSpan is a span as its shard has it.
 type storedSpan struct {
 	file      eggs.InodeID

@@ -103,7 +103,12 @@ func (r *replica) apply(p *proposal) (result any) {
 	if r.leadership != nil && r.shard != nil {
 		r.checkTouched(p.data)
 	}
+	if j := r.g.w.snapshots.journal; j != nil && r.applied > r.g.journaled {
+		r.g.journaled = r.applied
+		j.add(r.g.id, r.store, p.at)
+	}
 	r.store.Keep()
+	r.store.written = r.store.written[:0]
 	return result
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // clientCounts is the number of clients of each kind in a run: ten in all, enough for contention.
-type clientCounts struct{ names, files, dirs int }
+type clientCounts struct{ names, files, dirs, versions int }
 
 // firstReplay is the first seed of TestReplay. In its runs no client has write-behind changes to several names, which
 // would be sent concurrently in a nondeterministic order.
@@ -24,6 +24,9 @@ const firstReplay Seed = 1_000_000
 const operationsEach = 40
 
 func (s Seed) clientCounts() clientCounts {
+	if s.hasSnapshots() {
+		return clientCounts{names: 1, files: 1, dirs: 2, versions: 4}
+	}
 	c := clientCounts{names: 2 + int(s.of('z', 1)%4), files: 1 + int(s.of('z', 2)%4)}
 	c.dirs = 10 - c.names - c.files
 	return c
@@ -42,7 +45,8 @@ type Report struct {
 	trace    *trace
 	history  []history.Event
 
-	oneSteps oneSteps
+	oneSteps  oneSteps
+	snapshots [snapshotEvents]int64
 }
 
 // Trace prints the last n messages.
@@ -56,6 +60,9 @@ func Run(seed Seed) *Report {
 	if !w.over() {
 		w.quiesce()
 	}
+	if !w.over() && seed.hasSnapshots() {
+		w.outliveTree()
+	}
 	if !w.over() {
 		w.empty()
 	}
@@ -65,6 +72,9 @@ func Run(seed Seed) *Report {
 	}
 	w.close()
 	r.Lookups, r.Known, r.oneSteps = w.lookups.all, w.lookups.known, w.oneSteps
+	for i := range r.snapshots {
+		r.snapshots[i] = w.snapshots.counts[i].Load()
+	}
 	r.Confined = int(w.confined.Load())
 	r.Faults, r.Sum, r.Events, r.trace = w.faults, w.trace.sum, len(w.trace.all), &w.trace
 	return r
@@ -102,6 +112,10 @@ func (w *World) setUp() {
 		w.namesDirs = append(w.namesDirs, a.ID)
 	}
 	c.setUpVolumes()
+	if w.seed.hasSnapshots() {
+		c.setUpTrees()
+		w.snapshots.bystander = w.client(111)
+	}
 	for _, n := range w.nodes {
 		n.startMaintenance()
 	}
@@ -141,6 +155,12 @@ func (w *World) runClients(by clientCounts) {
 			c.dirsClient(operationsEach)
 		})
 	}
+	for i := range by.versions {
+		start(func(c *actor) {
+			c.settleIn(i%3, false)
+			c.versionsClient(3 * operationsEach / 2)
+		})
+	}
 	start(func(c *actor) { c.retireDisks() })
 	name += 1 + name%2 // so that the next one writes behind
 	other := w.client(name)
@@ -151,6 +171,9 @@ func (w *World) runClients(by clientCounts) {
 			c.settleIn(0, i == 0)
 			c.linksClient(operationsEach / 2)
 		})
+	}
+	if w.seed.hasSnapshots() {
+		w.startSnapshotClients(ctx, &others)
 	}
 	others.Go(func() { w.nemesis(ctx) })
 	others.Go(func() {
@@ -194,6 +217,9 @@ const quiesceTime = 70 * time.Second
 // close ends everything that runs, and waits for it: a bubble's time ends with its first goroutine.
 func (w *World) close() {
 	w.cancel()
+	if c := w.snapshots.bystander; c != nil {
+		c.Close()
+	}
 	for _, n := range w.nodes {
 		n.stopMaintenance()
 	}

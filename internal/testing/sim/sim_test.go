@@ -17,8 +17,10 @@ import (
 var (
 	seedFlag  = flag.Uint64("seed", 0, "run this seed only")
 	firstFlag = flag.Uint64("first", 1, "the first seed")
-	seedsFlag = flag.Int("seeds", seed.Sample(6, 24), "how many seeds to run")
+	seedsFlag = flag.Int("seeds", seed.Sample(5, 24), "how many seeds to run")
 	traceFlag = flag.Int("trace", 200, "how many messages of a run that fails to print, from its end")
+
+	snapshotSeedsFlag = flag.Int("snapshot-seeds", seed.Sample(1, 8), "how many seeds with named snapshots to run")
 
 	replaysFlag = flag.Int("replays", seed.Sample(1, 8), "how many seeds to run twice")
 )
@@ -43,10 +45,51 @@ func TestReplay(t *testing.T) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
 			seed := firstReplay + Seed(*firstFlag+i)
-			first, second := runSeed(t, seed), runSeed(t, seed)
-			if first.Sum != second.Sum || first.Events != second.Events {
-				t.Errorf("seed %d: %d messages, and then %d: %s", seed, first.Events, second.Events,
-					first.trace.differs(second.trace))
+			checkReplay(t, runSeed(t, seed))
+		})
+	}
+}
+
+func checkReplay(t *testing.T, first *Report) {
+	if second := runSeed(t, first.Seed); first.Sum != second.Sum || first.Events != second.Events {
+		t.Errorf("seed %d: %d messages, and then %d: %s", first.Seed, first.Events, second.Events,
+			first.trace.differs(second.trace))
+	}
+}
+
+func checkFaults(t *testing.T, r *Report) {
+	if len(r.Faults) > 0 {
+		t.Errorf("%s\nseed %d breaks the rules:\n%s\nagain: make sim SEED=%d", r.Trace(*traceFlag), r.Seed,
+			strings.Join(r.Faults, "\n"), r.Seed)
+	}
+}
+
+// TestSnapshots is TestSeeds for the seeds with named snapshots. It replays the first ones.
+func TestSnapshots(t *testing.T) {
+	n := *snapshotSeedsFlag
+	first := firstWithSnapshots + Seed(*firstFlag+(seed.Get(t)-1)*uint64(n))
+	var counts [snapshotEvents]atomic.Int64
+	t.Cleanup(func() {
+		for event := range counts {
+			if !t.Failed() && n >= 50 && counts[event].Load() < int64(n/10) {
+				t.Errorf("event %d of snapshots has happened only %d times", event, counts[event].Load())
+			}
+		}
+	})
+	for i := range n {
+		seed := first + Seed(i)
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			began := time.Now()
+			r := runSeed(t, seed)
+			for event, n := range r.snapshots {
+				counts[event].Add(n)
+			}
+			if testing.Verbose() {
+				t.Logf("%d messages in %v, which took %v; events %v", r.Events, r.Took, time.Since(began), r.snapshots)
+			}
+			if checkFaults(t, r); 0 < i && i <= *replaysFlag {
+				checkReplay(t, r)
 			}
 		})
 	}
@@ -90,10 +133,7 @@ func TestSeeds(t *testing.T) {
 				t.Logf("%d messages in %v, which took %v; %d of %d lookups by leases; %v in one step; %d confined; sum %x",
 					r.Events, r.Took, time.Since(began), r.Known, r.Lookups, r.oneSteps, r.Confined, r.Sum)
 			}
-			if len(r.Faults) > 0 {
-				t.Errorf("%s\nseed %d breaks the rules:\n%s\nagain: make sim SEED=%d", r.Trace(*traceFlag), seed,
-					strings.Join(r.Faults, "\n"), seed)
-			}
+			checkFaults(t, r)
 		})
 	}
 }

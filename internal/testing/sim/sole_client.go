@@ -27,12 +27,14 @@ func (c *actor) soleClient(other *actor, turns int) {
 			return
 		}
 		ok := false
-		switch c.to(5) {
-		case 0:
+		switch n := c.to(5); {
+		case n == 0:
 			ok = c.isOvertaken(dir.ID, other)
-		case 1:
+		case n == 1:
 			ok = c.setsAttributes(dir.ID, other)
-		case 2:
+		case n == 2 && c.w.seed.hasSnapshots():
+			ok = c.isInSnapshot(dir.ID, other)
+		case n == 2:
 			ok = c.w.seed >= firstReplay || c.removesTree(dir.ID, other)
 		default:
 			ok = c.w.seed >= firstReplay || c.changesNames(dir.ID, other, names)

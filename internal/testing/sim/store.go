@@ -11,9 +11,10 @@ import (
 // store has the keys of one replica: a statestore.Tx on a sorted list. A view is the list itself, which is copied
 // before its next change.
 type store struct {
-	list   keys
-	viewed bool   // a view may hold the list
-	undo   []pair // what this entry replaced, in order; without a value: the key was new
+	list    keys
+	viewed  bool     // a view may hold the list
+	undo    []pair   // what this entry replaced, in order; without a value: the key was new
+	written [][]byte // the keys of this entry; unlike undo also those before a Keep
 }
 
 type pair struct{ key, value []byte }
@@ -91,7 +92,7 @@ func (s *store) put(key, value []byte) {
 	case value == nil:
 		return
 	}
-	s.undo = append(s.undo, was)
+	s.undo, s.written = append(s.undo, was), append(s.written, was.key)
 	if s.viewed {
 		s.list, s.viewed = slices.Clone(s.list), false
 	}

@@ -51,10 +51,16 @@ type World struct {
 	expired    map[uint64]bool         // clients that a shard has told that their session is unknown
 	history    []history.Event         // of the operations of namesClient
 	lost       bool                    // a client has reported losing acknowledged changes
-	links      linkModel
-	volumes    volumeModel
 	faults     []string
+	models
 	coverage
+}
+
+// models are what a run knows of the features that have actors and checks of their own.
+type models struct {
+	links     linkModel
+	volumes   volumeModel
+	snapshots snapshotModel
 }
 
 // coverage counts what shows that a run has exercised a feature.
@@ -81,10 +87,16 @@ func newWorld(seed Seed) *World {
 		seed: seed, start: time.Now(), key: key,
 		groups: map[eggs.GroupID]*group{}, answers: map[answerKey]answer{}, idleChance: map[eggs.DiskID]float64{},
 		mayExist: map[uint64]bool{}, expired: map[uint64]bool{}, stopped: map[uint64]chan struct{}{},
-		links:    linkModel{versions: map[uint64]*linkedVersion{}, frozen: map[uint64]int64{}},
-		volumes:  newVolumeModel(),
+		models: models{
+			links:   linkModel{versions: map[uint64]*linkedVersion{}, frozen: map[uint64]int64{}},
+			volumes: newVolumeModel(),
+		},
 		keepsAll: seed.one(2, 'K'), clockLeaps: seed.one(4, 'L'),
 		faultPeriod: [...]uint64{100, 200, 300, 1000}[seed.of('M')%4],
+	}
+	if seed.hasSnapshots() {
+		w.snapshots.journal = newJournal()
+		w.keepsAll, w.faultPeriod = seed.one(4, 'K'), 5*w.faultPeriod
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for n := range w.nodes {
@@ -125,7 +137,7 @@ func (w *World) group(id eggs.GroupID) *group {
 		w.mu.Unlock()
 		return g
 	}
-	g = &group{w: w, id: id}
+	g = &group{w: w, id: id, log: w.firstEntries(id)}
 	w.groups[id] = g
 	w.mu.Unlock()
 	g.mu.Lock()
