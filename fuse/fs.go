@@ -107,7 +107,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 		w = neverStalled{}
 	}
 	if c.Debug {
-		backend = newTraced(backend, c.Logger)
+		backend = traced{backend, c.Logger}
 	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),

@@ -11,36 +11,13 @@ import (
 )
 
 // traced logs every request to the cluster, for --debug. It does not log reads and writes of content, but publishes.
-// It must have every optional method of a backend, or the mount would behave differently.
 type traced struct {
 	vfs.Backend
-	vfs.LockBackend
-	vfs.Sharer             // nil if the backend is none
-	flusher    vfs.Flusher // likewise
-	log        *slog.Logger
+	log *slog.Logger
 }
 
-func newTraced(b vfs.Backend, log *slog.Logger) traced {
-	sharer, _ := b.(vfs.Sharer)
-	flusher, _ := b.(vfs.Flusher)
-	return traced{b, vfs.LockBackendOf(b), sharer, flusher, log}
-}
-
-func (t traced) SharesSpans() bool { return t.Sharer != nil && t.Sharer.SharesSpans() }
-
-func (t traced) CheckACLs(ctx context.Context) error {
-	if c, ok := t.Backend.(vfs.ACLChecker); ok {
-		return c.CheckACLs(ctx)
-	}
-	return nil
-}
-
-func (t traced) Anticipate(id eggs.InodeID) (unread func()) {
-	if a, ok := t.Backend.(vfs.Anticipator); ok {
-		return a.Anticipate(id)
-	}
-	return nil
-}
+// Unwrap implements vfs.Wrapper.
+func (t traced) Unwrap() vfs.Backend { return t.Backend }
 
 func (t traced) ReadDirFiles(
 	ctx context.Context, dir eggs.InodeID, after uint64, limit int,
@@ -61,13 +38,6 @@ func (t traced) done(op string, id eggs.InodeID, name string, start time.Time, e
 		args = append(args, "err", *err)
 	}
 	t.log.Debug(op, args...)
-}
-
-func (t traced) Flush(ctx context.Context) error {
-	if t.flusher == nil {
-		return t.Sync(ctx)
-	}
-	return t.flusher.Flush(ctx)
 }
 
 func (t traced) Lookup(ctx context.Context, dir eggs.InodeID, name string) (e client.Entry, err error) {

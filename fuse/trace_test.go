@@ -25,7 +25,8 @@ func (c fileListings) ReadDirFiles(ctx context.Context, dir eggs.InodeID, after 
 	return c.Hooked.ReadDirFiles(ctx, dir, after, limit)
 }
 
-// TestDebugKeepsOptionalMethods: with --debug, copies shared no blocks, and listings asked other shards for attributes.
+// TestDebugKeepsOptionalMethods: with --debug, copies shared no blocks, link(2) failed, and listings asked other shards
+// for attributes.
 func TestDebugKeepsOptionalMethods(t *testing.T) {
 	var called atomic.Bool
 	r := newClusterMount(t, false, false, func(c *Config) {
@@ -37,6 +38,7 @@ func TestDebugKeepsOptionalMethods(t *testing.T) {
 		t.Errorf("the copy sent %d bytes of blocks", sent)
 	}
 	r.holds("copy", want)
+	r.ok(os.Link(r.path("f"), r.path("link")))
 	_, err := os.ReadDir(r.dir)
 	if r.ok(err); !called.Load() {
 		t.Error("the listing has not used ReadDirFiles")

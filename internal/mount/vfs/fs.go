@@ -33,6 +33,18 @@ type Backend interface {
 	NewCharge() *client.Charge
 }
 
+// Wrapper is a Backend that observes another one, whose optional interfaces are used directly.
+type Wrapper interface {
+	Unwrap() Backend
+}
+
+func unwrap(b Backend) Backend {
+	if w, ok := b.(Wrapper); ok {
+		return w.Unwrap()
+	}
+	return b
+}
+
 // Writer is what Backend.CreateFile returns.
 type Writer = client.FileWriter
 
@@ -156,7 +168,7 @@ func New(c Config) *FS {
 
 // setBackend and setProcesses look for the optional interfaces once, so that no request has to.
 func (fs *FS) setBackend(b Backend) {
-	fs.client = b
+	fs.client, b = b, unwrap(b)
 	fs.sharing, _ = b.(Sharer)
 	fs.linker, _ = b.(client.Linker)
 	fs.aclChecker, _ = b.(ACLChecker)

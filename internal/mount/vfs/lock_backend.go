@@ -21,7 +21,7 @@ var _ LockBackend = (*client.Client)(nil)
 
 // LockBackendOf returns a backend as a LockBackend. One that lacks the methods has no leases, and knows only names.
 func LockBackendOf(b Backend) LockBackend {
-	if full, ok := b.(LockBackend); ok {
+	if full, ok := unwrap(b).(LockBackend); ok {
 		return full
 	}
 	return namesOnly{b}

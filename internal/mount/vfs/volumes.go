@@ -44,7 +44,7 @@ type volumeFinder interface {
 // checkOneVolume fails with Kind CrossDir if two directories are in different volumes. The cluster refuses such moves
 // and links too, but it does not see the rename of an unpublished file, and a link would publish its source first.
 func (fs *FS) checkOneVolume(ctx context.Context, from, to eggs.InodeID) error {
-	finder, ok := fs.client.(volumeFinder)
+	finder, ok := unwrap(fs.client).(volumeFinder)
 	if !ok || from == to || !fs.config.CrossVolumes {
 		return nil
 	}
