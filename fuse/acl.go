@@ -75,11 +75,11 @@ func (f *fileSystem) dropACL(id eggs.InodeID, _ struct{}) {
 func (f *fileSystem) getACL(
 	cancel <-chan struct{}, in *gofuse.InHeader, name string, dest []byte,
 ) (uint32, gofuse.Status) {
-	if !inSnapshot(in.NodeId) && f.acls.shownWithout(f.inode(in.NodeId)) {
+	if !f.inSnapshot(in.NodeId) && f.acls.shownWithout(f.inode(in.NodeId)) {
 		return 0, gofuse.ENODATA
 	}
 	n, st := f.getStored(cancel, in, name, dest)
-	if st.Ok() && !inSnapshot(in.NodeId) { // a node of a snapshot has only one name
+	if st.Ok() && !f.inSnapshot(in.NodeId) { // all names of a node of a snapshot have the same ACL
 		f.acls.anyServed.Store(true)
 		f.acls.served.Add(f.inode(in.NodeId), struct{}{})
 	}

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"time"
@@ -20,6 +21,10 @@ type Config struct {
 	FsName     string       // the first column of df; default "eggsfs"
 	Logger     *slog.Logger // default: discard
 
+	// Snapshot is a named snapshot to show instead of the live tree, read-only. Root is then one of its directories,
+	// and by default its root.
+	Snapshot *client.NamedSnapshot
+
 	Debug       bool // log each request to the cluster
 	DebugKernel bool // log each message from and to the kernel
 	Measure     bool // count and time what the kernel asks, for Mounted.Measure
@@ -37,9 +42,6 @@ type Config struct {
 
 	// Settings are whatever the caller wants ReadSettings to report about the mount.
 	Settings map[string]string
-
-	// LocalLocks keeps the locks of flock(2) and fcntl(2) within the mount, so that they need no requests.
-	LocalLocks bool
 
 	NoSymFollow bool     // do not follow symlinks on the mount; as root only
 	Labels      []string // options for SELinux, such as context=…; left out where it is not in use
@@ -75,6 +77,9 @@ type Semantics struct {
 	NoLinks bool // link(2) fails with EPERM
 	NoACL   bool // the kernel checks only modes, and ACLs can be neither read nor set
 
+	// LocalLocks keeps the locks of flock(2) and fcntl(2) within the mount, so that they need no requests.
+	LocalLocks bool
+
 	// CacheDescriptors has close(2) skip the descriptors that a process has kept open during its last files. If the
 	// process duplicates the file, and closes or replaces one of those, the file may be published too early.
 	CacheDescriptors bool
@@ -87,7 +92,7 @@ type Semantics struct {
 // testConfig is what only tests set.
 type testConfig struct {
 	noPassthrough bool          // as if the user were not root
-	pollInterval  time.Duration // for tests that decide themselves when a log is published
+	pollInterval  time.Duration // for tests that decide themselves when a log is published, or a removal is noticed
 	shutdownLimit time.Duration // for tests of a cluster that does not answer
 	blind         bool          // find out nothing about processes, as if they might not be looked at
 }
@@ -102,6 +107,9 @@ const (
 )
 
 func (c *Config) setDefaults() {
+	if c.Snapshot != nil {
+		c.Root, c.ReadOnly = cmp.Or(c.Root, c.Snapshot.Root), true
+	}
 	if c.Root == 0 {
 		c.Root = client.RootOf(c.Client)
 	}

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"context"
 	"syscall"
 	"time"
 
@@ -34,8 +35,8 @@ func (f *fileSystem) Lookup(
 	defer f.observe(opLookup, time.Now())
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
-	if name == snapshotDirName || inSnapshot(in.NodeId) {
-		return statusOf(f.lookupSnapshot(ctx, in.NodeId, name, out))
+	if name == snapshotDirName || f.inSnapshot(in.NodeId) {
+		return statusOf(f.lookupSnapshot(ctx, in, name, out))
 	}
 	e, err := f.vfs.Lookup(ctx, callerOf(in, false), f.inode(in.NodeId), name)
 	st := f.replyEntry(out, &e, err)
@@ -47,7 +48,7 @@ func (f *fileSystem) Lookup(
 
 // Forget says that the kernel has forgotten a node.
 func (f *fileSystem) Forget(node, lookups uint64) {
-	if inSnapshot(node) {
+	if f.inSnapshot(node) {
 		f.snapshots.forget(node, lookups)
 	} else {
 		f.vfs.Forget(f.inode(node), lookups)
@@ -87,7 +88,7 @@ func (f *fileSystem) Mknod(_ <-chan struct{}, in *gofuse.MknodIn, name string, o
 // Link gives a file another name.
 func (f *fileSystem) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gofuse.EntryOut) gofuse.Status {
 	return f.mutate(opLink, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
-		if inSnapshot(in.Oldnodeid) {
+		if f.inSnapshot(in.Oldnodeid) {
 			return gofuse.EPERM
 		}
 		e, err := f.vfs.Link(callerOf(&in.InHeader, false), f.inode(in.Oldnodeid), dir, name)
@@ -120,7 +121,7 @@ func (f *fileSystem) Rmdir(cancel <-chan struct{}, in *gofuse.InHeader, name str
 // Rename moves a name, or exchanges two.
 func (f *fileSystem) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, from, to string) gofuse.Status {
 	return f.mutate(opRename, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
-		if inSnapshot(in.Newdir) || from == snapshotDirName || to == snapshotDirName {
+		if f.inSnapshot(in.Newdir) || from == snapshotDirName || to == snapshotDirName {
 			return gofuse.EROFS
 		}
 		ctx, done := f.interruptible(cancel, in.Pid)
@@ -139,7 +140,7 @@ func (f *fileSystem) OpenDir(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.O
 		return statusOf(err)
 	}
 	if n != nil {
-		out.Fh = f.handles.add(handle{snapshot: f.newSnapshotListing(n)})
+		out.Fh = f.handles.add(handle{snapshot: &snapshotListing{fs: f, dir: n, node: in.NodeId}})
 	} else {
 		out.Fh = f.handles.add(handle{dir: f.vfs.OpenDir(dir)})
 	}
@@ -160,10 +161,10 @@ func (f *fileSystem) FsyncDir(<-chan struct{}, *gofuse.FsyncIn) gofuse.Status {
 
 // ReadDir lists names.
 func (f *fileSystem) ReadDir(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
-	return f.readDir(cancel, in, out.AddDirEntry, nil)
+	return f.readDir(cancel, in, out.AddDirEntry, nil, nil)
 }
 
-// readDirPlus lists names with their attributes, except in a snapshot, where each would cost a lookup. It returns the
+// readDirPlus lists names with their attributes, except at a past time, where each would cost a lookup. It returns the
 // entries that count as lookups.
 func (f *fileSystem) readDirPlus(
 	cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList,
@@ -176,12 +177,17 @@ func (f *fileSystem) readDirPlus(
 	st = f.readDir(cancel, in, add, func(e vfs.Entry) {
 		f.replyEntry(last, &e, nil)
 		found = append(found, last)
+	}, func(ctx context.Context, n *snapshotNode) {
+		if f.replySnapshot(ctx, last, n) == nil { // otherwise the name goes without attributes
+			found = append(found, last)
+		}
 	})
 	return found, st
 }
 
 func (f *fileSystem) readDir(
 	cancel <-chan struct{}, in *gofuse.ReadIn, add func(gofuse.DirEntry) bool, found func(vfs.Entry),
+	foundInSnapshot func(context.Context, *snapshotNode),
 ) gofuse.Status {
 	defer f.observe(opReadDir, time.Now())
 	ctx, done := f.interruptible(cancel, in.Pid)
@@ -194,8 +200,10 @@ func (f *fileSystem) readDir(
 		return add(gofuse.DirEntry{Name: e.Name, Ino: e.Node.Ino(), Mode: mode, Off: e.Offset})
 	}
 	switch h := f.handles.get(in.Fh); {
+	case h.snapshot != nil && found == nil:
+		return statusOf(h.snapshot.read(ctx, in.Offset, add, nil))
 	case h.snapshot != nil:
-		return statusOf(h.snapshot.read(ctx, in.Offset, add))
+		return statusOf(h.snapshot.read(ctx, in.Offset, add, func(n *snapshotNode) { foundInSnapshot(ctx, n) }))
 	case h.dir == nil:
 		return gofuse.EBADF
 	case found == nil:

@@ -25,10 +25,13 @@
 //
 // # Snapshots
 //
-// Every directory has a directory .snapshot, which no listing shows. A name in it is a time, and is the directory as it
-// was then, by client.At (snapshotdir.go). Below it each name has a node of its own, which is remembered as long as the
-// kernel knows it. The reason: a request names nothing but a node, and the same file may be changed under its present
-// name. No program can create a name .snapshot on a mount.
+// Every directory has a directory .snapshot, which no listing shows. A name in it is a past time or a named snapshot,
+// and is the directory as it was then (snapshotdir.go, snapshotdir_named.go). Below it each name has a node of its own,
+// which is remembered as long as the kernel knows it. The reason: a request names nothing but a node, and the same file
+// may be changed under its present name. No program can create a name .snapshot on a mount.
+//
+// The nodes of a named snapshot keep their attributes, and the names of one file share a node. With Config.Snapshot all
+// nodes of the mount are of this kind. Package internal/mount/snapshots says what may be cached.
 //
 // # Local disk cache
 //

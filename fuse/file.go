@@ -26,7 +26,7 @@ func (f *fileSystem) Create(
 		if st.Ok() {
 			f.passthrough.shown(&out.EntryOut)
 			f.passthrough.begin(out.NodeId, in.Flags|unix.O_TRUNC, in.Pid)
-			f.replyOpen(&out.OpenOut, out.NodeId, in.Flags, h)
+			f.replyOpen(&out.OpenOut, out.NodeId, in.Flags, handle{file: h})
 		}
 		return st
 	})
@@ -51,27 +51,34 @@ func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse
 	})
 }
 
-func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (*vfs.Handle, error) {
-	if n := f.snapshots.get(in.NodeId); n != nil {
-		return f.vfs.OpenSnapshot(eggs.InodeID(in.NodeId), n.id, in.Flags)
-	}
+func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (handle, error) {
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
+	if n := f.snapshots.get(in.NodeId); n != nil {
+		h, err := f.vfs.OpenSnapshot(eggs.InodeID(in.NodeId), n.id, in.Flags)
+		if err == nil && n.view != nil {
+			if err = n.view.Open(ctx); err != nil {
+				h.Release()
+			}
+		}
+		return handle{file: h, view: n.view}, err
+	}
 	c := callerOf(&in.InHeader, in.Mode&gofuse.OPEN_KILL_SUIDGID != 0)
 	h, err := f.vfs.Open(ctx, c, f.inode(in.NodeId), in.Flags)
 	if err != nil {
-		return nil, err
+		return handle{}, err
 	}
 	if err := h.CheckMappable(); err != nil {
 		h.Release()
-		return nil, err
+		return handle{}, err
 	}
-	return h, nil
+	return handle{file: h}, nil
 }
 
 // replyOpen gives the kernel a handle, and tells it how to cache the file.
-func (f *fileSystem) replyOpen(out *gofuse.OpenOut, node uint64, flags uint32, h *vfs.Handle) {
-	out.Fh = f.handles.add(handle{file: h})
+func (f *fileSystem) replyOpen(out *gofuse.OpenOut, node uint64, flags uint32, opened handle) {
+	h := opened.file
+	out.Fh = f.handles.add(opened)
 	switch {
 	case h.DirectIO():
 		out.OpenFlags = gofuse.FOPEN_DIRECT_IO
@@ -87,11 +94,14 @@ func (f *fileSystem) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gof
 		return nil, refused
 	}
 	defer f.observe(opRead, time.Now())
-	h := f.handles.get(in.Fh).file
-	if h == nil {
+	h := f.handles.get(in.Fh)
+	if h.file == nil {
 		return nil, gofuse.EBADF
 	}
-	n, view, err := h.Read(buf, int64(in.Offset))
+	if err := f.use(h); err != nil {
+		return nil, statusOf(err)
+	}
+	n, view, err := h.file.Read(buf, int64(in.Offset))
 	var result gofuse.ReadResult = viewResult{view}
 	if view == nil {
 		result = gofuse.ReadResultData(buf[:n])
@@ -101,7 +111,7 @@ func (f *fileSystem) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gof
 		result.Done()
 		return nil, refused
 	case err != nil:
-		return nil, statusOf(err)
+		return nil, statusOf(f.explain(h, err))
 	}
 	f.measures.read.Add(uint64(result.Size()))
 	return result, gofuse.OK
@@ -184,12 +194,16 @@ func (f *fileSystem) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse
 // CopyFileRange shares spans between files. After ENOTSUP the kernel copies the bytes.
 func (f *fileSystem) CopyFileRange(_ <-chan struct{}, in *gofuse.CopyFileRangeIn) (n uint32, st gofuse.Status) {
 	st = f.gated(unmeasured, func() gofuse.Status {
-		from, to := f.handles.get(in.FhIn).file, f.handles.get(in.FhOut).file
-		if from == nil || to == nil {
+		from, to := f.handles.get(in.FhIn), f.handles.get(in.FhOut).file
+		if from.file == nil || to == nil {
 			return gofuse.EBADF
 		}
+		if err := f.use(from); err != nil {
+			return statusOf(err)
+		}
 		c := callerOf(&in.InHeader, in.Uid != 0) // as in Fallocate
-		shared, err := to.CopyRange(c, from, int64(in.OffIn), int64(in.OffOut), int64(min(in.Len, math.MaxUint32)))
+		size := int64(min(in.Len, math.MaxUint32))
+		shared, err := to.CopyRange(c, from.file, int64(in.OffIn), int64(in.OffOut), size)
 		n = uint32(shared)
 		return statusOf(err)
 	})

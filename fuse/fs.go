@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
 )
@@ -33,8 +34,9 @@ type fileSystem struct {
 	interruptibles interruptibles
 	requests       requests
 	snapshots      snapshotNodes
-	cache          *filecache.Cache // nil: the mount has none
-	cacheErr       error            // why not, if Config.CacheDir asks for one
+	finder         *snapshots.Finder // nil: the client has no named snapshots
+	cache          *filecache.Cache  // nil: the mount has none
+	cacheErr       error             // why not, if Config.CacheDir asks for one
 	passthrough    passthrough
 	measures       measures
 	acls           acls
@@ -65,9 +67,10 @@ func (f *fileSystem) finiteTimeout() time.Duration {
 	return client.DefaultTimeout
 }
 
-// handle is an open file or directory. One field is set, or none if the kernel names an unknown handle.
+// handle is an open file or directory. It is zero if the kernel names an unknown handle.
 type handle struct {
 	file     *vfs.Handle
+	view     *snapshots.View // the named snapshot that file is in, or nil
 	dir      *vfs.Dir
 	snapshot *snapshotListing
 }
@@ -106,6 +109,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 	if !ok {
 		w = neverStalled{}
 	}
+	untraced := backend
 	if c.Debug {
 		backend = traced{backend, c.Logger}
 	}
@@ -130,6 +134,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly,
 		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,
 	})
+	f.startSnapshots(untraced)
 	f.shutdown = sync.OnceValue(func() error { return f.vfs.Shutdown(f.gate.close) })
 	return f
 }

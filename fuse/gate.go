@@ -71,7 +71,7 @@ func (f *fileSystem) gated(op operation, request func() gofuse.Status) gofuse.St
 // mutate is gated for a request that changes a node or its entries. Nothing in a snapshot can be changed.
 func (f *fileSystem) mutate(op operation, node uint64, request func(id eggs.InodeID) gofuse.Status) gofuse.Status {
 	return f.gated(op, func() gofuse.Status {
-		if inSnapshot(node) {
+		if f.inSnapshot(node) {
 			return gofuse.EROFS
 		}
 		return request(f.inode(node))

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/vfs"
 )
 
@@ -58,7 +59,7 @@ func Mount(c Config) (*Mounted, error) {
 		return nil, err
 	}
 	backend, ok := c.Client.(vfs.Backend)
-	if !ok {
+	if _, hasSnapshots := c.Client.(snapshots.Client); !ok || c.Snapshot != nil && !hasSnapshots {
 		return nil, eggs.E("fuse.Mount", eggs.Invalid, "the client lacks methods that a mount needs")
 	}
 	path, err := mountpoint(c.Mountpoint)

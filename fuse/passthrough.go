@@ -42,7 +42,7 @@ func secondNode(node uint64) uint64 { return eggs.InodeID(node).Number() }
 
 // isSecondNode reports whether a node is one that secondNode has returned. Node 1 is the mount point.
 func isSecondNode(node uint64) bool {
-	return node != gofuse.FUSE_ROOT_ID && eggs.InodeID(node).Kind() == 0 && !inSnapshot(node)
+	return node != gofuse.FUSE_ROOT_ID && eggs.InodeID(node).Kind() == 0 && node&snapshotBit == 0
 }
 
 // begin counts a handle before it is opened, so that nobody else changes how the node is read. It reports false when

@@ -32,8 +32,12 @@ func (k killable) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 
 // release ends a handle. The caller has passed the gate.
 func (f *fileSystem) release(node, fh uint64) {
-	if h := f.handles.remove(fh).file; h != nil {
+	h := f.handles.remove(fh)
+	if h.file != nil {
 		f.passthrough.end(node)
-		h.Release()
+		h.file.Release()
+	}
+	if h.view != nil {
+		h.view.Close()
 	}
 }

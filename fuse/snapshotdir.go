@@ -9,11 +9,12 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/vfs"
 )
 
-// snapshotDirName is a directory that every directory has and none lists. A name in it is a time, and is the directory
-// as it was then.
+// snapshotDirName is a directory that every directory has and none lists. A name in it is a past time or a named
+// snapshot, and is the directory as it was then.
 const snapshotDirName = ".snapshot"
 
 // snapshotBit marks the kernel's nodes below .snapshot directories. No inode's id has it. Each name there needs a node
@@ -21,32 +22,49 @@ const snapshotDirName = ".snapshot"
 // present name.
 const snapshotBit = 1 << 63
 
-func inSnapshot(node uint64) bool { return node&snapshotBit != 0 }
+// inSnapshot reports whether a node is one of snapshotNodes. In a mount of a named snapshot all are.
+func (f *fileSystem) inSnapshot(node uint64) bool {
+	return node&snapshotBit != 0 || f.snapshots.root != nil
+}
 
 // snapshotInos is the lowest inode number below .snapshot directories. All of them fit a double.
 const snapshotInos = 1 << 52
 
 // snapshotTimeout is how long the kernel may use names and attributes of a snapshot without asking. They do not change,
 // but the collector removes them. ".snapshot/1h" follows the clock in such steps.
-const snapshotTimeout = time.Minute
+const snapshotTimeout = snapshots.CacheTime
 
 // snapshotNode is a .snapshot directory, or a name below one.
 type snapshotNode struct {
-	key     snapshotKey
-	id      eggs.InodeID
-	tree    client.API // the tree as of then; nil for a .snapshot directory, whose names are times
-	when    string     // the name of that time
-	until   time.Time  // when a time that is relative to now means another one
-	lookups uint64     // that the kernel has not forgotten
+	key       snapshotKey
+	id        eggs.InodeID
+	parentIno uint64     // the inode number of ".."
+	tree      client.API // the tree as of then; nil for a .snapshot directory
+	lookups   uint64     // that the kernel has not forgotten
+
+	// Of a past time.
+	when  string    // its name
+	until time.Time // when a time that is relative to now means another one
+
+	// Of a named snapshot.
+	view    *snapshots.View
+	attr    *client.Attr // nil for the mount point
+	mounted bool         // the snapshot is all that the mount shows
 }
 
+// snapshotKey is a name in a directory. For a file of a named snapshot it is the file instead, so that all its names
+// share pages and locks.
 type snapshotKey struct {
-	parent uint64 // node
-	name   string
+	parent   uint64 // node
+	name     string
+	snapshot snapshots.ID
+	file     eggs.InodeID
 }
 
 // snapshotNodes are the nodes below .snapshot directories that the kernel knows.
 type snapshotNodes struct {
+	root *snapshotNode // the mount point, in a mount of a named snapshot
+
 	mu     sync.Mutex
 	last   uint64
 	byNode map[uint64]*snapshotNode
@@ -54,16 +72,31 @@ type snapshotNodes struct {
 }
 
 func (s *snapshotNodes) get(node uint64) *snapshotNode {
-	if !inSnapshot(node) {
-		return nil
+	if node&snapshotBit == 0 {
+		return s.root
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.byNode[node]
 }
 
-// put counts a lookup of n and returns its node: the one that the kernel has for this name, if that still means the
-// same. Nothing is shared between names, since the kernel allows a directory only one name.
+// of returns the nodes of a named snapshot.
+func (s *snapshotNodes) of(id snapshots.ID) (nodes []uint64) {
+	if s.root != nil {
+		nodes = append(nodes, gofuse.FUSE_ROOT_ID)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for node, n := range s.byNode {
+		if n.key.snapshot == id {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// put counts a lookup of n and returns its node: the one that the kernel has for its key, if that still means the
+// same. No directory is shared between names, since the kernel allows it only one.
 func (s *snapshotNodes) put(n *snapshotNode) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,18 +132,40 @@ func (s *snapshotNodes) forget(node, lookups uint64) {
 	}
 }
 
+// use fails with Kind Stale if the node is of a named snapshot that has been removed.
+func (n *snapshotNode) use(ctx context.Context) error {
+	if n.view == nil {
+		return nil
+	}
+	return n.view.Use(ctx)
+}
+
 // stat returns the node's attributes.
 func (n *snapshotNode) stat(ctx context.Context) (client.Attr, error) {
-	if n.tree == nil {
+	switch err := n.use(ctx); {
+	case err != nil:
+		return client.Attr{}, err
+	case n.tree == nil:
 		return client.Attr{ID: n.id, Mode: 0o555}, nil
+	case n.attr != nil:
+		return *n.attr, nil
 	}
 	return n.tree.Stat(ctx, n.id)
 }
 
-// ino is the inode number that stat(2) shows. It is the same each time a name is looked up, and no inode of now has it.
+// ino is the inode number that stat(2) shows. It is the same each time a name is looked up, and on every mount. No
+// other inode of the mount's live tree has it.
+//
+// In a named snapshot files need their own numbers, too: they may have other attributes and link counts in another
+// one, and tar(1) would store them as links of each other. The salt keeps the kind, and distinct inodes distinct.
 func (n *snapshotNode) ino() uint64 {
-	if n.tree == nil {
+	switch {
+	case n.tree == nil:
 		return snapshotInos | eggs.MakeInodeID(eggs.KindNone, n.id.Number()).Ino()
+	case n.mounted: // incremental backups recognize unchanged files by their numbers
+		return n.id.Ino()
+	case n.view != nil:
+		return snapshotInos | (n.id.Ino() ^ n.view.Salt<<2%snapshotInos)
 	}
 	return snapshotIno(n.id, n.when)
 }
@@ -128,57 +183,100 @@ func snapshotIno(id eggs.InodeID, when string) uint64 {
 // fillSnapshot fetches and encodes the attributes of a node.
 func (f *fileSystem) fillSnapshot(ctx context.Context, out *gofuse.Attr, n *snapshotNode) error {
 	a, err := n.stat(ctx)
-	if err == nil {
-		f.fillAttr(out, new(vfs.NewAttr(&a, snapshotTimeout)))
-		out.Ino, out.Nlink = n.ino(), 1
-	}
-	return err
-}
-
-// lookupSnapshot finds a name below a snapshot node, or the .snapshot directory of an ordinary one.
-func (f *fileSystem) lookupSnapshot(ctx context.Context, parent uint64, name string, out *gofuse.EntryOut) error {
-	next, err := f.snapshotChild(ctx, parent, name)
 	if err != nil {
 		return err
 	}
-	if err := f.fillSnapshot(ctx, &out.Attr, next); err != nil {
+	f.fillAttr(out, new(vfs.NewAttr(&a, snapshotTimeout)))
+	if out.Ino = n.ino(); n.view == nil {
+		out.Nlink = 1 // a past time has only the present count
+	}
+	return nil
+}
+
+// replySnapshot encodes the answer to a lookup that has found a node, and counts it.
+func (f *fileSystem) replySnapshot(ctx context.Context, out *gofuse.EntryOut, n *snapshotNode) error {
+	if err := f.fillSnapshot(ctx, &out.Attr, n); err != nil {
 		return err
 	}
-	out.NodeId, out.Generation = f.snapshots.put(next), 1
+	out.NodeId, out.Generation = f.snapshots.put(n), 1
 	out.SetEntryTimeout(snapshotTimeout)
 	out.SetAttrTimeout(snapshotTimeout)
 	return nil
 }
 
-// snapshotChild returns the node of a name, which put has not counted yet.
-func (f *fileSystem) snapshotChild(ctx context.Context, parent uint64, name string) (*snapshotNode, error) {
-	next := &snapshotNode{key: snapshotKey{parent, name}}
-	if !inSnapshot(parent) {
-		next.id = f.inode(parent)
-		return next, f.vfs.CheckEnter(next.id)
-	}
-	n := f.snapshots.get(parent)
-	switch {
+// lookupSnapshot finds a name below a snapshot node, or the .snapshot directory of an ordinary one.
+func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, name string, out *gofuse.EntryOut) error {
+	var next *snapshotNode
+	var err error
+	switch n := f.snapshots.get(in.NodeId); {
+	case !f.inSnapshot(in.NodeId):
+		dir := f.inode(in.NodeId)
+		next = &snapshotNode{key: snapshotKey{parent: in.NodeId, name: name}, id: dir, parentIno: dir.Ino()}
+		err = f.vfs.CheckEnter(dir)
 	case n == nil:
-		return nil, eggs.Stale
+		err = eggs.Stale
+	case n.tree == nil && eggs.IsSnapshotName(name):
+		next, err = f.namedSnapshot(ctx, in, n, name)
+		defer out.SetEntryTimeout(0) // see snapshots.Finder.Find
 	case n.tree == nil:
-		at, relative, err := eggs.ParseTime(name, time.Now())
-		if err != nil {
-			return nil, eggs.NotExist
+		next, err = f.pastTime(n, in.NodeId, name)
+	default:
+		next, err = f.lookupBelow(ctx, n, in.NodeId, name)
+		if n.view != nil && eggs.KindOf(err) == eggs.NotExist {
+			out.SetEntryTimeout(snapshotTimeout) // node 0 says that the name is absent
+			return nil
 		}
-		if relative {
-			next.until = time.Now().Add(snapshotTimeout)
-		}
-		next.id, next.tree, next.when = n.id, f.client.At(at), name
-		return next, nil
 	}
-	if err := f.vfs.CheckEnter(n.id); err != nil {
+	if err != nil {
+		return err
+	}
+	return f.replySnapshot(ctx, out, next)
+}
+
+// pastTime returns the node of a time in the .snapshot directory dir, which the kernel knows as node.
+func (f *fileSystem) pastTime(dir *snapshotNode, node uint64, name string) (*snapshotNode, error) {
+	at, relative, err := eggs.ParseTime(name, time.Now())
+	if err != nil {
+		return nil, eggs.NotExist
+	}
+	n := &snapshotNode{
+		key: snapshotKey{parent: node, name: name}, id: dir.id, parentIno: dir.ino(), tree: f.client.At(at), when: name,
+	}
+	if relative {
+		n.until = time.Now().Add(snapshotTimeout)
+	}
+	return n, nil
+}
+
+// lookupBelow finds a name in a directory of a past time or a named snapshot, which the kernel knows as node.
+func (f *fileSystem) lookupBelow(
+	ctx context.Context, dir *snapshotNode, node uint64, name string,
+) (*snapshotNode, error) {
+	if err := f.vfs.CheckEnter(dir.id); err != nil {
 		return nil, err
 	}
-	e, err := n.tree.Lookup(ctx, n.id, name)
-	if err == nil {
-		f.vfs.NoteEntry(e.Attr)
+	if err := dir.use(ctx); err != nil {
+		return nil, err
 	}
-	next.id, next.tree, next.when = e.Target, n.tree, n.when
-	return next, err
+	e, err := dir.tree.Lookup(ctx, dir.id, name)
+	if err != nil {
+		return nil, err
+	}
+	f.vfs.NoteEntry(e.Attr)
+	return dir.child(node, &e), nil
+}
+
+// child returns the node of an entry of the directory n, which the kernel knows as node.
+func (n *snapshotNode) child(node uint64, e *client.Entry) *snapshotNode {
+	c := &snapshotNode{
+		key: snapshotKey{parent: node, name: e.Name}, id: e.Target, parentIno: n.ino(),
+		tree: n.tree, when: n.when, view: n.view, mounted: n.mounted,
+	}
+	if n.view != nil {
+		if !e.Target.IsDir() {
+			c.key = snapshotKey{file: e.Target}
+		}
+		c.key.snapshot, c.attr = n.view.ID, new(*e.Attr) // a copy, or one node would keep a whole page in memory
+	}
+	return c
 }

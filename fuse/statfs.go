@@ -52,8 +52,15 @@ func (f *fileSystem) StatFs(cancel <-chan struct{}, in *gofuse.InHeader, out *go
 	out.Blocks = uint64(float64(s.Capacity) / per / unit)
 	out.Bfree = uint64(float64(s.Free) / per / unit)
 	out.Bavail = out.Bfree
-	if inSnapshot(in.NodeId) {
-		return gofuse.OK
+	if n := f.snapshots.get(in.NodeId); n != nil {
+		if err := n.use(ctx); err != nil || !n.mounted {
+			return statusOf(err)
+		}
+		quotas, err := f.vfs.Quotas(ctx, f.config.Root)
+		if showQuotas(out, quotas); eggs.KindOf(err) == eggs.NotExist { // only the snapshot has the directory
+			err = nil
+		}
+		return statusOf(err)
 	}
 	quotas, err := f.vfs.Quotas(ctx, f.inode(in.NodeId))
 	showQuotas(out, quotas)
