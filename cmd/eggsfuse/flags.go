@@ -49,9 +49,13 @@ As mount.eggs, or through "mount -t fuse.eggsfs", it accepts the options of moun
 remount. Each flag below can also be passed with -o, such as -o key-file=PATH,dir-timeout=5s.
 An option that cannot take effect is rejected, as is a remount that changes a flag.
 
-Snapshots: the hidden directory DIR/.snapshot/TIME shows DIR as it was at that time, and
+Past times: the hidden directory DIR/.snapshot/TIME shows DIR as it was at that time, and
 --snapshot TIME mounts the whole tree as it was. TIME is 2026-12-17T18:30:00Z,
 "2026-12-17 18:30", 18:30, or an age such as 90m or 3d.
+
+Named snapshots ("eggs snapshot make"): DIR/.snapshot/NAME shows DIR as it is in a snapshot
+that contains it. --snapshot NAME mounts SUBDIR in the same way, so SUBDIR must be the
+snapshot's directory or below it. A NAME begins with a letter.
 
 Exit codes: 0 mounted, or unmounted with --foreground; 1 failure, or data lost while
 unmounting; 2 usage. When started by mount(8): 32 failure; 1 usage.`
@@ -60,6 +64,7 @@ const example = `  eggsfuse 10.0.0.1:3447,10.0.0.2:3447 /mnt/eggs
   eggsfuse --key-file cluster.key 10.0.0.1/home/me ~/eggs
   eggsfuse --foreground --debug /mnt/eggs
   eggsfuse --snapshot 3h /mnt/before
+  eggsfuse --snapshot before-run7 10.0.0.1/data /mnt/run7
   10.0.0.1:3447  /mnt/eggs  fuse.eggsfs  _netdev,nofail,allow_other  0 0      in /etc/fstab`
 
 // defaultPort is where nodes listen unless told otherwise.
@@ -80,7 +85,7 @@ type settings struct {
 	owner                             []string // user_id= and group_id=, which must name the mount's owner
 	fsName                            string   // replaces the source in /proc/mounts
 	snapshot                          string
-	at                                eggs.Time // of snapshot; 0: now
+	at                                eggs.Time // of snapshot, if that is a past time
 
 	addrs  []string
 	subdir string
@@ -100,7 +105,7 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.BoolVar(&m.ReadOnly, "read-only", false, "mount read-only")
 	f.BoolVar(&m.Suid, "allow-suid", false, "honour set-user-id bits (root only)")
 	f.BoolVar(&m.Dev, "allow-dev", false, "honour device files (root only)")
-	f.StringVar(&s.snapshot, "snapshot", "", "show the tree as it was at this TIME, read-only")
+	f.StringVar(&s.snapshot, "snapshot", "", "show the named snapshot NAME, or the tree at a past TIME, read-only")
 	f.BoolVar(&s.writeBehind, "write-behind", false,
 		"acknowledge metadata changes and small files before they are durable; fsync(2) waits")
 	f.BoolVar(&m.LocalLocks, "local-locks", false, "keep flock(2) and fcntl(2) locks within this mount")
@@ -189,12 +194,9 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 	if s.keyFile == "" {
 		s.keyFile = client.FindKeyFile()
 	}
-	var err error
-	if s.snapshot != "" {
-		if s.at, _, err = eggs.ParseTime(s.snapshot, time.Now()); err != nil {
-			return fmt.Errorf("--snapshot: %w", err)
-		}
-		s.mount.ReadOnly = true
+	err := s.readSnapshot()
+	if err != nil {
+		return fmt.Errorf("--snapshot: %w", err)
 	}
 	if s.mount.SpillDir, err = filepath.Abs(s.mount.SpillDir); err != nil {
 		return err
@@ -209,6 +211,19 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 	}
 	s.mount.Logger, s.mount.Debug, s.mount.DebugKernel = s.log, s.debug, s.debugFuse
 	return nil
+}
+
+// readSnapshot checks --snapshot.
+func (s *settings) readSnapshot() (err error) {
+	if s.snapshot == "" {
+		return nil
+	}
+	s.mount.ReadOnly = true
+	if eggs.IsSnapshotName(s.snapshot) {
+		return eggs.CheckSnapshotName(s.snapshot)
+	}
+	s.at, _, err = eggs.ParseTime(s.snapshot, time.Now())
+	return err
 }
 
 // readTimeout applies -o hard and -o soft. Afterwards s.timeout is 0 if the mount waits without limit.

@@ -36,6 +36,15 @@ func TestMain(m *testing.M) {
 			_, err := mem.Mkdir(context.Background(), eggs.Root, "sub", client.CreateOptions{Mode: 0o755})
 			return mem, err
 		}
+	case "snapshot": // /sub/deep/f is only in the snapshot run7 of /sub
+		connect = func(ctx context.Context, c client.Config) (client.API, error) {
+			mem, o := inMemory(c), client.CreateOptions{Mode: 0o755}
+			sub, err1 := mem.Mkdir(ctx, eggs.Root, "sub", o)
+			deep, err2 := mem.Mkdir(ctx, sub.ID, "deep", o)
+			_, err3 := mem.Symlink(ctx, deep.ID, "f", "target", o)
+			_, err4 := mem.MakeSnapshot(ctx, sub.ID, "run7", client.SnapshotOptions{})
+			return mem, errors.Join(err1, err2, err3, err4, mem.Unlink(ctx, deep.ID, "f", 0), mem.Rmdir(ctx, sub.ID, "deep"))
+		}
 	case "away":
 		connect = func(context.Context, client.Config) (client.API, error) {
 			return nil, eggs.E("client.Open", eggs.Timeout, "no node answers")
@@ -209,6 +218,23 @@ func TestSnapshotMount(t *testing.T) {
 	}
 }
 
+// TestNamedSnapshotMount mounts a directory that only a snapshot has. The mount reports that it is read-only.
+func TestNamedSnapshotMount(t *testing.T) {
+	needRoot(t)
+	dir := t.TempDir()
+	if code, out := eggsfuse(t, "snapshot", "mount.eggs", "host/sub/deep", dir, "-o", "rw,snapshot=run7"); code != 0 {
+		t.Fatalf("%d %q", code, out)
+	}
+	defer syscall.Unmount(dir, syscall.MNT_DETACH)
+	if target, err := os.Readlink(filepath.Join(dir, "f")); target != "target" {
+		t.Errorf("the symlink leads to %q: %v", target, err)
+	}
+	if how, _ := mounted(dir); !strings.HasPrefix(how, "host/sub/deep ro,") {
+		t.Errorf("mounted as %q", how)
+	}
+	require.NoError(t, syscall.Statfs(dir, new(syscall.Statfs_t)))
+}
+
 // mount(8) starts the program by other names, with other words.
 func TestMountHelper(t *testing.T) {
 	needRoot(t)
@@ -253,7 +279,9 @@ func TestFailures(t *testing.T) {
 		{"memory", "-o bogus " + dir, exitUsage, "not an option"},
 		{"memory", "-o key-file " + dir, exitUsage, "needs a value"},
 		{"memory", "host:x " + dir, exitUsage, "HOST[:PORT]"},
-		{"memory", "--snapshot someday " + dir, exitUsage, "not a time"},
+		{"memory", "--snapshot 1day " + dir, exitUsage, "not a time"},
+		{"memory", "--snapshot a/b " + dir, exitUsage, "bad snapshot name"},
+		{"memory", "--snapshot someday " + dir, exitFailure, "there is no snapshot someday"},
 		{"memory", "--snapshot 1h host/sub " + dir, exitFailure, "does not exist"},
 		{"memory", "--read-ahead much " + dir, exitUsage, "not a size"},
 		{"memory", "host /nowhere/at/all", exitFailure, "does not exist"},

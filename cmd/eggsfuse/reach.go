@@ -65,15 +65,12 @@ func (s *settings) try(ctx context.Context) (client.API, error) {
 	if err != nil {
 		return nil, err
 	}
-	shown := c
-	if s.at != 0 {
-		shown = c.At(s.at)
-	}
-	root, err := shown.Walk(ctx, "/"+s.subdir)
-	mayAppear := s.subdir == "" && s.at == 0 && client.RootOf(c) == eggs.Root
-	for mayAppear && eggs.KindOf(err) == eggs.NotExist && ctx.Err() == nil {
-		time.Sleep(newPause) // the cluster has just been made, and its root is about to be
-		root, err = shown.Walk(ctx, "/")
+	s.mount.Client = c
+	var root client.Attr
+	if eggs.IsSnapshotName(s.snapshot) {
+		root, err = s.findInSnapshot(ctx, c)
+	} else {
+		root, err = s.find(ctx, c)
 	}
 	if err == nil && !root.ID.IsDir() {
 		err = fmt.Errorf("/%s is not a directory", s.subdir)
@@ -81,9 +78,43 @@ func (s *settings) try(ctx context.Context) (client.API, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	s.mount.Client, s.mount.Root, s.mount.RootPath = shown, root.ID, "/"+s.subdir
+	s.mount.Root, s.mount.RootPath = root.ID, "/"+s.subdir
 	if o, ok := c.(client.Operator); ok {
 		s.mount.Cluster = eggs.ClusterID(o.Routes().GetCluster())
 	}
 	return c, nil
+}
+
+// find returns the directory to show of the live tree or of a past time.
+func (s *settings) find(ctx context.Context, c client.API) (client.Attr, error) {
+	if s.at != 0 {
+		s.mount.Client = c.At(s.at)
+	}
+	root, err := s.mount.Client.Walk(ctx, "/"+s.subdir)
+	mayAppear := s.subdir == "" && s.at == 0 && client.RootOf(c) == eggs.Root
+	for mayAppear && eggs.KindOf(err) == eggs.NotExist && ctx.Err() == nil {
+		time.Sleep(newPause) // the cluster has just been made, and its root is about to be
+		root, err = c.Walk(ctx, "/")
+	}
+	return root, err
+}
+
+// snapshotClient is what findInSnapshot needs of a *client.Client.
+type snapshotClient interface {
+	FindSnapshot(ctx context.Context, path, name string) (s client.NamedSnapshot, below string, err error)
+	InSnapshot(s client.NamedSnapshot) client.API
+}
+
+// findInSnapshot returns the directory to show of a named snapshot, and notes the snapshot in s.mount.
+func (s *settings) findInSnapshot(ctx context.Context, api client.API) (root client.Attr, err error) {
+	c := api.(snapshotClient)
+	snapshot, below, err := c.FindSnapshot(ctx, "/"+s.subdir, s.snapshot)
+	if err == nil {
+		root, err = c.InSnapshot(snapshot).Walk(ctx, below)
+	}
+	if err != nil {
+		return root, fmt.Errorf("--snapshot %s: %w", s.snapshot, err)
+	}
+	s.mount.Snapshot = &snapshot
+	return root, nil
 }

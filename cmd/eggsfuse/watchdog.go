@@ -66,7 +66,7 @@ type watchdog struct {
 func (s *settings) newWatchdog(c client.API) *watchdog {
 	w := &watchdog{log: s.log}
 	keyFile, err := filepath.Abs(s.keyFile) // the watchdog runs in /
-	if r, ok := c.(registrar); ok && err == nil && s.at == 0 {
+	if r, ok := c.(registrar); ok && err == nil && s.snapshot == "" {
 		w.client = &watchedClient{r.ID(), s.addrs, keyFile}
 	}
 	return w
