@@ -19,6 +19,7 @@
 //	model_test.go       the reference model: what docs/guide/semantics.md and docs/guide/changeable.md promise
 //	conflicts_test.go   its rules for write conflicts and for the versions that readers keep
 //	model_links_test.go its rules for hard links, and the operation link(2)
+//	snapshots_test.go   named snapshots, which must show what was published when they were made
 //	operations_test.go  the generator: system calls, killed processes, stalled and killed mounts
 //	world_test.go       the cluster, outages during a call, and the checks of the cluster's state
 //

@@ -47,7 +47,7 @@ var operations = slices.Concat(
 	weigh(5, onDescriptor((*world).fsync)), weigh(3, onDescriptor((*world).dup)),
 	weigh(14, onDescriptor((*world).close)), weigh(3, onDescriptor((*world).killProcess)),
 	weigh(2, (*world).idle), weigh(1, (*world).sync), weigh(2, (*world).stall), weigh(1, (*world).killMount),
-	weigh(2, func(w *world, _ *mount) { w.checkTree() }),
+	weigh(2, (*world).snapshotAndCheck),
 )
 
 type operation func(*world, *mount)
@@ -89,6 +89,7 @@ func (w *world) generate() {
 		w.require(m.fs.Stats().Files == 0, "%s has state for %d files, but none is open", m.host, m.fs.Stats().Files)
 	}
 	w.checkTree()
+	w.checkSnapshots(w.mounts[0])
 	w.checkKept()
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/bubble"
@@ -56,6 +57,7 @@ type mount struct {
 	*kernel
 	host        string
 	client      *client.Client
+	finder      *snapshots.Finder
 	writeBehind bool
 	stalled     bool
 }
@@ -74,6 +76,8 @@ type world struct {
 	serial   int                   // makes hosts, processes and written bytes unique
 	top      string                // the tree that most operations use
 	dirIDs   map[eggs.InodeID]bool // all directories that have existed
+	named    [2]map[string]string  // what the snapshots of snapshotNames show, by path
+	made     int                   // snapshots
 }
 
 // mismatch is the panic that ends a run.
@@ -159,6 +163,9 @@ func (w *world) start() *mount {
 		Backend: m.client, Kernel: m.kernel, Processes: m.kernel, Logger: logger, Root: eggs.Root,
 		Limits:       &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30},
 		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
+	})
+	m.finder = snapshots.NewFinder(m.fs.Context(), snapshots.Config{
+		Client: m.client, Root: eggs.Root, OnRemoved: func(snapshots.ID) {}, PollInterval: 1000 * time.Hour,
 	})
 	w.earlier[m] = map[string][]*file{}
 	w.logf(m, "mount, write-behind %t", m.writeBehind)
@@ -247,12 +254,21 @@ func (w *world) content(id eggs.InodeID) string {
 
 // checkTree compares all names and contents in the cluster with the model.
 func (w *world) checkTree() {
-	got, want := map[string]string{}, map[string]string{}
+	got, want := map[string]string{}, w.describe()
 	for p, e := range w.tree() {
 		if got[p] = "directory"; !e.Target.IsDir() {
 			got[p] = fmt.Sprint(w.content(e.Target), " with links: ", max(e.Attr.Links, 1))
 		}
 	}
+	w.require(maps.Equal(got, want), "the cluster has %q, want %q", got, want)
+	for _, earlier := range w.earlier {
+		clear(earlier)
+	}
+}
+
+// describe returns the published files and the directories of the model, by path.
+func (w *world) describe() map[string]string {
+	want := map[string]string{}
 	for p := range w.dirs {
 		want[p] = "directory"
 	}
@@ -261,10 +277,7 @@ func (w *world) checkTree() {
 			want[p] = fmt.Sprint(w.files[home].data, " with links: ", len(w.namesOf(home)))
 		}
 	}
-	w.require(maps.Equal(got, want), "the cluster has %q, want %q", got, want)
-	for _, earlier := range w.earlier {
-		clear(earlier)
-	}
+	return want
 }
 
 // checkKept checks that replaced, removed and unfinished contents can be restored.
