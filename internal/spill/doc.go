@@ -1,5 +1,5 @@
-// Package spill keeps data that may not fit in memory: an external merge sort, and a byte buffer. Both use a fixed
-// amount of memory, and a temporary file only for what exceeds it.
+// Package spill keeps data that may not fit in memory: external merge sorts of records and of strings, and a byte
+// buffer. All use a fixed amount of memory, and a temporary file only for what exceeds it.
 //
 // A temporary file is unlinked as soon as it is created, so none is left when the process ends in any way.
 //
@@ -11,5 +11,6 @@
 // # Format
 //
 // A Sorter's file is a sequence of sorted runs. Each word of a record is a signed varint: the difference from the same
-// word of the record before. The position and the CRC-32C of each run stay in memory.
+// word of the record before. The position and the CRC-32C of each run stay in memory. In the runs of
+// Strings each string is stored as length(4), content and CRC-32C(4).
 package spill
