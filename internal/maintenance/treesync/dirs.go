@@ -1,0 +1,196 @@
+package treesync
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// find looks up a directory of the destination. It returns nil if there is none, or if it is skipped.
+func (a *applier) find(ctx context.Context, d *directory) *client.Attr {
+	var have *client.Attr
+	var err error
+	if !d.parent.empty {
+		have, err = a.lookup(ctx, d.parent.id, d.name)
+	}
+	if have != nil && !have.ID.IsDir() {
+		have = nil
+	}
+	if err == nil {
+		err = a.checkVolume(d, have)
+	}
+	if err != nil {
+		a.skip(ctx, d, err)
+		return nil
+	}
+	if have != nil {
+		d.id = have.ID
+	}
+	return have
+}
+
+func (a *applier) skip(ctx context.Context, d *directory, why error) {
+	d.skipped = true
+	d.parent.occupied.Store(true)
+	a.report(ctx, Keep, &d.Change, why)
+}
+
+// checkVolume refuses to mix up volumes: their keys would reach other tenants' files. The caller chooses the root.
+func (a *applier) checkVolume(d *directory, have *client.Attr) error {
+	switch {
+	case have != nil && d.source != nil && (d.Path == "" || a.isOriginal(have, d.source)):
+	case have != nil && have.IsVolume():
+		return refusal(eggs.Permission, "it is a volume that the source does not have here, and is left as it is")
+	case d.source != nil && d.source.IsVolume() && !a.FlattenVolumes:
+		return errWasVolume
+	}
+	return nil
+}
+
+var errWasVolume = refusal(eggs.Permission, "it was a volume: create that again, and restore it by itself")
+
+// findOrCreate is the enter of writeEntries.
+func (a *applier) findOrCreate(ctx context.Context, d *directory) {
+	if a.find(ctx, d) != nil || d.skipped {
+		return
+	}
+	if !a.DryRun {
+		made, err := mkdir(ctx, a.Client, d.parent.id, d.name, d.source)
+		if err != nil {
+			a.skip(ctx, d, err)
+			return
+		}
+		d.id, d.empty = made.ID, true
+		if quota := d.source.Policies.GetQuota(); quota != nil {
+			a.mu.Lock()
+			if a.quotas == nil {
+				a.quotas = map[eggs.InodeID]*wire.QuotaPolicy{}
+			}
+			a.quotas[d.id] = quota
+			a.mu.Unlock()
+		}
+	}
+	a.report(ctx, Create, &d.Change, nil)
+}
+
+// mkdir creates a directory with the policies of another one, except for the limits.
+func mkdir(ctx context.Context, c *client.Client, dir eggs.InodeID, name string, like *client.Attr) (
+	client.Attr, error,
+) {
+	made, err := c.Mkdir(ctx, dir, name, createOptions(like))
+	if err != nil || like.Policies == nil {
+		return made, err
+	}
+	policies := proto.CloneOf(like.Policies)
+	if policies.Quota, policies.Stored = nil, nil; proto.Size(policies) == 0 {
+		return made, nil
+	}
+	return made, c.SetPolicy(ctx, made.ID, policies, 0)
+}
+
+// MakeDir creates an empty directory with the attributes and policies of another one, which must not be a volume. It is
+// for the missing parents of a Destination.
+func MakeDir(ctx context.Context, c *client.Client, dir eggs.InodeID, name string, like *client.Attr) (
+	eggs.InodeID, error,
+) {
+	if like.IsVolume() {
+		return 0, errWasVolume
+	}
+	made, err := mkdir(ctx, c, dir, name, like)
+	if quota := like.Policies.GetQuota(); err == nil && quota != nil {
+		err = c.SetPolicy(ctx, made.ID, &wire.Policies{Quota: quota}, 0)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return made.ID, setAttrs(ctx, c, &made, like)
+}
+
+// finishDirs sets the attributes of directories, whose entries no longer change.
+func (a *applier) finishDirs(ctx context.Context) {
+	a.pass(ctx, visitor{
+		wants: func(c *Change) bool { return c.New.ID.IsDir() },
+		enter: func(ctx context.Context, d *directory) {
+			have := a.find(ctx, d)
+			if have == nil {
+				if !d.skipped && !a.DryRun {
+					a.skip(ctx, d, refusal(eggs.NotExist, "it was removed meanwhile"))
+				}
+				return
+			}
+			a.mu.Lock()
+			quota := a.quotas[d.id]
+			a.mu.Unlock()
+			var err error
+			if quota != nil {
+				err = a.Client.SetPolicy(ctx, d.id, &wire.Policies{Quota: quota}, 0)
+			}
+			differs := !hasAttrs(have, d.source)
+			if err == nil && differs && !a.DryRun {
+				err = setAttrs(ctx, a.Client, have, d.source)
+			}
+			if err != nil || differs && d.Old.ID != 0 { // otherwise it has been reported as created
+				a.report(ctx, Update, &d.Change, err)
+			}
+		},
+	})
+}
+
+// removeEntries removes either the entries that are in the way of others, or the rest.
+func (a *applier) removeEntries(ctx context.Context, displaced bool) {
+	a.pass(ctx, visitor{
+		wants: func(c *Change) bool {
+			if c.Kind == Removed {
+				return c.displaced == displaced || displaced && c.IsDir()
+			}
+			return c.Old.ID.IsDir()
+		},
+		enter: func(ctx context.Context, d *directory) { a.find(ctx, d) },
+		file:  a.unlink,
+		leave: func(ctx context.Context, d *directory) {
+			if d.Kind == Removed && d.displaced == displaced && d.id != 0 {
+				a.rmdir(ctx, d)
+			}
+		},
+	})
+}
+
+func (a *applier) unlink(ctx context.Context, e *entry) {
+	if e.parent.id == 0 {
+		return
+	}
+	var err error
+	if !a.DryRun {
+		err = a.Client.Unlink(ctx, e.parent.id, e.name, 0)
+	}
+	if kind := eggs.KindOf(err); kind == eggs.NotExist || kind == eggs.IsDir { // an earlier run has removed it
+		return
+	}
+	if err != nil {
+		e.parent.occupied.Store(true)
+	}
+	a.report(ctx, Remove, &e.Change, err)
+}
+
+func (a *applier) rmdir(ctx context.Context, d *directory) {
+	if d.occupied.Load() { // the cause has been reported
+		d.parent.occupied.Store(true)
+		return
+	}
+	var err error
+	if !a.DryRun {
+		err = ignoreNotExist(a.Client.Rmdir(ctx, d.parent.id, d.name))
+	}
+	if eggs.KindOf(err) == eggs.NotEmpty {
+		err = refusal(eggs.NotEmpty, "it has files that are new or still being written, or an entry "+gatewayPrefix+
+			" of the S3 gateway")
+	}
+	if err != nil {
+		d.parent.occupied.Store(true)
+	}
+	a.report(ctx, Remove, &d.Change, err)
+}

@@ -1,0 +1,28 @@
+// Package treesync compares two directory trees, and makes a third one equal to the second. It takes no snapshots and
+// prints nothing. Its memory does not grow with the trees: what it has to remember goes to package spill.
+//
+// # Diff
+//
+// Diff merges the listings of two views, level by level, and compares inode ids and attributes. It then joins what has
+// left a path with what has arrived at another by id, which finds renames. It returns nothing until both trees are read
+// completely, and a view of a snapshot fails rather than omit an entry, so a removed snapshot never looks like
+// deletions.
+//
+// # Apply
+//
+// Apply works by path and renames nothing, so swapped names need no special case, and the destination may be in another
+// cluster. It looks at the destination before each change, which makes it idempotent. It is not atomic. Its passes are:
+//
+//  1. Remove what is in the way: directories where files belong, and the reverse.
+//  2. Create directories, and write the files that have one name.
+//  3. Write the files that have several names, and link them.
+//  4. Remove all other surplus entries. Only those that the Diff lists are removed.
+//  5. Set the attributes and times of directories.
+//
+// A file whose content is right only gets its attributes corrected, unless it has other names than those it should
+// have. Any other file is replaced by a new one. So a file with a name outside the tree never changes, and a mount that
+// has the old file open for writing does not merge its changes into the new one.
+//
+// Policies are set only on directories that Apply creates. Object locks are not copied. Apply creates no volume, and
+// enters none but the one that the source has at that path. It leaves the S3 gateway's own entries alone.
+package treesync

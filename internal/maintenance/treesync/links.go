@@ -1,0 +1,124 @@
+package treesync
+
+import (
+	"context"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// deferLinked leaves a name to writeLinked. The record is the source's id, the destination's directory and the change.
+func (a *applier) deferLinked(f *File) {
+	record := idKey(f.Source.ID) + idKey(f.Dir) + f.encode()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.linked.Add(record)
+}
+
+// writeLinked writes the files that have several names. It holds the names of each in memory while it does so.
+func (a *applier) writeLinked(ctx context.Context) {
+	var g errgroup.Group
+	g.SetLimit(parallelTasks)
+	var names []*File
+	submit := func() {
+		if group := names; len(group) > 0 && a.changes.temp.Err() == nil {
+			g.Go(func() error { a.writeGroup(ctx, group); return nil })
+		}
+		names = nil
+	}
+	for record := range a.linked.Sorted() {
+		if ctx.Err() != nil {
+			break
+		}
+		f := &File{Change: decode(record[2*idBytes:]), Dir: idAt(record[idBytes:])}
+		if f.Name = baseName(f.Path); f.Path == "" {
+			f.Name = a.Name
+		}
+		if len(names) > 0 && names[0].New.ID != f.New.ID {
+			submit()
+		}
+		names = append(names, f)
+	}
+	submit()
+	_ = g.Wait() // failures are reported
+}
+
+// writeGroup makes the names of one source file lead to one file.
+func (a *applier) writeGroup(ctx context.Context, all []*File) {
+	source, err := a.changes.source.View.Stat(ctx, all[0].New.ID)
+	if err != nil {
+		a.stop(err)
+		return
+	}
+	var names []*File
+	for _, f := range all {
+		f.Source = &source
+		if err := a.findReplaced(ctx, f); err != nil {
+			a.report(ctx, Keep, &f.Change, err)
+		} else {
+			names = append(names, f)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	first, err := a.findReusable(ctx, names)
+	op, reused := Keep, eggs.InodeID(0)
+	switch {
+	case err != nil:
+	case first != nil:
+		reused = first.Replaces.ID
+		op, err = a.update(ctx, first)
+	default:
+		first = names[0]
+		op, err = first.op(), a.write(ctx, first)
+	}
+	for _, f := range names {
+		if err != nil || f == first || f.Replaces != nil && f.Replaces.ID == reused {
+			a.report(ctx, op, &f.Change, err)
+		} else {
+			a.report(ctx, f.op(), &f.Change, a.link(ctx, first, f))
+		}
+	}
+}
+
+// findReusable returns a name whose present file can become that of all names, or nil. A file that has further names
+// must not change, so it qualifies only if it is the original, and everything is right already.
+func (a *applier) findReusable(ctx context.Context, names []*File) (*File, error) {
+	count := map[eggs.InodeID]uint64{}
+	for _, f := range names {
+		if f.Replaces != nil {
+			count[f.Replaces.ID]++
+		}
+	}
+	for _, f := range names {
+		switch have := f.Replaces; {
+		case have == nil || count[have.ID] == 0:
+		case count[have.ID] == namesOf(have):
+			if same, err := a.hasContent(ctx, have, f.Source); same || err != nil {
+				return f, err
+			}
+			delete(count, have.ID)
+		case count[have.ID] == uint64(len(names)) && a.isIntactOriginal(have, f.Source):
+			return f, nil
+		}
+	}
+	return nil, nil
+}
+
+func (a *applier) isIntactOriginal(have, want *client.Attr) bool {
+	return a.isOriginal(have, want) && hasAttrs(have, want)
+}
+
+func (a *applier) link(ctx context.Context, from, to *File) error {
+	if a.DryRun {
+		return nil
+	}
+	if err := a.vacate(ctx, to); err != nil {
+		return err
+	}
+	_, err := a.Client.Link(ctx, from.Dir, from.Name, to.Dir, to.Name)
+	return err
+}
