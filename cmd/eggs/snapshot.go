@@ -35,6 +35,8 @@ whatever policies and clients do later. It copies nothing. Read it with --at NAM
 		snapshotListCommand(o),
 		snapshotRemoveCommand(o),
 		snapshotHoldCommand(o),
+		snapshotDiffCommand(o),
+		snapshotRestoreCommand(o),
 		snapshotScheduleCommand(o),
 	)
 	return cmd
@@ -159,18 +161,23 @@ remove only its own.
 }
 
 func snapshotRemoveCommand(o *options) *cobra.Command {
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "remove DIR NAME…", Short: "remove snapshots", Args: args(cobra.MinimumNArgs(2)),
 		Long: `remove removes snapshots of DIR itself, never those of a directory above it. This cannot be
 undone. The nodes then free what only these snapshots have retained.
 
-` + snapshotDirHelp + "\n\n" + exitCodes,
+--dry-run shows how much space that is.
+` + snapshotSizeHelp + "\n\n" + snapshotDirHelp + "\n\n" + exitCodes,
 		Example: "  eggs snapshot remove /data before-run7",
 		PreRunE: func(_ *cobra.Command, a []string) error { return checkSnapshotNames(a[1:]...) },
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			p, names := a[0], a[1:]
 			if _, err := fspath.Clean(p); err != nil {
 				return err
+			}
+			if dryRun {
+				return o.printRemovalSize(ctx, c, p, names)
 			}
 			var failed []error
 			for _, name := range names {
@@ -187,6 +194,7 @@ undone. The nodes then free what only these snapshots have retained.
 			return allOf(len(names), failed)
 		}),
 	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the space that would be freed, and remove nothing")
 	return cmd
 }
 

@@ -53,6 +53,8 @@ type snapshotRow struct {
 	Key     string     `json:"key,omitempty"`    // the restricted key that created it
 	Period  string     `json:"period,omitempty"` // of the schedule that created it
 
+	Exclusive *spaceFields `json:"exclusive,omitempty"` // with --size
+
 	snapshot client.NamedSnapshot
 }
 
@@ -77,14 +79,19 @@ type snapshotListing struct {
 }
 
 func snapshotListCommand(o *options) *cobra.Command {
+	var size bool
 	cmd := &cobra.Command{
 		Use: "list [DIR]", Short: "list snapshots and schedules", Args: args(cobra.MaximumNArgs(1)),
 		Long: `list shows the snapshots and schedules of DIR and of the directories above and below it, or
 all that the key can see. OWNER is the key that created a snapshot. Times are in UTC.
 
-` + snapshotDirHelp + "\n\n" + exitCodes,
+--size adds the space that only each snapshot holds.
+` + snapshotSizeHelp + "\n\n" + snapshotDirHelp + "\n\n" + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			l, err := listSnapshots(ctx, c, orRoot(a)[0])
+			if err == nil && size {
+				err = l.addSizes(ctx, c, orRoot(a)[0])
+			}
 			switch {
 			case err != nil:
 				return err
@@ -97,6 +104,7 @@ all that the key can see. OWNER is the key that created a snapshot. Times are in
 			return l.print(stdout)
 		}),
 	}
+	cmd.Flags().BoolVar(&size, "size", false, "show the space that only each snapshot holds")
 	return cmd
 }
 
@@ -179,7 +187,11 @@ func (l snapshotListing) print(out io.Writer) error {
 }
 
 func printSnapshots(out io.Writer, rows []snapshotRow) error {
-	w := newTable(out, "NAME\tCREATED\tEXPIRES\tHOLD\tOWNER\tDIRECTORY")
+	header := "NAME\tCREATED\tEXPIRES\tHOLD\tOWNER\tDIRECTORY"
+	if rows[0].Exclusive != nil {
+		header = strings.Replace(header, "\t", "\tSIZE\t", 1)
+	}
+	w := newTable(out, header)
 	for _, r := range rows {
 		hold, owner := "-", cmp.Or(printed(r.Key), "(cluster)")
 		if r.Held {
@@ -188,7 +200,11 @@ func printSnapshots(out io.Writer, rows []snapshotRow) error {
 		if r.Period != "" {
 			owner = "(schedule)"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, formatSeconds(&r.Time), formatSeconds(r.Expires), hold,
+		name := r.Name
+		if r.Exclusive != nil {
+			name += "\t" + r.Exclusive.size()
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", name, formatSeconds(&r.Time), formatSeconds(r.Expires), hold,
 			owner, r.label())
 	}
 	return w.Flush()

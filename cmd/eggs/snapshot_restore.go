@@ -1,0 +1,346 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/spill"
+)
+
+const (
+	beforeRestoreExpiry = 7 * 24 * time.Hour
+	// restoreMemory is the soft memory limit in bytes. The lease cache of write-behind takes up to half of it, and the
+	// garbage collector would otherwise let the heap grow to twice of what is in use.
+	restoreMemory = 192 << 20
+)
+
+func snapshotRestoreCommand(o *options) *cobra.Command {
+	var to string
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use: "restore PATH NAME", Short: "restore a tree or a file from a snapshot", Args: args(cobra.ExactArgs(2)),
+		Long: `restore makes PATH what it was in the snapshot NAME, and removes what was added since. PATH is
+a directory or a file in the snapshot, and need not exist any more. It first creates the
+snapshot before-restore-TIME, which expires in a week: restore that to undo it.
+
+With --to it changes nothing at PATH. DIR becomes a copy of a directory, and may hold only what
+an earlier run has put there. A file is copied into DIR.
+
+Restored files share the blocks of the snapshot's. They keep owners, modes, ACLs, extended
+attributes, times, holes and the hard links among them. A file that is also linked outside
+PATH is never changed: its name gets a new file. Directories that are created again get their
+policies and quotas. Object locks are not copied. Entries named .eggss3* are left alone, and so
+are volumes that were created or removed since.
+
+restore is not atomic: stop the programs that write to PATH first. It removes files last, so it
+needs quota for both trees. Errors are reported, and it continues. Running it again writes only
+what still differs.
+
+` + exitCodes,
+		Example: `  eggs snapshot restore --dry-run /data/sub before-run7
+  eggs snapshot restore --to /scratch/run7 /data before-run7`,
+		PreRunE: func(cmd *cobra.Command, a []string) error {
+			if o.writeBehind = !dryRun; cmd.Flags().Changed("to") && to == "" {
+				return usageError{errors.New("--to: an empty path")}
+			}
+			return checkSnapshotNames(a[1])
+		},
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			if debug.SetMemoryLimit(-1) == math.MaxInt64 {
+				defer debug.SetMemoryLimit(debug.SetMemoryLimit(restoreMemory))
+			}
+			r := &snapshotRestore{o: o, c: c, dryRun: dryRun, to: treesync.Destination{Client: c}}
+			return r.run(ctx, a[0], a[1], to)
+		}),
+	}
+	cmd.Flags().StringVar(&to, "to", "", "restore into `DIR` instead of in place")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list what would be done, and change nothing")
+	return cmd
+}
+
+// snapshotRestore is one run of `eggs snapshot restore`.
+type snapshotRestore struct {
+	o               *options
+	c               *client.Client
+	dryRun, inPlace bool
+
+	source, present treesync.Tree
+	to              treesync.Destination
+	path            string                // of to
+	before          *client.NamedSnapshot // nil unless it was created
+	result          restoreResult
+}
+
+// restoreResult is the output of `eggs snapshot restore` in JSON. It counts files and directories.
+type restoreResult struct {
+	Created  int64  `json:"created"`
+	Replaced int64  `json:"replaced"`
+	Updated  int64  `json:"updated"`
+	Removed  int64  `json:"removed"`
+	Failed   int64  `json:"failed"`
+	Before   string `json:"before,omitempty"` // the snapshot of what was there
+}
+
+func (r *snapshotRestore) run(ctx context.Context, p, name, to string) error {
+	s, below, err := findSnapshot(ctx, r.c, p, name)
+	if err != nil {
+		return err
+	}
+	switch r.source, err = treeIn(ctx, r.c, s, below); {
+	case err != nil:
+		return errorAt(p, err)
+	case r.source.Root == 0:
+		return withAdvice(errorAt(p, eggs.NotExist), "it is not in the snapshot "+name)
+	case to != "":
+		err = r.prepareCopy(ctx, to, path.Base(below))
+	default:
+		err = r.prepareInPlace(ctx, p, s, below)
+	}
+	if err != nil {
+		return err
+	}
+	changes, err := treesync.Diff(ctx, r.present, r.source, treesync.DiffOptions{})
+	if err != nil {
+		return comparisonError(ctx, p, err)
+	}
+	defer changes.Close()
+	if !r.inPlace && r.present.Root != 0 {
+		if err := r.checkOnlyAdds(ctx, changes); err != nil {
+			return err
+		}
+	}
+	if r.dryRun {
+		return r.list(ctx, changes)
+	}
+	return r.finish(ctx, name, r.write(ctx, changes))
+}
+
+func (r *snapshotRestore) prepareInPlace(ctx context.Context, p string, s client.NamedSnapshot, below string) error {
+	at, err := locate(ctx, r.c, s, below)
+	if err != nil {
+		return errorAt(p, err)
+	}
+	if treesync.BelongsToGateway(at.path) {
+		return withAdvice(errorAt(p, eggs.Invalid), "it belongs to the S3 gateway: give --to DIR")
+	}
+	if err := at.checkParents(p); err != nil {
+		return err
+	}
+	r.inPlace, r.path, r.to.Name = true, at.path, at.name
+	if r.dryRun {
+		if len(at.missing) == 0 {
+			r.to.Dir = at.dir
+		}
+		if at.present != nil {
+			r.present = treesync.Tree{View: r.c, Root: at.present.ID}
+		}
+		return nil
+	}
+	if err := r.snapshotBefore(ctx, &at); err != nil {
+		const what = "nothing is restored, since no snapshot of the present can be created"
+		return snapshotError(at.nearestDirPath(), what, err)
+	}
+	if r.present, err = at.treeIn(ctx, r.c, *r.before); err != nil {
+		return errorAt(p, err)
+	}
+	r.to.Dir, err = at.createParents(ctx, r.c, r.source.View)
+	return err
+}
+
+// snapshotBefore saves what a restore in place may overwrite.
+func (r *snapshotRestore) snapshotBefore(ctx context.Context, at *livePlace) error {
+	base := "before-restore-" + time.Now().UTC().Format("20060102-150405")
+	for name, n := base, 2; ; name, n = fmt.Sprint(base, "-", n), n+1 {
+		s, err := r.c.MakeSnapshot(ctx, at.nearestDir(), name, client.SnapshotOptions{ExpireAfter: beforeRestoreExpiry})
+		if err == nil {
+			r.before, r.result.Before = &s, name
+			r.o.say("snapshot %s keeps the present state of %s for a week", name, quoted(at.nearestDirPath()))
+		}
+		if !errors.Is(err, eggs.Exist) {
+			return err
+		}
+	}
+}
+
+// prepareCopy resolves --to. name is that of the source.
+func (r *snapshotRestore) prepareCopy(ctx context.Context, to, name string) error {
+	dir, err := existingDir(ctx, r.c, to)
+	r.path, r.to.Dir = to, dir
+	switch isDir := r.source.Root.IsDir(); {
+	case isDir && errors.Is(err, eggs.NotExist):
+		r.to.Dir, r.to.Name, err = entryAt(ctx, r.c, to)
+	case err != nil:
+	case isDir:
+		r.present = treesync.Tree{View: r.c, Root: dir}
+	default:
+		r.path, r.to.Name = path.Join(to, name), name
+		e, err := r.c.Lookup(ctx, dir, name)
+		if err == nil {
+			r.present = treesync.Tree{View: r.c, Root: e.Attr.ID}
+		} else if !errors.Is(err, eggs.NotExist) {
+			return errorAt(r.path, err)
+		}
+	}
+	return err
+}
+
+func (r *snapshotRestore) applyOptions(dryRun bool) treesync.ApplyOptions {
+	return treesync.ApplyOptions{
+		Source: r.c, Content: treesync.SharedSpans{Client: r.c}, DryRun: dryRun, FlattenVolumes: !r.inPlace,
+	}
+}
+
+// checkOnlyAdds refuses a copy that would change or remove a file, since no snapshot saves that.
+func (r *snapshotRestore) checkOnlyAdds(ctx context.Context, changes *treesync.Changes) error {
+	work, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	o := r.applyOptions(true)
+	o.Failed = func(p string, err error) error { return errorAt(path.Join(r.path, p), err) }
+	o.Done = func(a treesync.Action) {
+		if a.Op == treesync.Replace || a.Op == treesync.Remove || a.Op == treesync.Update && !a.IsDir {
+			stop(withAdvice(errorAt(path.Join(r.path, a.Path), eggs.Exist),
+				"--to changes and removes no file: choose a new or empty directory"))
+		}
+	}
+	return comparisonError(ctx, r.path, treesync.Apply(work, changes, r.to, o))
+}
+
+// apply runs Apply, and prints its failures as they occur, to out if that is not nil.
+func (r *snapshotRestore) apply(ctx context.Context, changes *treesync.Changes, o treesync.ApplyOptions, out io.Writer,
+) error {
+	work, failed := failuresIn(ctx)
+	failed.out = out
+	done := o.Done
+	o.Done = func(a treesync.Action) {
+		failed.Add(work, nil)
+		done(a)
+	}
+	o.Failed = func(p string, err error) error {
+		r.result.Failed++
+		if err = errorAt(path.Join(r.path, p), err); eggs.KindOf(err) == eggs.NoSpace {
+			return partlyError{err} // unlike a quota, removals would free nothing
+		}
+		failed.Add(work, err)
+		return nil
+	}
+	if err := treesync.Apply(work, changes, r.to, o); err != nil && work.Err() == nil {
+		failed.stop(nil)
+		if _, worded := err.(partlyError); worded {
+			return err
+		}
+		return comparisonError(ctx, r.path, err)
+	}
+	return failed.end(work, 1, nil)
+}
+
+// write restores, and shows the progress.
+func (r *snapshotRestore) write(ctx context.Context, changes *treesync.Changes) error {
+	shown := newTally(r.o)
+	defer shown.stop()
+	var out io.Writer
+	if shown.bars != nil {
+		out = shown.bars
+	} else {
+		defer logProgress(ctx, r.o, shown.text)()
+	}
+	counts := map[treesync.Op]*int64{
+		treesync.Keep: new(int64), treesync.Create: &r.result.Created, treesync.Replace: &r.result.Replaced,
+		treesync.Update: &r.result.Updated, treesync.Remove: &r.result.Removed,
+	}
+	o := r.applyOptions(false)
+	o.Planned = func(files, bytes int64) {
+		shown.Want(files, bytes)
+		shown.Counted()
+	}
+	o.Done = func(a treesync.Action) {
+		switch *counts[a.Op]++; {
+		case a.IsDir || a.Op == treesync.Remove:
+		case a.Op == treesync.Keep || a.Op == treesync.Update:
+			shown.Skip(a.Size)
+		default:
+			shown.Add(1, a.Size)
+		}
+	}
+	return r.apply(ctx, changes, o, out)
+}
+
+// finish prints the result of write.
+func (r *snapshotRestore) finish(ctx context.Context, name string, err error) error {
+	n := &r.result
+	switch {
+	case err != nil || n.Created+n.Replaced+n.Updated+n.Removed > 0:
+		r.o.say("%s: %d created, %d replaced, %d updated, %d removed, %d failed", quoted(r.path),
+			n.Created, n.Replaced, n.Updated, n.Removed, n.Failed)
+	case r.before != nil && r.c.RemoveSnapshot(ctx, *r.before) == nil: // otherwise it expires
+		r.o.say("%s is as in %s already, so %s is removed again", quoted(r.path), name, n.Before)
+		n.Before = ""
+	default:
+		r.o.say("%s is as in %s already", quoted(r.path), name)
+	}
+	if eggs.KindOf(err) == eggs.Quota && n.Removed > 0 || ctx.Err() != nil {
+		r.o.say("the same command again restores what is missing")
+	}
+	if r.o.json() {
+		if err := printJSON(n); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// actionRow is a line of `eggs snapshot restore --dry-run` in JSON.
+type actionRow struct {
+	Action string `json:"action"`
+	pathField
+	Directory bool `json:"directory,omitempty"`
+}
+
+// list prints the actions of a dry run in the order of their paths.
+func (r *snapshotRestore) list(ctx context.Context, changes *treesync.Changes) error {
+	temp := spill.New(ctx, spill.Config{})
+	actions := temp.Strings() // path, 0, operation, and a slash for a directory
+	defer actions.Close()
+	o := r.applyOptions(true)
+	o.Done = func(a treesync.Action) {
+		if record := a.Path + "\x00" + a.Op.String(); a.IsDir {
+			actions.Add(record + "/")
+		} else if a.Op != treesync.Keep {
+			actions.Add(record)
+		}
+	}
+	failure := r.apply(ctx, changes, o, nil)
+	if failure != nil && r.result.Failed == 0 {
+		return failure
+	}
+	rows := func(yield func(actionRow, error) bool) {
+		for record := range actions.Sorted() {
+			p, op, _ := strings.Cut(record, "\x00")
+			op, isDir := strings.CutSuffix(op, "/")
+			if !yield(actionRow{op, fieldOf(path.Join(r.path, p)), isDir}, nil) {
+				return
+			}
+		}
+		if err := temp.Err(); err != nil {
+			yield(actionRow{}, err)
+		}
+	}
+	if r.o.json() {
+		return cmp.Or(printJSONArray(rows, func(row *actionRow) *actionRow { return row }), failure)
+	}
+	return cmp.Or(printEach(stdout, rows, func(out io.Writer, row *actionRow) {
+		fmt.Fprintf(out, "%-7s  %s\n", row.Action, pathLabel(row.Path, row.Directory))
+	}), failure)
+}

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"eggsfs/client"
+	"eggsfs/internal/testing/require"
+)
+
+// output is run for a command that must print exactly one text.
+func (s commandScript) output(line, want string) {
+	s.Helper()
+	if code, got := runCommand(s.T, append(strings.Fields(line), s.flags...)); code != exitOK || got != want {
+		s.Errorf("eggs %s: exit code %d; it printed\n%q\nwant\n%q", line, code, got, want)
+	}
+}
+
+// expectSnapshots fails unless the cluster has n snapshots, and returns the newest.
+func (s commandScript) expectSnapshots(n int) client.NamedSnapshot {
+	s.Helper()
+	all, err := s.c.NamedSnapshots(s.Context())
+	if err != nil || len(all) != n {
+		s.Fatalf("the snapshots are %+v, want %d; %v", all, n, err)
+	}
+	return all[n-1]
+}
+
+// changedTree returns a script in which /t has changed in all ways since its snapshot s.
+func changedTree(t *testing.T) commandScript {
+	s := newCommandScript(t)
+	s.run(exitOK, "mkdir -p /t/d/e /t/gone")
+	for _, p := range []string{"/t/d/e/f", "/t/gone/g", "/t/mode", "/t/text", "/t/type"} {
+		write(t, s.c, s.attr(filepath.Dir(p)).ID, filepath.Base(p), "old")
+	}
+	for _, line := range []string{
+		"snapshot make /t s", "mv /t/d /t/moved", "rm -r /t/gone /t/type", "mkdir /t/type", "chmod 600 /t/mode",
+	} {
+		s.run(exitOK, line)
+	}
+	write(t, s.c, s.attr("/t").ID, "text", "new")
+	write(t, s.c, s.attr("/t").ID, "x\n\xff", "new")
+	return s
+}
+
+// TestSnapshotDiff: the three forms of output keep any name, and the temporary snapshot is removed.
+func TestSnapshotDiff(t *testing.T) {
+	s := changedTree(t)
+	s.output("snapshot diff /t s", `removed     gone/
+removed     gone/g
+attributes  mode
+renamed     d/ -> moved/
+modified    text
+removed     type
+added       type/
+added       $'x\n\377'
+`)
+	s.expectSnapshots(1)
+	s.run(exitOK, "snapshot make / now")
+	s.output("snapshot diff -0 /t s now", "d/e/f\x00gone/g\x00mode\x00moved/e/f\x00text\x00type\x00x\n\xff\x00")
+	s.output("snapshot diff -0 --dirs --only added,renamed /t s now",
+		"moved\x00moved/e\x00moved/e/f\x00type\x00x\n\xff\x00")
+	s.output("snapshot diff /t/gone s", "removed     ./\nremoved     g\n")
+	s.output("snapshot diff /t s s -o json", "[\n]\n")
+	_, out := runCommand(t, append(strings.Fields("snapshot diff /t s now -o json"), s.flags...))
+	var rows []changeRow
+	require.NoError(t, json.Unmarshal([]byte(out), &rows))
+	if len(rows) != 13 || rows[0].To.Path != "moved" || rows[8].From.Path != "d/e/f" || !rows[8].Implied ||
+		string(rows[12].Exact) != "x\n\xff" {
+		t.Errorf("got %s", out)
+	}
+	s.run(exitNotFound, "snapshot diff /t no", "there is no snapshot no")
+	s.run(exitNotFound, "snapshot diff /t/no s", "/t/no: does not exist")
+	s.run(exitFailure, "snapshot diff /t/text s now", "/t/text: not a directory")
+	s.run(exitUsage, "snapshot diff /t 1h", "must begin with a letter")
+	s.run(exitUsage, "snapshot diff /t s --only new", "the kinds are added modified attributes renamed removed")
+	s.run(exitUsage, "snapshot diff /t s -0 -o json", "cannot be combined")
+}
+
+// TestSnapshotRestoreInPlace restores a file, a tree and a removed root, and undoes a restore.
+func TestSnapshotRestoreInPlace(t *testing.T) {
+	s := changedTree(t)
+	s.run(exitOK, "snapshot restore --dry-run /t s", "update /t/ create /t/d/ create /t/d/e/ create /t/d/e/f",
+		"update /t/mode remove /t/moved/", "replace /t/text create /t/type remove /t/type/")
+	s.output("snapshot restore --dry-run /t/d/e/f s -o json", "[\n  {\"action\":\"create\",\"path\":\"/t/d/e/f\"}\n]\n")
+	s.run(exitNotFound, "snapshot restore /t/moved s", "/t/moved: does not exist: it is not in the snapshot s")
+	s.run(exitOK, "ln -s /t/moved /t/gone")
+	s.run(exitFailure, "snapshot restore /t/gone/g s", "/t/gone: not a directory: restore this path itself")
+	s.expectSnapshots(1)
+
+	s.run(exitOK, "snapshot restore /t/d/e/f s", "keeps the present state of /t for a week", "1 created")
+	s.run(exitOK, "snapshot restore /t s -o json", `"replaced": 1`, `"before": "before-restore-`)
+	before := s.expectSnapshots(3)
+	if before.Expires == 0 {
+		t.Errorf("%+v does not expire", before)
+	}
+	s.output("cat /t/d/e/f /t/gone/g /t/text /t/type", "oldoldoldold")
+	s.run(exitOK, "snapshot restore /t s", "/t is as in s already")
+	s.expectSnapshots(3)
+	s.run(exitOK, "snapshot restore /t "+before.Name)
+	s.output("cat /t/text /t/moved/e/f", "newold")
+
+	s.run(exitOK, "rm -r /t")
+	s.run(exitOK, "snapshot restore /t s", "9 created")
+	s.output("ls /t", "d\ngone\nmode\ntext\ntype\n")
+}
+
+// TestSnapshotRestoreElsewhere: --to can be repeated and can lie within the source, but overwrites nothing.
+func TestSnapshotRestoreElsewhere(t *testing.T) {
+	s := changedTree(t)
+	s.run(exitOK, "snapshot restore --to /t/copy /t s", "9 created")
+	s.run(exitOK, "rm /t/copy/text")
+	s.run(exitOK, "snapshot restore --to /t/copy /t s", "1 created, 0 replaced")
+	s.run(exitOK, "snapshot restore --to /t/copy /t/d/e/f s", "/t/copy/f: 1 created")
+	s.run(exitFailure, "snapshot restore --to /t/copy /t s", "/t/copy/f: exists already: --to changes and removes no")
+	s.run(exitFailure, "snapshot restore --to /t /t/text s", "/t/text: exists already")
+	s.run(exitFailure, "snapshot restore --to /t/text /t s", "/t/text: not a directory")
+	s.run(exitNotFound, "snapshot restore --to /no/copy /t s", "/no: does not exist")
+	s.run(exitUsage, "snapshot restore --to= /t s", "an empty path")
+	s.output("cat /t/text /t/copy/text /t/copy/f", "newoldold")
+	s.expectSnapshots(1)
+}
+
+// TestSnapshotRestoreVolumes: a tenant restores its whole volume, and the operator's restore does not empty a new one.
+func TestSnapshotRestoreVolumes(t *testing.T) {
+	s, key := newCommandScript(t), filepath.Join(t.TempDir(), "ann.key")
+	ann := s
+	ann.flags = []string{s.flags[0], s.flags[1], "--key-file", key}
+	for _, line := range []string{
+		"snapshot make / empty", "volume make /ann", "key make --role client ann --volume /ann -o " + key,
+	} {
+		s.run(exitOK, line)
+	}
+	write(t, s.c, s.attr("/ann").ID, "f", "text")
+	for _, line := range []string{"snapshot make / s", "mv /f /g", "snapshot restore / s", "snapshot list --size"} {
+		ann.run(exitOK, line)
+	}
+	ann.output("snapshot diff / s", "modified    f\n")
+	s.run(exitPartly, "snapshot restore / empty", "/ann: permission denied: it is a volume", "1 failed")
+	ann.output("cat /f", "text")
+}
+
+// TestSnapshotSize: a file that two snapshots have counts only when both are removed.
+func TestSnapshotSize(t *testing.T) {
+	s := changedTree(t)
+	s.run(exitOK, "snapshot make /t u")
+	s.run(exitOK, "rm /t/mode")
+	s.run(exitOK, "snapshot list --size /t", "NAME SIZE CREATED", " s 9 B ", " u 0 B ")
+	s.run(exitOK, "snapshot list --size -o json", `"exclusive": { "files": 3, "bytes": 9 }`)
+	s.output("snapshot remove --dry-run /t s", "removing 1 snapshot would free at most 9 B in 3 files\n")
+	s.run(exitOK, "snapshot remove --dry-run /t s u -o json", `"files": 4, "bytes": 12`)
+	s.run(exitNotFound, "snapshot remove --dry-run /t s no")
+	s.run(exitOK, "rm -r /t")
+	s.run(exitOK, "snapshot remove --dry-run /t s u", "21 B in 7 files")
+	s.expectSnapshots(2)
+}

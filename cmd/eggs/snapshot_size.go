@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/spill"
+)
+
+// snapshotSizeHelp explains the result of exclusiveSpace.
+const snapshotSizeHelp = `It reads the trees, and sums the files that neither the present tree nor a neighboring
+snapshot has, without parity. That is an upper bound: copies may share blocks with them, and
+policies or other snapshots may retain them.`
+
+// spaceFields is the space that only some snapshots hold, in JSON.
+type spaceFields struct {
+	Files int64 `json:"files"`
+	Bytes int64 `json:"bytes"`
+}
+
+func (s *spaceFields) size() string { return humanize.IBytes(uint64(s.Bytes)) }
+
+// exclusiveSpace returns for each of some disjoint sets of snapshots an upper bound of what its removal would free.
+func exclusiveSpace(ctx context.Context, c *client.Client, sets [][]client.NamedSnapshot) ([]spaceFields, error) {
+	if len(sets) == 0 {
+		return nil, nil
+	}
+	type key struct {
+		root eggs.InodeID
+		name string
+	}
+	treeOf := func(s client.NamedSnapshot) treesync.Tree { return treesync.Tree{View: c.InSnapshot(s), Root: s.Root} }
+	groups, chosen := make([][]treesync.Tree, len(sets)), map[key]bool{}
+	var roots []eggs.InodeID
+	for i, set := range sets {
+		for _, s := range set {
+			groups[i], roots, chosen[key{s.Root, s.Name}] = append(groups[i], treeOf(s)), append(roots, s.Root), true
+		}
+	}
+	var rest []treesync.Tree
+	for _, root := range slices.Compact(slices.Sorted(slices.Values(roots))) {
+		all, err := c.NamedSnapshots(ctx, root)
+		if err != nil {
+			return nil, err
+		}
+		isChosen := func(i int) bool { return i >= 0 && i < len(all) && chosen[key{root, all[i].Name}] }
+		for i, s := range all {
+			if !isChosen(i) && (isChosen(i-1) || isChosen(i+1)) {
+				rest = append(rest, treeOf(s))
+			}
+		}
+		rest = append(rest, treesync.Tree{View: c, Root: root}) // a removed one is empty
+	}
+	spaces, err := treesync.Exclusive(ctx, append(groups, rest), spill.Config{})
+	if err != nil {
+		return nil, err
+	}
+	result := make([]spaceFields, len(sets))
+	for i := range result {
+		result[i] = spaceFields(spaces[i])
+	}
+	return result, nil
+}
+
+// addSizes sets the space that each listed snapshot holds by itself.
+func (l snapshotListing) addSizes(ctx context.Context, c *client.Client, p string) error {
+	sets := make([][]client.NamedSnapshot, len(l.Snapshots))
+	for i, row := range l.Snapshots {
+		sets[i] = []client.NamedSnapshot{row.snapshot}
+	}
+	spaces, err := exclusiveSpace(ctx, c, sets)
+	for i := range spaces {
+		l.Snapshots[i].Exclusive = &spaces[i]
+	}
+	return comparisonError(ctx, p, err)
+}
+
+// printRemovalSize is `eggs snapshot remove --dry-run`.
+func (o *options) printRemovalSize(ctx context.Context, c *client.Client, p string, names []string) error {
+	var set []client.NamedSnapshot
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		s, err := snapshotOfDir(ctx, c, p, name)
+		if err != nil {
+			return err
+		}
+		if s.Held {
+			o.say("snapshot %s is held: 'eggs snapshot hold --undo' must release it first", name)
+		}
+		set = append(set, s)
+	}
+	spaces, err := exclusiveSpace(ctx, c, [][]client.NamedSnapshot{set})
+	if err != nil {
+		return comparisonError(ctx, p, err)
+	}
+	if o.json() {
+		return printJSON(spaces[0])
+	}
+	_, err = fmt.Fprintf(stdout, "removing %s would free at most %s in %s\n",
+		display.Count(int64(len(set)), "snapshot"), spaces[0].size(), display.Count(spaces[0].Files, "file"))
+	return err
+}
