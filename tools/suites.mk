@@ -100,9 +100,10 @@ sim-snapshots: #- simulate the metadata layer with named snapshots for SEEDS (10
 sim-mutants: #- plant known bugs in the metadata, one by one, and check that the simulation finds each (3 minutes)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/sim -run TestMutants -count=1 -timeout 7200s -v -args $(SIM)
 
-sim-models: needs #- run the model tests of the client, leases, spool files and FUSE with more seeds than make test (minutes)
+sim-models: needs #- run the model tests of the client, leases, restore, spool files and FUSE with more seeds than make test (minutes)
 	$(GO) test ./client -run TestModel -count=1 -timeout 2h -rapid.checks=200
 	$(GO) test ./internal/model/lease -run TestModel -count=1 -timeout 2h -seeds 500
+	$(GO) test ./internal/maintenance/treesync -run TestModel -count=1 -timeout 2h
 	$(GO) test ./internal/mount/spool -run Model -count=1 -timeout 2h -runs 100
 	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
 
@@ -146,6 +147,10 @@ bench-leases: #- measure the cost of HOLDERS (1000) leases on one directory: cha
 
 bench-volumes: #- compare idle CPU time and create rate with VOLUMES (1000) volumes and without (2 minutes, as root)
 	$(GO) test -tags grow ./jepsen -run TestMeasureVolumes -count=1 -v -timeout 600s
+
+bench-snapshot-trees: #- time snapshot make, diff and restore of FILES (1000000) small files, with their peak memory (about 8 minutes, as root)
+	@[ -x /usr/bin/time ] || tools/needs.sh /usr/bin/time
+	$(GO) test -tags grow ./jepsen -run TestMeasureSnapshotTrees -count=1 -v -timeout 3600s
 
 bench-small-blocks: #- put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)
 	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/blockstore/segment -run TestScale -count=1 -v -timeout 3600s

@@ -1,0 +1,126 @@
+//go:build grow
+
+package jepsen
+
+import (
+	"bytes"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/cluster"
+)
+
+// fillTree creates a directory with small files, perDir in each of its subdirectories.
+func fillTree(t *testing.T, c *cluster.Cluster, name string, files, perDir int) {
+	ctx, o := t.Context(), client.CreateOptions{Mode: 0o755, Unregistered: true}
+	l, err := client.Open(ctx, client.Config{Addrs: c.Addrs(), KeyFile: c.Key(), Timeout: wait.Limit, WriteBehind: true})
+	require.NoError(t, err)
+	defer l.Close()
+	root, err := l.Mkdir(ctx, eggs.Root, name, o)
+	require.NoError(t, err)
+	var group errgroup.Group
+	group.SetLimit(4)
+	for first := 0; first < files; first += perDir {
+		group.Go(func() error {
+			dir, err := l.Mkdir(ctx, root.ID, fmt.Sprint("dir", first), o)
+			for i := first; i < min(first+perDir, files) && err == nil; i++ {
+				var w client.Writer
+				if w, err = l.Create(ctx, dir.ID, fmt.Sprint("file", i), o); err == nil {
+					fmt.Fprint(w, "content of file ", i) // Close returns the error
+					_, err = w.Close(ctx)
+				}
+			}
+			return err
+		})
+	}
+	require.NoError(t, group.Wait())
+	require.NoError(t, l.Sync(ctx))
+}
+
+// commandCost is what one run of eggs has taken.
+type commandCost struct {
+	took, cpu time.Duration
+	peakMiB   int
+	out       []byte
+}
+
+// measureEggs runs eggs under time(1): the rusage of a direct child would include the peak memory of this process.
+func measureEggs(t *testing.T, c *cluster.Cluster, line string) commandCost {
+	args := slices.Concat([]string{"-f", "\n%M", filepath.Join(binaries, "eggs")}, c.ClientFlags(), strings.Fields(line))
+	cmd := exec.CommandContext(t.Context(), "/usr/bin/time", args...)
+	var messages bytes.Buffer
+	cmd.Stderr = &messages
+	began := time.Now()
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("eggs %s: %v: %s", line, err, &messages)
+	}
+	words := strings.Fields(messages.String())
+	kib, err := strconv.Atoi(words[len(words)-1])
+	require.NoError(t, err)
+	return commandCost{time.Since(began), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), kib >> 10, out}
+}
+
+// TestMeasureSnapshotTrees times `eggs snapshot make` of 1,000 and of FILES (1,000,000) files, PER_DIR (1,000) in each
+// directory. It then renames all directories, so that diff pairs every file, and restores the tree elsewhere.
+func TestMeasureSnapshotTrees(t *testing.T) {
+	const limitMiB = 256
+	files, perDir := setting(t, "FILES", 1_000_000), setting(t, "PER_DIR", 1000)
+	c := start(t, 3)
+	began := time.Now()
+	fillTree(t, c, "small", 1000, perDir)
+	fillTree(t, c, "large", files, perDir)
+	t.Logf("created %d files in %.1f s", files, time.Since(began).Seconds())
+
+	times := map[string][]time.Duration{}
+	for i := range 5 {
+		for _, tree := range []string{"small", "large"} {
+			time.Sleep(time.Second) // the coordinator rests after each snapshot
+			times[tree] = append(times[tree], measureEggs(t, c, fmt.Sprintf("snapshot make /%s s%d", tree, i)).took)
+		}
+	}
+	for tree, n := range map[string]int{"small": 1000, "large": files} {
+		slices.Sort(times[tree])
+		t.Logf("make of %d files: median %v, at most %v", n,
+			times[tree][2].Round(time.Millisecond), times[tree][4].Round(time.Millisecond))
+	}
+
+	report := func(what, line string) []byte {
+		cost := measureEggs(t, c, line)
+		t.Logf("%s: %.1f s, %.0f files/s, %.1f s of CPU time, %d MiB", what, cost.took.Seconds(),
+			float64(files)/cost.took.Seconds(), cost.cpu.Seconds(), cost.peakMiB)
+		if cost.peakMiB > limitMiB {
+			t.Errorf("%s exceeds %d MiB", what, limitMiB)
+		}
+		return cost.out
+	}
+	if out := report("diff without changes", "snapshot diff /large s0"); len(out) > 0 {
+		t.Errorf("it lists %.200s", out)
+	}
+	l := library(t, c)
+	root, err := l.Walk(t.Context(), "/large")
+	require.NoError(t, err)
+	for first := 0; first < files; first += perDir {
+		from, to := fmt.Sprint("dir", first), fmt.Sprint("new", first)
+		require.NoError(t, l.Rename(t.Context(), root.ID, from, root.ID, to, true))
+	}
+	if n := bytes.Count(report("diff of renamed files", "snapshot diff -0 /large s0"), []byte{0}); n != 2*files {
+		t.Errorf("it lists %d paths, want %d", n, 2*files)
+	}
+	out := report("restore", "snapshot restore -o json --to /restored /large s0")
+	if want := fmt.Sprintf(`"created": %d,`, files+(files+perDir-1)/perDir+1); !bytes.Contains(out, []byte(want)) {
+		t.Errorf("it prints %s, want %s", out, want)
+	}
+}
