@@ -214,9 +214,10 @@ func (v *snapshotView) Open(ctx context.Context, id eggs.InodeID) (Reader, error
 	return snapshotReader{r.(reader), v, id}, nil
 }
 
-// explain replaces the error of a file that is gone. Callers would skip it as a file that was deleted meanwhile.
+// explain replaces the error of a file that was freed with the snapshot. Callers would skip it as deleted meanwhile, or
+// report it as lost.
 func (v *snapshotView) explain(ctx context.Context, id eggs.InodeID, err error) error {
-	if k := eggs.KindOf(err); k != eggs.NotExist && k != eggs.Stale {
+	if k := eggs.KindOf(err); k != eggs.NotExist && k != eggs.Stale && k != eggs.IO {
 		return err
 	}
 	return cmp.Or(fail("Read", id, "", v.confirm(ctx)), err)
