@@ -17,7 +17,7 @@
 //
 // A file is written as a whole, from front to back; there is no way to change a part of it. The new content appears at
 // once when [Writer.Close] returns. Whoever is reading the old content goes on reading that, and [FS.At] shows it for
-// as long as the cluster keeps it.
+// as long as the cluster keeps it. [FS.MakeSnapshot] retains a whole tree under a name, for [FS.AtSnapshot].
 //
 // # Errors
 //
@@ -83,11 +83,14 @@ func (c Config) Open(ctx context.Context, address string) (*FS, error) {
 
 // New returns the file system of a client, for programs that need both: package client has quotas, policies and the
 // versions of files.
-func New(c *client.Client) *FS { return &FS{c: c, ctx: context.Background()} }
+func New(c *client.Client) *FS { return NewView(c) }
+
+// NewView is [New] for any tree of package client, such as a result of [client.Client.InSnapshot].
+func NewView(tree client.API) *FS { return &FS{c: tree, ctx: context.Background()} }
 
 // FS is the tree of a cluster, or a part of it.
 type FS struct {
-	c    client.API // a *client.Client, or a snapshot view
+	c    client.API // a *client.Client, a past time or a named snapshot
 	ctx  context.Context
 	root string // of a part: its name in the whole
 }
@@ -100,8 +103,8 @@ var (
 	_ fs.SubFS      = (*FS)(nil)
 )
 
-// Close ends the connection to the cluster, also for all that At, Sub and WithContext returned. Open files fail then,
-// and files that are being written are aborted. For an FS that At returned, Close does nothing.
+// Close ends the connection to the cluster, also for every FS that was derived from this one. Open files fail then,
+// and files that are being written are aborted. For a past time or a named snapshot, Close does nothing.
 func (f *FS) Close() error { return f.c.Close() }
 
 // WithContext returns the same file system, whose calls end when ctx ends. So do those of the files that it opens.

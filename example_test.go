@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs"
+	"eggsfs/client"
 )
 
 // A program writes, lists and reads files as it does with package os.
@@ -104,4 +105,36 @@ func ExampleFS_At() {
 	}
 	fmt.Printf("%s\n", data)
 	// Output: the plan
+}
+
+// A named snapshot retains a tree until it is removed, whatever the policies are.
+func ExampleFS_AtSnapshot() {
+	fsys, err := eggsfs.Open(context.Background(), address)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer fsys.Close()
+
+	if err := errors.Join(fsys.Mkdir("set", 0o755), fsys.WriteFile("set/labels", []byte("cats"), 0o644)); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := fsys.MakeSnapshot("set", "run7", client.SnapshotOptions{ExpireAfter: 24 * time.Hour}); err != nil {
+		log.Fatal(err)
+	}
+	if err := fsys.WriteFile("set/labels", []byte("dogs"), 0o644); err != nil {
+		log.Fatal(err)
+	}
+	run7, err := fsys.AtSnapshot("set", "run7")
+	if err != nil {
+		log.Fatal(err)
+	}
+	data, err := run7.ReadFile("labels")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%s\n", data)
+	if err := fsys.RemoveSnapshot("set", "run7"); err != nil {
+		log.Fatal(err)
+	}
+	// Output: cats
 }

@@ -119,6 +119,9 @@ func (f *FS) eval(link string) (string, error) {
 	if strings.HasPrefix(link, "/") {
 		at = "/"
 	}
+	if snapshot, ok := f.c.(realPather); ok {
+		return snapshot.RealPath(f.ctx, strings.TrimSuffix(at, "/")+"/"+strings.TrimPrefix(link, "/"))
+	}
 	todo := strings.Split(link, "/")
 	for len(todo) > 0 {
 		part := todo[0]
