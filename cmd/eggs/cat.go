@@ -14,14 +14,17 @@ import (
 )
 
 func catCommand(o *options) *cobra.Command {
-	var at timeFlag
+	var at atFlag
 	cmd := &cobra.Command{
 		Use: "cat PATH…", Short: "write files to standard output", Args: args(cobra.MinimumNArgs(1)),
-		Long: "cat writes files to standard output. With --at it reads them as they were at that time.\n\n" + timeHelp +
+		Long: "cat writes files to standard output. With --at it reads them as they were then.\n\n" + atHelp +
 			"\n\n" + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			fsys := at.fs(ctx, c)
 			for _, p := range paths {
+				fsys, err := at.fs(ctx, c, p)
+				if err != nil {
+					return err
+				}
 				if err := readTo(fsys, p, stdout.exact(), nil); err != nil {
 					return err
 				}
@@ -29,7 +32,7 @@ func catCommand(o *options) *cobra.Command {
 			return nil
 		}),
 	}
-	at.addFlag(cmd.Flags(), "use the snapshot at this time")
+	at.addFlag(cmd.Flags())
 	return cmd
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/internal/display"
@@ -43,12 +44,12 @@ func (f copyFlags) words() (words []string) {
 // isStream reports whether a copy of so many sources only transfers one file's content, so that pipes can take part.
 func (f copyFlags) isStream(sources int) bool { return sources == 1 && f == copyFlags{} }
 
-// copyOptions returns the options of a copy of so many sources. For --verify it opens a second client, which done
-// closes, and reads the tree as of at.
-func (o *options) copyOptions(ctx context.Context, f copyFlags, sources int, at timeFlag) (
+// copyOptions returns the options of a copy. For --verify it opens a second client, which done closes, and in which it
+// reads the sources as of at.
+func (o *options) copyOptions(ctx context.Context, f copyFlags, sources []string, at atFlag) (
 	opts transfer.Options, done func(), err error,
 ) {
-	opts = transfer.Options{Preserve: f.preserve, Overwrite: sources == 1 && !f.recursive}
+	opts = transfer.Options{Preserve: f.preserve, Overwrite: len(sources) == 1 && !f.recursive}
 	if !f.verify {
 		return opts, func() {}, nil
 	}
@@ -56,7 +57,10 @@ func (o *options) copyOptions(ctx context.Context, f copyFlags, sources int, at 
 	if err != nil {
 		return opts, nil, err
 	}
-	opts.VerifyWith = at.tree(c)
+	if opts.VerifyWith, err = at.tree(ctx, c, sources...); err != nil {
+		c.Close()
+		return opts, nil, err
+	}
 	return opts, func() { c.Close() }, nil
 }
 
@@ -68,7 +72,7 @@ func (o *options) putAll(
 	if err != nil {
 		return err
 	}
-	opts, done, err := o.copyOptions(ctx, f, len(sources), timeFlag{})
+	opts, done, err := o.copyOptions(ctx, f, sources, atFlag{})
 	if err != nil {
 		return err
 	}
@@ -83,24 +87,32 @@ func (o *options) putAll(
 
 // getAll copies sources to local: into it if it is a directory, else as it.
 func (o *options) getAll(
-	ctx context.Context, c *client.Client, at timeFlag, sources []string, local string, f copyFlags,
+	ctx context.Context, c *client.Client, at atFlag, sources []string, local string, f copyFlags,
 ) error {
 	if local == "-" {
 		return usageError{errors.New("get: only one file can go to standard output: 'eggs cat' takes several")}
 	}
-	get, err := transfer.NewGet(at.fs(ctx, c), at.tree(c), sources, local, f.recursive)
+	tree, err := at.tree(ctx, c, sources...)
 	if err != nil {
 		return err
 	}
-	opts, done, err := o.copyOptions(ctx, f, len(sources), at)
+	get, err := transfer.NewGet(eggsfs.NewView(tree).WithContext(ctx), tree, sources, local, f.recursive)
+	if err != nil {
+		return err
+	}
+	opts, done, err := o.copyOptions(ctx, f, sources, at)
 	if err != nil {
 		return err
 	}
 	defer done()
 	get.Options = opts
 	early, err := o.runCopy(ctx, len(sources), get.Run)
-	if early {
-		o.sayHowToResume("get", f, sources, local, get.IntoDir)
+	if early && !errors.Is(err, client.ErrSnapshotRemoved) {
+		command := "get"
+		if at != (atFlag{}) {
+			command += " --at " + display.ShellWord(at.String())
+		}
+		o.sayHowToResume(command, f, sources, local, get.IntoDir)
 	}
 	return err
 }

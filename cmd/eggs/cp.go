@@ -12,32 +12,41 @@ import (
 func cpCommand(o *options) *cobra.Command {
 	var noReplace bool
 	var flags copyFlags
+	var at atFlag
 	cmd := &cobra.Command{
 		Use: "cp FROM… TO", Short: "copy files within the file system", Args: args(cobra.MinimumNArgs(2)),
 		Long: `cp copies FROM to TO, or into it if TO is a directory. A copy shares the blocks of its
 original, so no content is sent, unless its directory asks for more parity or another storage
-class. Each file appears atomically; a file that it replaces becomes a snapshot.
+class. Each file appears atomically; a file that it replaces becomes an old version. With --at
+it reads FROM as it was then.
 
 Copies keep permissions, modification times and extended attributes, and belong to you. With -r
 it copies directories, symlinks and special files, but no policies or quotas. DIR/. means the
 contents of DIR, without DIR itself. Errors are reported, and the copy continues.
 
-` + copyHelp + "\n\n" + exitCodes,
+` + copyHelp + "\n\n" + atHelp + "\n\n" + exitCodes,
 		Example: "  eggs cp -r /runs/42/checkpoint /models/best",
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			last := len(a) - 1
-			opts, done, err := o.copyOptions(ctx, flags, last, timeFlag{})
+			from, err := at.tree(ctx, c, a[:last]...)
+			if err != nil {
+				return err
+			}
+			opts, done, err := o.copyOptions(ctx, flags, a[:last], atFlag{})
 			if err != nil {
 				return err
 			}
 			defer done()
 			clone := transfer.NewClone(c, a[:last], a[last], flags.recursive, noReplace)
-			clone.Options = opts
+			if clone.Options = opts; at != (atFlag{}) {
+				clone.Past = from
+			}
 			_, err = o.runCopy(ctx, last, clone.Run)
 			return err
 		}),
 	}
 	flags.add(cmd.Flags())
+	at.addFlag(cmd.Flags())
 	cmd.Flags().BoolVarP(&noReplace, "no-replace", "n", false, "fail for a file that exists")
 	return cmd
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -83,6 +84,9 @@ func userMessage(err error) string {
 		return strings.Join(lines, "\n")
 	}
 	kind, p := eggs.KindOf(err), pathOf(err)
+	if errors.Is(err, client.ErrSnapshotRemoved) && p != "" {
+		return quoted(p) + ": " + client.ErrSnapshotRemoved.Error()
+	}
 	if _, ok := err.(*eggs.Error); !ok || !pathKinds[kind] || p == "" && kind != eggs.NoSpace {
 		return display.ErrorText(err)
 	}

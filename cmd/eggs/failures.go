@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -47,6 +48,10 @@ func (f *failures) Add(ctx context.Context, err error) {
 		return
 	}
 	if ctx.Err() != nil {
+		return
+	}
+	if errors.Is(err, client.ErrSnapshotRemoved) {
+		f.stop(err)
 		return
 	}
 	f.first = cmp.Or(f.first, err)
@@ -101,6 +106,8 @@ func (f *failures) end(ctx context.Context, places int, missing []error) error {
 	switch {
 	case f.user.Err() != nil:
 		return plainError{"interrupted", f.user.Err()}
+	case errors.Is(context.Cause(ctx), client.ErrSnapshotRemoved):
+		return context.Cause(ctx)
 	case ctx.Err() != nil:
 		return partlyError{context.Cause(ctx)}
 	case f.full != nil:

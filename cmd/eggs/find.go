@@ -14,7 +14,7 @@ import (
 )
 
 func findCommand(o *options) *cobra.Command {
-	var at timeFlag
+	var at atFlag
 	var tests findTests
 	var print0, help bool
 	cmd := &cobra.Command{
@@ -31,7 +31,7 @@ suffix: c (bytes), k, M, G or T.
 On a terminal, names with control characters are shell-quoted: $'a\nb'.
 With -o json each line except the first and last is one object of the array.
 
-` + timeHelp + "\n\n" + exitCodes,
+` + atHelp + "\n\n" + exitCodes,
 		Example: `  eggs find /data -name '*.csv' -size +1G -mtime -7
   eggs find /tmp -type f -mmin +600 -print0 | xargs -0 eggs rm`,
 		DisableFlagParsing: true, // it would take -name for -n -a -m -e
@@ -58,7 +58,7 @@ With -o json each line except the first and last is one object of the array.
 				return err
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-				f := &finder{tree: at.tree(c), tests: &tests, out: findOutput{json: o.json(), zero: print0}}
+				f := &finder{c: c, at: at, tests: &tests, out: findOutput{json: o.json(), zero: print0}}
 				return f.find(ctx, orRoot(paths))
 			})(cmd, cmd.Flags().Args())
 		},
@@ -69,7 +69,7 @@ With -o json each line except the first and last is one object of the array.
 	cmd.Flags().Bool("print", true, "")
 	_ = cmd.Flags().MarkHidden("print") // it is what find does
 	cmd.Flags().BoolVarP(&help, "help", "h", false, "help for find")
-	at.addFlag(cmd.Flags(), "use the snapshot at this time")
+	at.addFlag(cmd.Flags())
 	return cmd
 }
 

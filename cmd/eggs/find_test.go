@@ -113,7 +113,7 @@ func TestFindWide(t *testing.T) {
 	fill(eggs.Root, "/", 3)
 	var err error
 	got := strings.Fields(captureOutput(t, func() {
-		err = (&finder{tree: c, tests: &findTests{maxDepth: 9}}).find(t.Context(), []string{"/"})
+		err = (&finder{c: c, tests: &findTests{maxDepth: 9}}).find(t.Context(), []string{"/"})
 	}))
 	slices.Sort(got)
 	slices.Sort(want)

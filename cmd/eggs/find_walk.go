@@ -25,7 +25,8 @@ const (
 
 // finder walks trees. Its memory is bounded by findAtOnce, findPage and the depth of a tree, not by its size.
 type finder struct {
-	tree  client.API
+	c     *client.Client
+	at    atFlag
 	tests *findTests
 	out   findOutput
 	now   time.Time
@@ -36,6 +37,7 @@ type finder struct {
 
 // place is an inode with its path, so many levels below where find began.
 type place struct {
+	tree  client.API
 	path  string
 	name  string
 	attr  *client.Attr
@@ -75,8 +77,11 @@ func (f *finder) find(ctx context.Context, paths []string) error {
 
 // start finds where a walk begins. A symlink is not followed.
 func (f *finder) start(ctx context.Context, p string) (place, error) {
-	p, a, err := walkTo(ctx, f.tree, p)
-	return place{path: p, name: path.Base(p), attr: &a}, errorAt(p, err)
+	tree, p, a, err := f.at.walkTo(ctx, f.c, p)
+	if tree != nil { // other errors have the path
+		err = errorAt(p, err)
+	}
+	return place{tree: tree, path: p, name: path.Base(p), attr: &a}, err
 }
 
 // visit prints the places that meet the conditions, and then walks the directories among them.
@@ -106,7 +111,7 @@ func (f *finder) visit(ctx context.Context, all []place) {
 // walk visits what is in a directory.
 func (f *finder) walk(ctx context.Context, dir place) {
 	attrs := f.tests.attrs() || f.out.json
-	for entries, err := range client.EntryPages(ctx, f.tree, dir.attr.ID, findPage, attrs) {
+	for entries, err := range client.EntryPages(ctx, dir.tree, dir.attr.ID, findPage, attrs) {
 		if eggs.KindOf(err) == eggs.NotExist {
 			return // it was removed meanwhile
 		}
@@ -117,7 +122,7 @@ func (f *finder) walk(ctx context.Context, dir place) {
 		for _, e := range entries {
 			if e.Attr != nil || !attrs { // otherwise it was removed meanwhile
 				a := cmp.Or(e.Attr, &client.Attr{ID: e.Target})
-				all = append(all, place{fspath.Join(dir.path, e.Name), e.Name, a, dir.depth + 1})
+				all = append(all, place{dir.tree, fspath.Join(dir.path, e.Name), e.Name, a, dir.depth + 1})
 			}
 		}
 		f.visit(ctx, all)
@@ -126,8 +131,11 @@ func (f *finder) walk(ctx context.Context, dir place) {
 }
 
 func (f *finder) isEmpty(ctx context.Context, dir place) bool {
-	entries, _, _, err := f.tree.ReadDir(ctx, dir.attr.ID, 0, 1, false)
-	return err == nil && len(entries) == 0 // walk meets the same error, and says it
+	entries, _, _, err := dir.tree.ReadDir(ctx, dir.attr.ID, 0, 1, false)
+	if dir.depth >= f.tests.maxDepth && fspath.UnlessGone(err) != nil { // otherwise walk reports the same error
+		f.failed.Add(ctx, errorAt(dir.path, err))
+	}
+	return err == nil && len(entries) == 0
 }
 
 // findOutput writes what find finds, as paths or as a list in JSON.

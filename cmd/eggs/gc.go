@@ -44,6 +44,8 @@ asks for confirmation, which --yes skips. Current files are not affected. With -
 frees a file that is still under construction, such as one left by a killed program; a
 program that is still writing the file fails.
 
+What a named snapshot retains stays: gc frees the rest, names the snapshots, and exits with 5.
+
 The old versions of a file with hard links belong to all of its names. --now frees them only
 if none of its names, current or retained, is outside the given paths.
 
@@ -64,9 +66,12 @@ gc fails if it has to leave a file, as when a disk with one of its blocks is rea
 				err = withAdvice(err, fmt.Sprintf("the space of %s is freed when their disks can erase blocks again, "+
 					"or are retired: see 'eggs status'", display.Count(r.Left, "file")))
 			}
+			if r.Retained && !r.Locked && eggs.KindOf(err) == eggs.Permission {
+				err = withAdvice(err, "named snapshots retain some of it: see 'eggs snapshot list'")
+			}
 			if o.json() {
 				err = cmp.Or(err, printJSON(r))
-			} else if err == nil || r.Any() || r.Left > 0 {
+			} else if err == nil || r.Any() || r.Left > 0 || r.Retained {
 				o.say("%s", r)
 			}
 			return err
@@ -74,7 +79,7 @@ gc fails if it has to leave a file, as when a disk with one of its blocks is rea
 	}
 	cmd.Flags().Var((*targetFlag)(&transient), "transient",
 		"free one transient file, by id (see transient-files)")
-	cmd.Flags().BoolVar(&now, "now", false, "also free the snapshots of PATH that policies retain; cannot be undone")
+	cmd.Flags().BoolVar(&now, "now", false, "also free the old versions of PATH that policies retain; cannot be undone")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with --now: do not ask for confirmation")
 	return cmd
 }
@@ -109,7 +114,7 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 	return g.CollectAll(ctx)
 }
 
-// purgeTarget is a name whose snapshots are to be freed. Without a directory it stands for the whole tree.
+// purgeTarget is a name whose old versions are to be freed. Without a directory it stands for the whole tree.
 type purgeTarget struct {
 	path, name string
 	dir        eggs.InodeID
@@ -152,8 +157,8 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 	for _, n := range names {
 		r, failed := purge.Collect(ctx, n.dir, n.name)
 		sum.Add(r)
-		if err = cmp.Or(err, errorAt(n.path, failed)); failed != nil && r.Left == 0 {
-			break // a disk that can't erase does not keep the other paths from being freed
+		if err = cmp.Or(err, errorAt(n.path, failed)); failed != nil && r.Left == 0 && !r.Retained && !r.Locked {
+			break // what has to stay at one path does not keep the others from being freed
 		}
 	}
 	return sum, err

@@ -19,13 +19,13 @@ import (
 )
 
 func getCommand(o *options) *cobra.Command {
-	var at timeFlag
+	var at atFlag
 	var flags copyFlags
 	cmd := &cobra.Command{
 		Use: "get PATH… LOCAL|-", Short: "copy files out of the file system", Args: args(cobra.MinimumNArgs(2)),
 		Long: `get copies PATH to LOCAL, or into it if LOCAL is a directory. Each file appears atomically,
 with the mode of PATH. "-" is standard output; a LOCAL that is a device or a pipe is written
-to. With --at it copies from the snapshot at that time.
+to. With --at it copies from a past time or a named snapshot.
 
 With -r it copies directories recursively and in parallel, and preserves permissions, times and
 symlinks. DIR/. means the contents of DIR, without DIR itself. Existing files with the same size
@@ -34,7 +34,7 @@ and modification time are skipped. Errors are reported, and the copy continues.
 As with cp(1), "get -r DIR LOCAL" creates LOCAL if it does not exist, and LOCAL/DIR if it does.
 To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOCAL itself.
 
-` + copyHelp + "\n\n" + timeHelp + "\n\n" + exitCodes,
+` + copyHelp + "\n\n" + atHelp + "\n\n" + exitCodes,
 		Example: `  eggs get -r /home/ann/photos .
   eggs get -r --at 3d /home/ann/photos/. old`,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
@@ -46,7 +46,10 @@ To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOC
 				}
 				return o.getAll(ctx, c, at, a[:last], a[last], flags)
 			}
-			fsys := at.fs(ctx, c)
+			fsys, err := at.fs(ctx, c, a[0])
+			if err != nil {
+				return err
+			}
 			if a[1] == "-" {
 				return readTo(fsys, a[0], stdout.exact(), nil)
 			}
@@ -54,7 +57,7 @@ To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOC
 			if st, err := os.Stat(local); err == nil && st.IsDir() {
 				local = filepath.Join(local, path.Base(a[0]))
 			}
-			err := o.get(fsys, a[0], local)
+			err = o.get(fsys, a[0], local)
 			if errors.Is(err, eggs.IsDir) {
 				return withAdvice(err, "give -r to copy it")
 			}
@@ -62,7 +65,7 @@ To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOC
 		}),
 	}
 	flags.add(cmd.Flags())
-	at.addFlag(cmd.Flags(), "use the snapshot at this time")
+	at.addFlag(cmd.Flags())
 	return cmd
 }
 

@@ -107,7 +107,9 @@ func realPath(ctx context.Context, c *client.Client, p string) (string, eggs.Ino
 	return dir + name, anchor, errorAt(p, err)
 }
 
-func isAtOrBelow(p, top string) bool { return strings.HasPrefix(p+"/", strings.TrimSuffix(top, "/")+"/") }
+func isAtOrBelow(p, top string) bool {
+	return strings.HasPrefix(p+"/", strings.TrimSuffix(top, "/")+"/")
+}
 
 // locksReportOf lists what is held at or below a real path. If anchor is not 0, the path is a hard link, and the locks
 // that were taken through any name of its file are listed under that path.

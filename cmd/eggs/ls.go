@@ -65,22 +65,21 @@ func itemOf(name string, a client.Attr) item {
 
 func lsCommand(o *options) *cobra.Command {
 	l := lister{o: o}
-	var at timeFlag
 	cmd := &cobra.Command{
 		Use: "ls [PATH…]", Short: "list directories", Args: args(cobra.ArbitraryArgs),
-		Long: `ls lists directories. With --at it lists them as they were at that time. -R does not
+		Long: `ls lists directories. With --at it lists them as they were then. -R does not
 follow symlinks; in JSON it prints one array for each PATH, with whole paths as the names.
 
 On a terminal, names with control characters are shell-quoted: $'a\nb'. In JSON, a name that
 is not valid UTF-8 also appears as name_base64, and such a path in the output of other
 commands as path_base64.
 
-` + timeHelp + "\n\n" + exitCodes,
+` + atHelp + "\n\n" + exitCodes,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.checkHumanFlag(cmd) },
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			l.tree, l.headings = at.tree(c), len(paths) > 1
+			l.headings = len(paths) > 1
 			for _, p := range orRoot(paths) {
-				if err := l.list(ctx, p); err != nil {
+				if err := l.list(ctx, c, p); err != nil {
 					return err
 				}
 			}
@@ -90,23 +89,24 @@ commands as path_base64.
 	cmd.Flags().BoolVarP(&l.long, "long", "l", false, "show type, mode, owner, size and time")
 	cmd.Flags().BoolVarP(&l.recursive, "recursive", "R", false, "also list all subdirectories")
 	addHumanFlag(cmd, &l.human, "with -l: print human-readable sizes, such as 1.5GiB")
-	at.addFlag(cmd.Flags(), "use the snapshot at this time")
+	l.at.addFlag(cmd.Flags())
 	return cmd
 }
 
 // lister prints the listings of one ls.
 type lister struct {
 	o                      *options
-	tree                   client.API
+	at                     atFlag
+	tree                   client.API // of the path that is being listed
 	long, human, recursive bool
 	headings               bool // also without recursive
 	begun                  bool // a listing was printed
 }
 
 // list prints what is at a path of the command line.
-func (l *lister) list(ctx context.Context, given string) error {
-	p, a, err := walkTo(ctx, l.tree, given)
-	switch {
+func (l *lister) list(ctx context.Context, c *client.Client, given string) error {
+	tree, p, a, err := l.at.walkTo(ctx, c, given)
+	switch l.tree = tree; {
 	case err != nil:
 		return err
 	case !a.ID.IsDir():

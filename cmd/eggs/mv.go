@@ -18,7 +18,7 @@ func mvCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "mv FROM TO", Short: "rename a file, symlink or directory", Args: args(cobra.ExactArgs(2)),
 		Long: `mv renames FROM to TO, or moves it into TO if that is a directory.
-A file that is replaced becomes a snapshot. The rename is atomic: the name
+A file that is replaced becomes an old version. The rename is atomic: the name
 always exists, and a reader sees either the old content or the new.
 A directory moves in one step, regardless of its size.
 If FROM and TO are hard links to one file, FROM is removed.

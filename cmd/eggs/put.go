@@ -25,7 +25,7 @@ func putCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put LOCAL…|- PATH", Short: "copy local files into the file system", Args: args(cobra.MinimumNArgs(2)),
 		Long: `put copies LOCAL (or standard input, "-") to PATH, or into it if PATH is a directory. Each
-file appears atomically; a file that it replaces becomes a snapshot.
+file appears atomically; a file that it replaces becomes an old version.
 
 With -r it copies directories recursively and in parallel, and preserves permissions, times and
 symlinks. DIR/. means the contents of DIR, without DIR itself. Existing files with the same size

@@ -16,7 +16,7 @@ func rmCommand(o *options) *cobra.Command {
 	var recursive, force bool
 	cmd := &cobra.Command{
 		Use: "rm PATH…", Short: "remove files, and directories with -r", Args: args(cobra.MinimumNArgs(1)),
-		Long: `rm removes names. The content is retained as a snapshot until the directory's snapshot
+		Long: `rm removes names. The content is retained as an old version until the directory's snapshot
 policy expires it; the nodes then free the blocks. 'eggs gc --now' frees them immediately.
 
 ` + exitCodes,

@@ -52,7 +52,9 @@ its name before.
 For a hard link it also lists the versions that were written through the file's other names;
 the list of a directory omits them. The snapshot policy of the directory, or of the linked
 file, sets the retention ('eggs policy').
-To read a snapshot: 'eggs cat --at TIME PATH', 'eggs ls --at TIME DIR'.
+To read an old version: 'eggs cat --at TIME PATH', 'eggs ls --at TIME DIR'.
+
+For named snapshots, see 'eggs snapshot' and 'eggs snapshot list'.
 
 ` + exitCodes,
 		Example: `  eggs snapshots /data/report.pdf

@@ -52,7 +52,7 @@ func TestSnapshotsAndUndelete(t *testing.T) {
 	for _, i := range items {
 		var at timeFlag
 		require.NoError(t, at.Set(formatChangeTime(&i.Since)))
-		a, err := c.At(at.at).Walk(ctx, "/f")
+		a, err := c.At(at.time).Walk(ctx, "/f")
 		if err != nil || a.ID.String() != i.ID {
 			t.Errorf("--at %s shows %v, %v; want %s", formatChangeTime(&i.Since), a.ID, err, i.ID)
 		}

@@ -10,11 +10,16 @@ import (
 )
 
 func statCommand(o *options) *cobra.Command {
-	return &cobra.Command{
+	var at atFlag
+	cmd := &cobra.Command{
 		Use: "stat PATH…", Short: "show the attributes of a file or directory", Args: args(cobra.MinimumNArgs(1)),
+		Long: `stat shows attributes, and for a directory its usage and quotas. With --at it shows neither of
+those. A named snapshot has the attributes of its instant, a past time the present ones.
+
+` + atHelp + "\n\n" + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			for _, p := range paths {
-				p, a, err := walkTo(ctx, c, p)
+				_, p, a, err := at.walkTo(ctx, c, p)
 				if err != nil {
 					return err
 				}
@@ -25,7 +30,7 @@ func statCommand(o *options) *cobra.Command {
 				if a.Volume != 0 {
 					i.Volume = a.Volume.String()
 				}
-				if a.ID.IsDir() {
+				if a.ID.IsDir() && at == (atFlag{}) {
 					i.Usage = &usageLine{a.Usage.Bytes, a.Usage.Files, a.Usage.Directories}
 					if i.Quotas, err = quotasOf(ctx, c, p, a.ID); err != nil {
 						return err
@@ -38,6 +43,8 @@ func statCommand(o *options) *cobra.Command {
 			return nil
 		}),
 	}
+	at.addFlag(cmd.Flags())
+	return cmd
 }
 
 func printStat(o *options, i item, a client.Attr) error {
@@ -63,9 +70,9 @@ func printStat(o *options, i item, a client.Attr) error {
 		fmt.Fprintf(w, "target\t%s\n", printed(i.Symlink))
 	}
 	fmt.Fprintf(w, "mode\t%s (%s)\nuid, gid\t%d, %d\n", i.Mode, modeString(i), i.UID, i.GID)
-	if i.Usage == nil {
+	if !a.ID.IsDir() {
 		fmt.Fprintf(w, "size\t%d\n", i.Size)
-	} else {
+	} else if i.Usage != nil {
 		fmt.Fprintf(w, "holds\t%s\n", i.Usage)
 	}
 	for _, q := range i.Quotas {

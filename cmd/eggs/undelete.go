@@ -34,7 +34,7 @@ parent directories; with -r also everything below it. It copies no data and need
 space, because the content was retained. 'eggs snapshots' lists the available versions.
 
 It does not overwrite an existing name: restore a replaced file with --as NAME, or with
---replace, which turns the newer file into a snapshot. A hard link, or an earlier version of
+--replace, which turns the newer file into an old version. A hard link, or an earlier version of
 one, is restored as an independent file, and the other names stay as they are.
 
 --at TIME restores the state at that time. Without it, -r restores everything that is
@@ -43,6 +43,7 @@ retained, including temporary files. To undo "rm -r", give a time just before it
 The data of a killed program, or of a failed write or close, counts as an unfinished version.
 To restore a different version, take its time from 'eggs snapshots'.
 ` + timeHelp + `
+To restore from a named snapshot, use 'eggs snapshot restore'.
 
 Restored paths are printed to standard output, and failures to standard error.
 
@@ -54,17 +55,17 @@ Restored paths are printed to standard output, and failures to standard error.
 			if r.As != "" && len(paths) > 1 {
 				return usageError{errors.New("undelete: --as is for one PATH")}
 			}
-			r.At = at.at
+			r.At = at.time
 			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 				return o.undelete(ctx, c, paths, r)
 			})(cmd, paths)
 		},
 	}
 	f := cmd.Flags()
-	at.addFlag(f, "use the snapshot at this time")
+	f.Var(&at, "at", "restore the state at this past time")
 	f.Var((*targetFlag)(&r.As), "as", "restore under this name, in the same directory")
 	f.BoolVarP(&r.Recursive, "recursive", "r", false, "operate recursively")
-	f.BoolVar(&r.Replace, "replace", false, "replace existing files, which become snapshots")
+	f.BoolVar(&r.Replace, "replace", false, "replace existing files, which become old versions")
 	f.BoolVarP(&r.DryRun, "dry-run", "n", false, "print what would be restored, and change nothing")
 	return o.withUnfinished(cmd)
 }

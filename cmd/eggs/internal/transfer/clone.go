@@ -21,6 +21,8 @@ const cloneFiles = 256
 // Clone copies files and directories within the file system. The copies share the blocks of their originals.
 type Clone struct {
 	copier
+	Past client.API // the past time or the named snapshot that has the sources; nil: the present tree
+
 	c         *client.Client
 	sources   []string
 	to        string
@@ -46,7 +48,7 @@ func (t *Clone) Run(ctx context.Context, r Reporter) (missing []error) {
 // resolve finds a source and its destination. A symlink that is named is followed, one that is found is copied.
 func (t *Clone) resolve(ctx context.Context, from, to string, several bool) (plan, error) {
 	fsys := eggsfs.New(t.c).WithContext(ctx)
-	a, err := fspath.Attr(fsys, from)
+	a, err := fspath.Attr(eggsfs.NewView(cmp.Or[client.API](t.Past, t.c)).WithContext(ctx), from)
 	switch {
 	case err != nil:
 		return nil, err
@@ -64,7 +66,7 @@ func (t *Clone) resolve(ctx context.Context, from, to string, several bool) (pla
 		if err := t.checkOutside(ctx, from, a.ID, there.ID); err != nil {
 			return nil, err
 		}
-		return clonePlan(&a, from, there.ID, to, "."), nil
+		return t.plan(&a, from, there.ID, to, "."), nil
 	}
 	at, err := fspath.Destination(fsys, to, path.Base(from))
 	if err != nil {
@@ -77,14 +79,18 @@ func (t *Clone) resolve(ctx context.Context, from, to string, several bool) (pla
 	if err != nil {
 		return nil, err
 	}
-	if e, _ := t.c.Lookup(ctx, parent.ID, path.Base(at)); isSameFile(e.Attr, &a) {
+	if e, _ := t.c.Lookup(ctx, parent.ID, path.Base(at)); t.Past == nil && isSameFile(e.Attr, &a) {
 		return nil, fspath.ErrorAt(from, eggs.E("", eggs.Invalid, "it cannot be copied to itself"))
 	}
-	return clonePlan(&a, from, parent.ID, path.Dir("/"+at), path.Base(at)), nil
+	return t.plan(&a, from, parent.ID, path.Dir("/"+at), path.Base(at)), nil
 }
 
-func clonePlan(source *client.Attr, from string, dir eggs.InodeID, to, name string) plan {
-	return func(s *cluster) job { return job{s.named(source, from), s.node(&client.Attr{ID: dir}, to), name} }
+func (t *Clone) plan(source *client.Attr, from string, dir eggs.InodeID, to, name string) plan {
+	return func(s *cluster) job {
+		sources := *s
+		sources.tree = cmp.Or(t.Past, s.tree)
+		return job{sources.named(source, from), s.node(&client.Attr{ID: dir}, to), name}
+	}
 }
 
 // isSameFile reports whether a, which may be nil, is the same version as b, or any version of a file with hard links.
@@ -92,9 +98,9 @@ func isSameFile(a, b *client.Attr) bool {
 	return a != nil && (a.ID == b.ID || a.Anchor != 0 && a.Anchor == b.Anchor)
 }
 
-// checkOutside fails if dir is a source directory, or below it.
+// checkOutside fails if dir is a source directory, or below it. One of the past does not grow during the copy.
 func (t *Clone) checkOutside(ctx context.Context, from string, source, dir eggs.InodeID) error {
-	for seen := []eggs.InodeID{0}; source.IsDir() && !slices.Contains(seen, dir); {
+	for seen := []eggs.InodeID{0}; t.Past == nil && source.IsDir() && !slices.Contains(seen, dir); {
 		if dir == source {
 			return fspath.ErrorAt(from, eggs.E("", eggs.Loop, "a directory cannot be copied into itself"))
 		}

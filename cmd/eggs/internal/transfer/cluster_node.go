@@ -37,7 +37,11 @@ type clusterNode struct {
 }
 
 func (s *cluster) node(a *client.Attr, path string) *clusterNode {
-	return &clusterNode{s, a, attrsOf(a, path)}
+	n := &clusterNode{s, a, attrsOf(a, path)}
+	if _, ok := client.SnapshotOf(s.tree); ok && !a.ID.IsDir() { // its hard links share an ID, and have no anchor
+		n.a.links = max(a.Links, 1)
+	}
+	return n
 }
 
 // named returns the entry for what a path of the command line has led to.
