@@ -55,7 +55,7 @@ func (a *Accountant) updatePaths(ctx context.Context) (err error) {
 		l, ok := listings[dir]
 		if !ok && ctx.Err() == nil && !a.shards[eggs.InodeID(dir).Shard()].silent {
 			var failure error
-			l, failure = a.list(ctx, dir)
+			l, failure = listSubdirectories(ctx, a.cfg.Client.Query, dir)
 			listings[dir], err = l, cmp.Or(err, failure)
 		}
 		return l
@@ -67,7 +67,7 @@ func (a *Accountant) updatePaths(ctx context.Context) (err error) {
 				(time.Since(p.at) < pathMinAge || p.indexes == a.sumOfIndexes(p.ancestors)) {
 				continue
 			}
-			if p, ok := findPath(v, list); ok {
+			if p, ok := findPath(v.Id, v.Owner, list); ok {
 				p.indexes, p.at = a.sumOfIndexes(p.ancestors), time.Now()
 				a.paths[v.Id] = p
 			}
@@ -76,11 +76,11 @@ func (a *Accountant) updatePaths(ctx context.Context) (err error) {
 	return err
 }
 
-// findPath walks from a volume's root to the cluster's. It fails if a directory has moved between two listings.
-func findPath(v *wire.VolumeStatus, list func(dir uint64) listing) (p volumePath, ok bool) {
-	p.owner = v.Owner
+// findPath walks from a directory to the cluster's root. It fails if a directory has moved between two listings.
+func findPath(id, owner uint64, list func(dir uint64) listing) (p volumePath, ok bool) {
+	p.owner = owner
 	text := ""
-	for child, dir := v.Id, v.Owner; child != uint64(eggs.Root) && len(text) <= maxPathBytes; {
+	for child, dir := id, owner; child != uint64(eggs.Root) && len(text) <= maxPathBytes; {
 		if dir == 0 || slices.Contains(p.ancestors, dir) {
 			return p, false
 		}
@@ -99,11 +99,13 @@ func findPath(v *wire.VolumeStatus, list func(dir uint64) listing) (p volumePath
 	return p, true
 }
 
-// list reads the subdirectories of a directory.
-func (a *Accountant) list(ctx context.Context, dir uint64) (listing, error) {
+// listSubdirectories reads the subdirectories of a directory.
+func listSubdirectories(
+	ctx context.Context, query func(context.Context, *wire.ShardQuery) (*wire.ShardAnswer, error), dir uint64,
+) (listing, error) {
 	l := listing{names: map[uint64]string{}}
 	for after, end := uint64(0), false; !end; {
-		answer, err := a.cfg.Client.Query(ctx, &wire.ShardQuery{
+		answer, err := query(ctx, &wire.ShardQuery{
 			Shard: uint32(eggs.InodeID(dir).Shard()),
 			Query: &wire.ShardQuery_ReadDir{ReadDir: &wire.ReadDir{Dir: dir, After: after, Dirs: true}},
 		})
