@@ -139,6 +139,22 @@ var (
 		"the volume's limit of stored bytes; absent without one", "volume", "path")
 )
 
+// Named snapshots. Only the coordinator's leader exports them.
+var (
+	Snapshots        = ofNode.gauge("named_snapshots", "named snapshots of the cluster")
+	SnapshotAge      = ofNode.gauge("named_snapshot_oldest_seconds", "age of the oldest one; absent without any")
+	SnapshotFailures = ofNode.counter("named_snapshot_attempt_failures_total",
+		"failed attempts of this node to create named snapshots")
+	SnapshotPause = ofNode.gauge("named_snapshot_pause_seconds",
+		"how long its last attempt paused changes")
+	Schedules        = ofNode.gauge("snapshot_schedules", "directories that have a snapshot schedule")
+	SchedulesOverdue = ofNode.gauge("snapshot_schedules_overdue",
+		"schedules that have missed two snapshots of a period, and are not suspended")
+	SchedulesSuspended = ofNode.gauge("snapshot_schedules_suspended", "schedules whose directory is removed")
+	ScheduleDelay      = ofNode.gauge("snapshot_schedule_delay_seconds",
+		"the longest time for which a schedule that is not suspended has been due")
+)
+
 // Repair and scrubbing.
 var (
 	RepairedBlocks = ofNode.counter("upkeep_repaired_blocks_total", "blocks repaired, by copying or from parity")

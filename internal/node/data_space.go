@@ -64,9 +64,18 @@ func (n *Node) shortNodes() map[uint64]bool {
 	return short
 }
 
+// coordinatorGrows reports whether a request makes a name, a snapshot or a schedule.
+func coordinatorGrows(r *wire.CdcRequest) bool {
+	return r.GetMkdir() != nil || r.GetAddLink() != nil || r.GetMakeSnapshot() != nil ||
+		len(r.GetScheduleSnapshots().GetPeriods()) > 0
+}
+
 // shardGrows reports whether a request makes names, small files or spans. Requests that complete a file are not among
-// them.
+// them. The first step of an epoch is, since removals would free nothing after it. That also stops schedules.
 func shardGrows(r *wire.ShardRequest) bool {
+	if r.Epoch != nil {
+		return r.Epoch.Kind == wire.EpochStep_FLUSH
+	}
 	return slices.ContainsFunc(r.Verbs, func(v *wire.Verb) bool {
 		switch v.Verb.(type) {
 		case *wire.Verb_Construct, *wire.Verb_AddInline, *wire.Verb_InitiateSpan, *wire.Verb_Symlink,

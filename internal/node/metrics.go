@@ -14,6 +14,7 @@ func (n *Node) Measure(to metrics.Sink) {
 	n.measureRequests(to)
 	n.measureDisks(to)
 	n.measureVolumes(to)
+	n.measureSnapshots(to)
 }
 
 func (n *Node) measureSelf(to metrics.Sink) {

@@ -76,6 +76,7 @@ type tasks struct {
 	safety   *safety.Monitor
 	usage    atomic.Pointer[usage.Reporter]
 	volumes  atomic.Pointer[usage.Accountant] // nil unless this node leads the coordinator
+	attempts snapshotAttempts
 }
 
 // newNode returns a node of which nothing is open yet. cfg has been validated.
@@ -87,6 +88,7 @@ func newNode(cfg Config) *Node {
 	n.started, n.failed = time.Now(), make(chan error, 1)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.limits = &volumeLimits{ctx: n.ctx, stat: n.statVolume, local: n.replicas.localVolume}
+	n.tasks.attempts.event = n.events.add
 	return n
 }
 

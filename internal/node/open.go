@@ -113,6 +113,7 @@ func (n *Node) addGroups(groups []int) error {
 		c := cdc.New(cdc.Config{
 			Group: g, Machine: n.replicas.cdcState, Shards: n.client.Fenced(), Clock: n.clock.Now, Logger: n.log,
 			Policies: n.client.FreshPolicies, Query: n.client.Query,
+			Paused: func() bool { return n.snapshotsPaused() != "" }, Attempted: n.tasks.attempts.record,
 			VolumeOf: func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error) {
 				a, err := n.client.Stat(ctx, dir)
 				return a.Volume, err

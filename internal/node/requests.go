@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -33,9 +34,15 @@ type method struct {
 // methods are all of them. A request's place in the list follows from the type of its choice.
 var methods, placeOf = listMethods()
 
+// epochSteps is how many kinds an EpochStep has. Their places follow that of steps.
+var epochSteps = len(wire.EpochStep_Kind_name)
+
 func listMethods() (all []method, placeOf map[reflect.Type]int) {
 	placeOf = map[reflect.Type]int{nil: 0}
 	all = []method{{"steps", true}} // what the coordinator has a shard do for several transactions together
+	for kind := range epochSteps {
+		all = append(all, method{"epoch_" + strings.ToLower(wire.EpochStep_Kind(kind).String()), true})
+	}
 	add := func(m proto.Message, choice string, change bool) {
 		r := m.ProtoReflect()
 		fields := r.Descriptor().Oneofs().Get(0).Fields()
@@ -62,10 +69,13 @@ func nameOf(m proto.Message, f protoreflect.FieldDescriptor) string {
 	return string(f.Name())
 }
 
+// maxMethods is at least len(methods).
+const maxMethods = 160
+
 // requests measures those to shards and to the coordinator, by method.
 type requests struct {
-	took   [128]metrics.Durations // by place in methods
-	failed [128]atomic.Uint64
+	took   [maxMethods]metrics.Durations // by place in methods
+	failed [maxMethods]atomic.Uint64
 }
 
 // methodOf returns the place of a request's method, or -1 if it is not one to the metadata. Several changes in one
@@ -75,6 +85,9 @@ func methodOf(req wire.Message) int {
 	case *wire.ShardQuery:
 		return placeOf[reflect.TypeOf(r.Query)]
 	case *wire.ShardRequest:
+		if r.Epoch != nil && r.Epoch.Kind >= 0 && int(r.Epoch.Kind) < epochSteps {
+			return 1 + int(r.Epoch.Kind)
+		}
 		if len(r.Verbs) == 0 {
 			return 0
 		}
@@ -90,6 +103,9 @@ func methodOf(req wire.Message) int {
 // count counts a request that is over.
 func (r *requests) count(ctx context.Context, method int, took time.Duration, reply wire.Message, err error) {
 	r.took[method].Observe(took)
+	if method >= 1 && method <= epochSteps {
+		return // one failed attempt would count in each shard. It has its own metric, and fails its requests
+	}
 	kind := eggs.KindOf(err)
 	if a, ok := reply.(interface{ GetError() *wire.Error }); ok && err == nil {
 		refusal := a.GetError()

@@ -176,7 +176,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		if c == nil {
 			return nil, n.replicas.NotHere(eggs.CDCGroup)
 		}
-		if err := n.refuseWithoutSpace(eggs.CDCGroup, r.GetMkdir() != nil || r.GetAddLink() != nil); err != nil {
+		if err := n.refuseWithoutSpace(eggs.CDCGroup, coordinatorGrows(r)); err != nil {
 			return answered(c.Reject(ctx, r, err))
 		}
 		return answered(c.Do(ctx, r))

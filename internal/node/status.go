@@ -93,7 +93,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	if c := n.replicas.cdc.Load(); c != nil && n.replicas.leadsCDC() {
 		st.Cdc, st.Volumes = n.cdcStat(c), n.tasks.volumes.Load().Summary()
 	}
-	st.Lineage, st.Backup = id.Lineage.Message(), n.backupStatus()
+	st.Lineage, st.Backup, st.Snapshots = id.Lineage.Message(), n.backupStatus(), n.snapshotSummary()
 	st.Problems = n.problems(st)
 	return st
 }
@@ -162,6 +162,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	all = append(all, lossProblems(me, st)...)
 	all = append(all, inodeProblems(me, st.Disks)...)
 	all = append(all, scrubProblems(me, st, n.cfg.ScrubRate)...)
+	all = append(all, scheduleProblems(st.Snapshots)...)
 	all = append(all, placer.DownProblems(n.router.Facts(), n.gossip.View())...)
 	all = append(all, placer.Problems(n.router.Facts(), n.aliveNodes())...)
 	return all
@@ -189,7 +190,7 @@ func cpuSeconds() float64 {
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
 }
 
-// Usage returns how much is in the file system. With Left it implements web.Surveyor.
+// Usage returns how much is in the file system. With Left and Paths it implements web.Surveyor.
 func (n *Node) Usage(ctx context.Context) (eggs.Usage, error) {
 	a, err := n.client.Stat(ctx, eggs.Root)
 	return a.Usage, err

@@ -89,7 +89,9 @@ type page struct {
 	Charts  []chart
 	Metrics []metricsRow
 	Space   space
-	Volumes *volumesPanel
+
+	Volumes   *volumesPanel
+	Snapshots *snapshotsPanel
 
 	Nodes, Others []nodeRow // shown, and folded
 	OthersAre     string
@@ -131,7 +133,7 @@ type eventRow struct {
 }
 
 func (l *model) page() page {
-	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety(), Volumes: l.volumes()}
+	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety(), Volumes: l.volumes(), Snapshots: l.snapshots()}
 	l.problems(&p)
 	h := hourOf(l.st.Nodes, l.now)
 	p.Charts, p.Metrics = h.charts(), h.table()

@@ -8,6 +8,8 @@ import (
 	"html/template"
 	"net/http"
 	"time"
+
+	"eggsfs/internal/client/health"
 )
 
 //go:embed *.html style.css refresh.js
@@ -59,7 +61,8 @@ func (s *Server) model(w http.ResponseWriter, name, top string) *model {
 		return nil
 	}
 	l := newModel(st, now, top)
-	l.survey(s.shards.get(s.report, l.retired()), &s.estimator)
+	roots := health.SnapshotRoots(health.Snapshots(st.Nodes))
+	l.survey(s.shards.get(s.report, l.retired(), roots), &s.estimator)
 	return l
 }
 

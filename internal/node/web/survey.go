@@ -15,6 +15,8 @@ type Surveyor interface {
 	Usage(ctx context.Context) (eggs.Usage, error)
 	// Left counts what the shards still have on disks that are retired, whose blocks are rebuilt elsewhere.
 	Left(ctx context.Context, retired []eggs.DiskID) (map[eggs.DiskID]Left, error)
+	// Paths returns the paths of those directories that it finds.
+	Paths(ctx context.Context, dirs []uint64) map[uint64]string
 }
 
 // Left is what is left on a disk.
@@ -45,10 +47,11 @@ type survey struct {
 type surveyed struct {
 	usage *eggs.Usage
 	left  map[eggs.DiskID]Left
+	paths map[uint64]string // of the roots of snapshots and schedules
 }
 
 // get returns the cached result, and refreshes it when it is stale.
-func (s *survey) get(r Reporter, retired []eggs.DiskID) surveyed {
+func (s *survey) get(r Reporter, retired []eggs.DiskID, roots []uint64) surveyed {
 	from, ok := r.(Surveyor)
 	if !ok {
 		return surveyed{}
@@ -61,7 +64,7 @@ func (s *survey) get(r Reporter, retired []eggs.DiskID) surveyed {
 		s.begun, s.done = time.Now(), make(chan struct{})
 		retired = slices.DeleteFunc(slices.Clone(retired), func(d eggs.DiskID) bool { return s.empty[d] })
 		retired = retired[:min(len(retired), surveyDisks)]
-		go s.ask(from, retired, s.done)
+		go s.ask(from, retired, roots, s.done)
 	}
 	done := s.done
 	s.mu.Unlock()
@@ -74,7 +77,7 @@ func (s *survey) get(r Reporter, retired []eggs.DiskID) surveyed {
 	return s.known
 }
 
-func (s *survey) ask(from Surveyor, retired []eggs.DiskID, done chan struct{}) {
+func (s *survey) ask(from Surveyor, retired []eggs.DiskID, roots []uint64, done chan struct{}) {
 	defer close(done)
 	ctx, cancel := context.WithTimeout(context.Background(), surveyTime)
 	defer cancel()
@@ -87,6 +90,7 @@ func (s *survey) ask(from Surveyor, retired []eggs.DiskID, done chan struct{}) {
 			now.left = left
 		}
 	}
+	now.paths = from.Paths(ctx, roots)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for d, left := range now.left {

@@ -29,6 +29,13 @@ func (s surveys) Left(_ context.Context, retired []eggs.DiskID) (map[eggs.DiskID
 	return left, nil
 }
 
+func (surveys) Paths(_ context.Context, dirs []uint64) map[uint64]string {
+	if !slices.Contains(dirs, 1) {
+		return nil
+	}
+	return map[uint64]string{1: "/<img src=x>\n"}
+}
+
 // TestSurvey: what the shards know must be on the page: how many files there are, and what a dead disk still lacks. They
 // are asked no more about a disk that lacks nothing, or the question would grow with every disk that ever died.
 func TestSurvey(t *testing.T) {
