@@ -25,7 +25,7 @@ func TestStatusNamesHosts(t *testing.T) {
 		Problems: []*wire.Problem{{What: "node 22222222 does not answer"}, {What: hostile, Doing: hostile}},
 	}
 	var out strings.Builder
-	require.NoError(t, printStatus(&out, st))
+	require.NoError(t, printStatus(&out, st, nil))
 	checkEscaped(t, "status", out.String())
 	if !strings.Contains(out.String(), "node 22222222 (db2) does not") || !strings.Contains(out.String(), " db2\n") {
 		t.Errorf("status printed\n%s", &out)

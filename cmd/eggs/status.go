@@ -13,10 +13,12 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/maintenance/usage"
 	"eggsfs/wire"
 )
 
@@ -28,7 +30,8 @@ func statusCommand(o *options) *cobra.Command {
 but with reduced fault tolerance) or unavailable (some operations fail). It lists each problem
 and what is being done about it. It also counts the files that are lost, unavailable,
 degraded, below their policy, or that would not survive the loss of a node. If there are
-volumes, it shows the usage and limits of the 20 fullest.
+volumes, it shows the usage and limits of the 20 fullest. It counts the named snapshots and
+their schedules, and lists the newest snapshots and the schedules that create none.
 
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
 Otherwise: ` + exitCodes,
@@ -37,13 +40,15 @@ Otherwise: ` + exitCodes,
 			if err != nil {
 				return err
 			}
+			var paths map[uint64]string // of the roots of snapshots and schedules
 			if !st.NoMajority() {
 				addLeavingDisks(ctx, c, st)
+				paths = usage.DisplayPaths(ctx, c, health.SnapshotRoots(health.Snapshots(st.Nodes)))
 			}
 			if o.json() {
-				err = printJSON(statusJSON(st))
+				err = printJSON(statusJSON(st, paths))
 			} else {
-				err = printStatus(stdout, st)
+				err = printStatus(stdout, st, paths)
 			}
 			if err == nil && exit {
 				switch st.Health {
@@ -76,6 +81,8 @@ type statusReport struct {
 	Led      int             `json:"groups_with_leader"`
 	Capacity uint64          `json:"capacity_bytes"`
 	Free     uint64          `json:"free_bytes"`
+
+	Snapshots *statusSnapshots `json:"snapshots"` // null without snapshots and schedules, or without that leader
 }
 
 type statusProblem struct {
@@ -99,12 +106,13 @@ type statusNode struct {
 	Free     uint64 `json:"free_bytes"`
 }
 
-func statusJSON(st *client.ClusterStatus) statusReport {
+func statusJSON(st *client.ClusterStatus, paths map[uint64]string) statusReport {
 	r := statusReport{
 		Cluster: st.Cluster.String(), Health: st.Health, Groups: eggs.Groups,
 		Problems: []statusProblem{}, Nodes: statusNodes(st), Safety: safetyOf(st),
 		Notes:   append([]string{}, st.Notes...),
 		Backups: statusBackups(st), Scrub: scrubOf(st), Volumes: statusVolumesOf(st),
+		Snapshots: statusSnapshotsOf(st, paths),
 	}
 	for _, p := range st.Problems {
 		r.Problems = append(r.Problems, statusProblem{What: p.What, Doing: p.Doing, Unavailable: p.Unavailable})
@@ -158,8 +166,8 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 	return nodes
 }
 
-func printStatus(out io.Writer, st *client.ClusterStatus) error {
-	r, hosts := statusJSON(st), display.Hosts(st.Hosts())
+func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]string) error {
+	r, hosts := statusJSON(st, paths), display.Hosts(st.Hosts())
 	fmt.Fprintf(out, "cluster %s is %s\n", r.Cluster, r.Health)
 	for _, p := range r.Problems {
 		fmt.Fprintf(out, "  ! %s\n", display.Line(hosts.Annotate(p.What)))
@@ -189,6 +197,9 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 		return err
 	}
 	if err := printStatusVolumes(out, st); err != nil {
+		return err
+	}
+	if err := printStatusSnapshots(out, st, paths); err != nil {
 		return err
 	}
 	return printEvents(out, st)
