@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/jepsen/lossy"
 	"eggsfs/jepsen/ondisk"
@@ -145,6 +146,19 @@ var alertFaults = []alertFault{
 			}
 			return errors.Join(c.await(ctx, "eggsfs_upkeep_lost_spans_total", 1),
 				c.await(ctx, "eggsfs_unsafe_files", 1))
+		},
+	},
+	{
+		"schedule-ends", "a directory that has a snapshot schedule is removed",
+		[]string{"EggsSnapshotOverdue"},
+		func(ctx context.Context, c *brokenCluster) error {
+			dir, err := c.client.Mkdir(ctx, eggs.Root, "scheduled", client.CreateOptions{Mode: 0o755})
+			if err != nil {
+				return err
+			}
+			return errors.Join(c.client.ScheduleSnapshots(ctx, dir.ID, client.SnapshotPeriod{Name: "weekly", Keep: 1}),
+				c.await(ctx, "eggsfs_named_snapshots", 1), c.client.Rmdir(ctx, eggs.Root, "scheduled"),
+				c.await(ctx, "eggsfs_snapshot_schedules_suspended", 1))
 		},
 	},
 	{

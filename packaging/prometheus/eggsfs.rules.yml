@@ -200,6 +200,16 @@ groups:
         annotations:
           summary: "Missing or corrupt blocks were found during the last six hours: a disk may be failing."
           runbook_url: docs/runbook/bad-blocks.md
+      - alert: EggsSnapshotOverdue
+        expr: |-
+          max by (job) (eggsfs_snapshot_schedules_overdue + eggsfs_snapshot_schedules_suspended) > 0
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsNoMajority"}
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Snapshot schedules have missed two periods, or their directory is removed: {{ $value }}."
+          runbook_url: docs/runbook/snapshot-overdue.md
       - alert: EggsVolumeNearLimit
         expr: |-
           max by (job, volume, path) (label_replace(eggsfs_volume_bytes / eggsfs_volume_limit_bytes, "limit", "eggsfs_volume_limit_bytes", "", "") or label_replace(eggsfs_volume_files / eggsfs_volume_limit_files, "limit", "eggsfs_volume_limit_files", "", "") or label_replace(eggsfs_volume_stored_bytes / eggsfs_volume_limit_stored_bytes, "limit", "eggsfs_volume_limit_stored_bytes", "", "")) >= 0.9

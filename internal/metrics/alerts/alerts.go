@@ -86,7 +86,17 @@ func verdictAlerts() []Alert {
 
 // All returns the alerts, the worst first. What follows from a cause that has an alert of its own raises no other.
 func All() []Alert {
-	return slices.Concat(causeAlerts(), redundancyAlerts(), []Alert{volumeAlert()}, verdictAlerts())
+	return slices.Concat(causeAlerts(), redundancyAlerts(), []Alert{snapshotAlert(), volumeAlert()}, verdictAlerts())
+}
+
+// snapshotAlert is about schedules that create no snapshots, whichever node leads the coordinator.
+func snapshotAlert() Alert {
+	return Alert{
+		"EggsSnapshotOverdue", "warning", "15m",
+		fmt.Sprintf("max by (job) (%s + %s) > 0", metrics.SchedulesOverdue, metrics.SchedulesSuspended) +
+			unlessFiring(`alertname="EggsNoMajority"`),
+		"Snapshot schedules have missed two periods, or their directory is removed: {{ $value }}.", "snapshot-overdue",
+	}
 }
 
 // volumeFill returns the largest fraction of a limit that each volume uses, whichever node exports it. name selects the

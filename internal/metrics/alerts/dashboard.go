@@ -86,6 +86,15 @@ func rows() []row {
 			one("The ten volumes nearest to a limit", "percentunit", "topk(10, "+volumeFill(of)+")", "{{path}}"),
 			one("The ten volumes that store most", "bytes", "topk(10, "+of(metrics.VolumeStored)+")", "{{path}}"),
 		}},
+		{"Named snapshots", []chart{
+			{"Snapshots and schedules", "none", false, []line{
+				{"max(" + of(metrics.Snapshots) + ")", "snapshots"},
+				{"max(" + of(metrics.Schedules) + ")", "schedules"},
+			}},
+			one("Delay of schedules", "s", "max("+of(metrics.ScheduleDelay)+")", "delay"),
+			one("Pause of changes in the last attempt", "s", "max("+of(metrics.SnapshotPause)+")", "pause"),
+			one("Failed attempts", "ops", total(rate(metrics.SnapshotFailures)), "failed"),
+		}},
 		{"Mounts", []chart{
 			one("FUSE requests", "reqps", perSecond(metrics.MountTime, "operation"), "{{operation}}"),
 			one("FUSE latency p99", "s", p99(metrics.MountTime, "operation"), "{{operation}}"),

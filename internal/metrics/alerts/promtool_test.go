@@ -128,6 +128,9 @@ func lastingScenarios() []scenario {
 	}
 	fire := func(alerts ...string) []string { return alerts }
 	volume := func(m *metrics.Metric, v string) []string { return []string{at(m, "a", "7", "/ann"), v + steady} }
+	schedules := func(leader, overdue, suspended string) []string {
+		return []string{at(metrics.SchedulesOverdue, leader), overdue, at(metrics.SchedulesSuspended, leader), suspended}
+	}
 	full := node("2", at(metrics.DiskFree, "a", "large"), "9e12"+steady,
 		at(metrics.DiskCapacity, "a", "large"), "9e12"+steady)
 	for _, disk := range []string{"1", "2"} {
@@ -167,6 +170,9 @@ func lastingScenarios() []scenario {
 		{"a single node holds all blocks", node("0", at(metrics.UnsafeFiles, "a", "at_risk"), one), nil},
 		{"backups fail", node("1", at(metrics.BackupFailing, "a"), one), fire("EggsBackupFailing")},
 		{"a scrub is overdue", node("1", at(metrics.ScrubOverdue, "a", "a1"), one), fire("EggsScrubOverdue")},
+		{"schedules run", node("0", schedules("a", zero, zero)...), nil},
+		{"a schedule is overdue", node("1", schedules("a", one, zero)...), fire("EggsSnapshotOverdue")},
+		{"a schedule's directory is removed", node("1", schedules("a", zero, one)...), fire("EggsSnapshotOverdue")},
 		{"a volume without limits is large", node("0", volume(metrics.VolumeStored, "1e15")...), nil},
 		{
 			"a volume is below its limit",
