@@ -83,9 +83,10 @@ func (c *CDC) withClearance(ctx context.Context, r *wire.CdcRequest) (*wire.CdcR
 	case verdict.Undecided:
 		return r, nil, eggs.E(verb, eggs.Unavailable, "a snapshot is being created, which may retain the version")
 	case s != nil && only != 0 && s.Volume != only:
-		return r, refusal(verb, eggs.Permission, op.Dir, op.Name, "an operator's snapshot retains the version"), nil
+		const text = "an operator's snapshot" + retention.RetainsVersion
+		return r, refusal(verb, eggs.Permission, op.Dir, op.Name, text), nil
 	case s != nil:
-		return r, refusal(verb, eggs.Permission, op.Dir, op.Name, "the snapshot "+s.Name+" retains the version"), nil
+		return r, refusal(verb, eggs.Permission, op.Dir, op.Name, "the snapshot "+s.Name+retention.RetainsVersion), nil
 	case verdict.Clearance == nil && op.Clearance == nil:
 		return r, nil, nil
 	}

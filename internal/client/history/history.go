@@ -5,9 +5,11 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
@@ -36,6 +38,7 @@ type Edge struct {
 	Owned   bool // as in client.Version
 	Hidden  bool // a deletion marker that stands in for a removed edge
 	Changed bool // a newer version of the same changeable file has replaced it
+	Pinned  bool // a named snapshot may retain it: see CheckNotRetained
 	// Rewritten is the result of History.Rewritten for Attr.
 	Rewritten bool
 }
@@ -62,7 +65,7 @@ func (h History) Edges(ctx context.Context, dir eggs.InodeID, name string, limit
 	var all []Edge
 	for before, end := int64(math.MaxInt64), false; !end; {
 		page, err := h.list(ctx, &wire.ListSnapshots{
-			Dir: uint64(dir), Name: name, Before: before, Limit: uint32(cmp.Or(limit, pageEdges)),
+			Dir: uint64(dir), Name: name, Before: before, Limit: uint32(cmp.Or(limit, pageEdges)), Presences: true,
 		})
 		if err != nil {
 			return nil, fail("Edges", dir, name, err)
@@ -70,6 +73,7 @@ func (h History) Edges(ctx context.Context, dir eggs.InodeID, name string, limit
 		for _, w := range slices.Backward(page.GetEdges()) {
 			all = append(all, Edge{
 				Dir: dir, Current: w.Current, Owned: w.Owned, Hidden: w.Hidden, Changed: w.Thin,
+				Pinned: len(w.Presences) > 0,
 				Entry: client.Entry{
 					Name: w.Name, Target: eggs.InodeID(w.Target), Time: eggs.Time(w.Time), Origin: eggs.Time(w.Origin),
 					ObjectLock: w.ObjectLock.AsObjectLock(), Anchor: eggs.InodeID(w.Anchor),
@@ -186,8 +190,8 @@ type Conditions struct {
 }
 
 // DeleteVersion removes an edge, and destroys the file that it owns. Except for a deletion marker, that needs the
-// policy Versions.Deletable. Kinds: Permission without it or if an object lock is in force, Conflict if an edge has
-// changed.
+// policy Versions.Deletable. Kinds: Permission without it, if an object lock is in force or if a named snapshot retains
+// the edge, and Conflict if an edge has changed.
 func (h History) DeleteVersion(ctx context.Context, e Edge, o Conditions) error {
 	if o.Restore && o.Latest != nil {
 		if err := h.freeze(ctx, o.Latest); err != nil {
@@ -200,6 +204,24 @@ func (h History) DeleteVersion(ctx context.Context, e Edge, o Conditions) error 
 			Restore: o.Restore, BypassGovernance: o.BypassGovernance,
 		},
 	}})
+}
+
+// IsRetained reports whether a deletion has failed because a named snapshot retains the version.
+func IsRetained(err error) bool {
+	return eggs.KindOf(err) == eggs.Permission && strings.HasSuffix(err.Error(), retention.RetainsVersion)
+}
+
+// CheckNotRetained fails as DeleteVersion would for a named snapshot or the policy, and changes nothing. It sends no
+// request unless the edge is Pinned. Only the coordinator can decide, since a confined key does not see all snapshots.
+func (h History) CheckNotRetained(ctx context.Context, e Edge) error {
+	if !e.Pinned {
+		return nil
+	}
+	err := h.DeleteVersion(ctx, e, Conditions{Newest: -1}) // the shard refuses this condition, if it gets that far
+	if eggs.KindOf(err) == eggs.Conflict {
+		return nil
+	}
+	return err
 }
 
 // SetObjectLock replaces the lock of an edge that owns a file. Only with release may the new lock protect less, which

@@ -7,6 +7,10 @@ import (
 	"eggsfs/wire"
 )
 
+// RetainsVersion ends the message of the error, of Kind Permission, for the deletion of a version that a snapshot
+// retains. Gateways recognize the error by it, so it must not change.
+const RetainsVersion = " retains the version"
+
 // Verdict says whether a record may be removed. The zero value says so of a record without presences.
 type Verdict struct {
 	Snapshot  *wire.NamedSnapshot // the newest one that retains it, or nil
