@@ -50,6 +50,7 @@
 //
 // The cluster deletes a version only where the operator has set the policy versions=deletable, so that a stolen key of
 // S3 can't destroy snapshots. Object locks are stored with the edges, and the shards enforce them: see docs/adr/0046.
+// A version that a named snapshot retains cannot be deleted. No other request destroys a file, so no other one fails.
 //
 // # Volumes
 //

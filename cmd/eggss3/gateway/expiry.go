@@ -193,8 +193,9 @@ func (x *expiry) warnOfConflicts(ctx context.Context) {
 	}
 }
 
-// expireNoncurrent deletes the expired versions of the keys with a prefix. Locked versions stay. Without the policy
-// versions=deletable it leaves them to the collector, which Lifecycles.Put has checked to be as fast.
+// expireNoncurrent deletes the expired versions of the keys with a prefix. Versions that are locked, or that a named
+// snapshot retains, stay until a later day. Without the policy versions=deletable it leaves all to the collector, which
+// Lifecycles.Put has checked to be as fast.
 func (x *expiry) expireNoncurrent(ctx context.Context, prefix string) (failed error) {
 	if s, _, err := x.g.settings(ctx, x.bucket); err != nil || s.versioningNow() == "" {
 		return err
@@ -232,12 +233,14 @@ func (x *expiry) expireVersions(ctx context.Context, k *keyVersions) error {
 		if err := x.inForce(ctx); err != nil {
 			return err
 		}
-		if err := k.deleteEarlier(ctx, i); errors.Is(err, errProtected) {
+		switch err := k.deleteEarlier(ctx, i); {
+		case err == nil:
+			x.expired.Add(1)
+		case errors.Is(err, errProtected):
 			return nil
-		} else if err != nil {
+		case !errors.Is(err, errRetained):
 			return err
 		}
-		x.expired.Add(1)
 	}
 	return nil
 }

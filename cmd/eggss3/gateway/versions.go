@@ -28,6 +28,8 @@ type version struct {
 	// the collector has removed it.
 	history.Edge
 	older []history.Edge // what goes with it: its edges before it was restored, and the null versions that it replaced
+	// replaced has the times of those null versions in older that stay invisible even if they are not deleted with it.
+	replaced []eggs.Time
 	// aliases are the ids that its file had under this key before a mount renamed it away and back.
 	aliases []string
 	// newest is, for the latest version, the time of the name's newest edge in its directory.
@@ -110,12 +112,33 @@ func isForeign(e *history.Edge) bool {
 	return unfinished || e.Attr != nil && e.Attr.Special.Valid() || e.Target != 0 && e.Target.Kind() != eggs.KindFile
 }
 
+// replacesNull reports whether an edge has replaced the null version of its key. A hidden marker has the time of the
+// edge for which it stands. So the replaced version stays invisible, however long a named snapshot retains it.
+func (s *settings) replacesNull(e *history.Edge) bool {
+	return s.idAt(e.Time) == noVersion && s.idAt(cmp.Or(e.Origin, e.Time)) == noVersion
+}
+
+// addOlder adds the edge before next to a version.
+func (s *settings) addOlder(v *version, e, next *history.Edge) {
+	last := &v.Edge
+	if n := len(v.older); n > 0 {
+		last = &v.older[n-1]
+	}
+	leavesMarker := next.Dir == e.Dir && (next.Hidden || next.Time == last.Time) // once the version is deleted
+	if v.id == noVersion && leavesMarker && s.replacesNull(next) && s.idAt(cmp.Or(e.Origin, e.Time)) == noVersion {
+		v.replaced = append(v.replaced, e.Time)
+	}
+	v.older = append(v.older, *e)
+}
+
 // history returns the versions of a key, newest first, given all edges of its name, oldest first. Of the time in which
 // the bucket kept no versions it has the last one only, as S3 does.
 func (s *settings) history(edges []history.Edge) []version {
 	var all []version
 	byID, byFile := make(map[string]int), make(map[eggs.InodeID]int)
+	nullReplaced := false // by an edge that has been removed since
 	for i, e := range slices.Backward(edges) {
+		nullReplaced = nullReplaced || e.Hidden && s.replacesNull(&e)
 		marker := e.Target == 0 && !e.Hidden && (i == 0 || !isForeign(&edges[i-1]))
 		if !marker && (e.Attr == nil || isForeign(&e)) {
 			continue
@@ -131,10 +154,13 @@ func (s *settings) history(edges []history.Edge) []version {
 		}
 		if seen {
 			v := &all[newer]
-			_, taken := byID[id]
-			if v.older = append(v.older, e); !taken {
+			s.addOlder(v, &e, &edges[i+1])
+			if _, taken := byID[id]; !taken {
 				v.aliases, byID[id] = append(v.aliases, id), newer
 			}
+			continue
+		}
+		if id == noVersion && nullReplaced && !e.Current {
 			continue
 		}
 		if len(all) == 0 && !marker && !e.Current {

@@ -29,6 +29,13 @@ var errProtected = s3err.APIError{
 		"can allow it: eggs policy set DIR versions=deletable",
 }
 
+// errRetained is the error of deleting a version that a named snapshot retains.
+var errRetained = s3err.APIError{
+	Code: "AccessDenied", HTTPStatusCode: http.StatusForbidden,
+	Description: "A snapshot of the file system retains this version, or a null version that it has replaced. " +
+		"It can be deleted after the snapshot has been removed: eggs snapshot list",
+}
+
 var errNameTaken = s3err.APIError{
 	Code: "ExistingObjectIsDirectory", HTTPStatusCode: http.StatusConflict,
 	Description: "The previous version cannot become the object, since a directory or a symlink has its name. " +
@@ -74,6 +81,9 @@ func (k *keyVersions) refusal(ctx context.Context, e *history.Edge, err error) e
 	if !errors.Is(err, eggs.Permission) {
 		return err
 	}
+	if history.IsRetained(err) {
+		return errRetained
+	}
 	lock := e.ObjectLock
 	if p, err := k.g.c.FreshPolicies(ctx, e.Dir); err != nil || p.Versions.Deletable ||
 		lock.Compliance && lock.Until > localTime() {
@@ -101,6 +111,9 @@ func (k *keyVersions) delete(ctx context.Context, id string, denied error) (mark
 		if marker = k.all[i].deleted(); denied != nil && !p.folder && (!marker || len(k.all[i].older) > 0) {
 			return denied
 		}
+		if err := k.checkNotRetained(ctx, &k.all[i]); err != nil {
+			return err
+		}
 		unguarded = unguarded || k.all[0].Time != 0 && k.spansDirs()
 		if i > 0 {
 			return cmp.Or(k.deleteEarlier(ctx, i), k.checkNotCopied(ctx, id))
@@ -122,6 +135,20 @@ func (k *keyVersions) delete(ctx context.Context, id string, denied error) (mark
 		defer func() { k.all = nil }()
 		return k.deleteLatest(ctx, p)
 	})
+}
+
+// checkNotRetained fails if a named snapshot prevents the deletion of a version. That may take several steps, and the
+// first may make another version the object.
+func (k *keyVersions) checkNotRetained(ctx context.Context, v *version) error {
+	for _, e := range append(slices.Clip(v.older), v.Edge) {
+		if slices.Contains(v.replaced, e.Time) {
+			continue
+		}
+		if err := k.g.c.History().CheckNotRetained(ctx, e); err != nil {
+			return k.refusal(ctx, &e, err)
+		}
+	}
+	return nil
 }
 
 // spansDirs reports whether the versions are in several directories, as after a mount has replaced one.
@@ -158,7 +185,8 @@ func (k *keyVersions) deleteEdges(ctx context.Context, v *version, o history.Con
 		}
 	}
 	for _, e := range slices.Backward(v.older) {
-		if err := h.DeleteVersion(ctx, e, history.Conditions{BypassGovernance: k.bypass}); err != nil {
+		err := h.DeleteVersion(ctx, e, history.Conditions{BypassGovernance: k.bypass})
+		if err != nil && !(history.IsRetained(err) && slices.Contains(v.replaced, e.Time)) {
 			return k.refusal(ctx, &e, err)
 		}
 	}

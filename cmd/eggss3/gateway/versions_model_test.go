@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path"
@@ -84,6 +85,7 @@ type versionsModel struct {
 	rand      *rand.Rand
 	keys      map[string][]shown
 	suspended bool
+	retained  map[shown]bool // by named snapshots
 }
 
 func (m *versionsModel) drop(key, id string) {
@@ -109,11 +111,16 @@ func (m *versionsModel) step(n int) string {
 		m.add(key, shown{id: id})
 		return "delete " + key
 	case op < 18 && len(have) > 0:
-		id := have[min(m.rand.IntN(2*len(have)), len(have)-1)].id
-		_, err := m.deleteVersion(key, id)
-		require.NoError(m, err)
-		m.drop(key, id)
-		return "delete " + key + " " + id
+		v := have[min(m.rand.IntN(2*len(have)), len(have)-1)]
+		_, err := m.deleteVersion(key, v.id)
+		if errors.Is(err, errRetained) && (m.retained[v] || v.id == noVersion && len(m.retained) > 0) {
+			return "refused: delete " + key + " " + v.id
+		}
+		if require.NoError(m, err); m.retained[v] {
+			m.Fatalf("%s: the retained version %v was deleted", key, v)
+		}
+		m.drop(key, v.id)
+		return "delete " + key + " " + v.id
 	case op == 18: // a mount makes the directory, which is then not the one that has the old versions
 		_, err := m.c.Mkdir(bg, m.bucket, "d", owned(m.ctx, dirMode))
 		return fmt.Sprint("mkdir: ", err)
