@@ -22,6 +22,7 @@ const (
 	ownPort    = ":3447"
 	webPort    = ":5000"
 	disksEach  = 4
+	gcInterval = 3 * time.Second
 	readyLimit = 5 * time.Minute // of fake time, after all is healed
 )
 
@@ -102,7 +103,7 @@ func (s *Server) Skip(by time.Duration) error {
 func (s *Server) config() node.Config {
 	return node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
-		BlockServices: s.disks, Disks: s.paths, Reserve: 1 << 20, GCInterval: 3 * time.Second,
+		BlockServices: s.disks, Disks: s.paths, Reserve: 1 << 20, GCInterval: gcInterval,
 		Network: s.host, Roles: s.roles,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
 		TestDiskSpace: s.c.diskSpace,
@@ -210,19 +211,17 @@ func (c *Cluster) Ready() error {
 
 // Client opens the client library on a host of its own. timeout is that of its calls.
 func (c *Cluster) Client(ctx context.Context, timeout time.Duration) (*client.Client, string, error) {
-	return c.clientWith(ctx, c.key(), timeout)
+	return c.clientWith(ctx, client.Config{KeyFile: c.key(), Timeout: timeout})
 }
 
-func (c *Cluster) clientWith(ctx context.Context, key string, timeout time.Duration) (*client.Client, string, error) {
+func (c *Cluster) clientWith(ctx context.Context, cfg client.Config) (*client.Client, string, error) {
 	c.clients++
 	ip := fmt.Sprintf("10.0.1.%d", c.clients)
-	var addrs []string
+	cfg.Network = c.Net.Host(ip)
 	for i := range c.Servers {
-		addrs = append(addrs, c.Servers[(i+c.clients)%len(c.Servers)].host.IP+ownPort)
+		cfg.Addrs = append(cfg.Addrs, c.Servers[(i+c.clients)%len(c.Servers)].host.IP+ownPort)
 	}
-	x, err := client.Open(ctx, client.Config{
-		Addrs: addrs, KeyFile: key, Timeout: timeout, Network: c.Net.Host(ip),
-	})
+	x, err := client.Open(ctx, cfg)
 	return x, ip, err
 }
 

@@ -28,6 +28,7 @@
 //	make sim SUITE=features RUNS=10 OPS=copy,rewrite,restore   # only these operations, and writes
 //
 // A feature joins with one file model_ops_NAME_test.go, which adds its operations and its own checks to features.
+// Each named snapshot is compared with the model's copy after every step, and again when all files have been purged.
 //
 // # Limits
 //

@@ -70,7 +70,7 @@ func (m *model) copyACL(source version, w client.Writer) {
 func (m *model) checkACLs() {
 	for _, v := range m.all(anyVersion) {
 		a, err := m.client.Stat(m.ctx, v.id)
-		if m.must(err); a.Mode != 0o644 || !bytes.Equal(a.Xattrs[client.AccessACL], aclFor(v.aclUser)) {
+		if m.must(err); a.Mode&0o777 != 0o644 || !bytes.Equal(a.Xattrs[client.AccessACL], aclFor(v.aclUser)) {
 			m.failf("%s (%v) has mode %o and %x, and should have the ACL for user %d",
 				v.path, v.id, a.Mode, a.Xattrs, v.aclUser)
 		}

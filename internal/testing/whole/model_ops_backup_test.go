@@ -45,7 +45,7 @@ func (m *model) backUp() {
 }
 
 // restore loses all metadata, and follows the runbook. Every version in the backup must have all its blocks, unless it
-// has been destroyed since.
+// has been destroyed since. The cluster has the snapshots of the backup.
 func (m *model) restore() {
 	m.must(m.client.Close())
 	m.must(m.Kill(m.Servers))
@@ -81,6 +81,8 @@ func (m *model) restore() {
 	}
 	m.checkStatus()
 	lost := m.all(func(v version) bool { return !exists(v) })
+	m.checkSnapshots(false)
+	m.dropSnapshotsOf(lost) // they were removed after the backup
 	for _, v := range lost {
 		if v.held {
 			m.setHold(v, false)

@@ -6,10 +6,12 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
+	"eggsfs/wire"
 )
 
 // Writing, copying, renaming and removing files, and their retained versions.
@@ -23,6 +25,8 @@ func init() {
 		{name: "remove", do: (*model).remove},
 		{name: "undelete", do: (*model).undelete},
 		{name: "gc-now", weight: 2, do: (*model).collectNow},
+		{name: "keep-nothing", cost: 1, do: (*model).keepNothing},
+		{name: "attributes", weight: 2, do: (*model).changeAttributes},
 	}})
 }
 
@@ -164,24 +168,65 @@ func (m *model) undelete() {
 	}
 }
 
+// changeAttributes changes the mode, the owner, the mtime or an extended attribute of a file or a directory. Of the mode
+// it changes only the sticky bit, since checkACLs knows the others.
+func (m *model) changeAttributes() {
+	id, n := m.dirs[pick(m, modelDirs)], m.rng.Uint32N(1000)
+	if v, ok := m.someVersion(isCurrent); ok && m.rng.IntN(4) > 0 {
+		id = m.fileOf(v)
+	}
+	m.note("%v", id)
+	m.touched = []string{}
+	a, err := m.client.Stat(m.ctx, id)
+	m.must(err)
+	changes := []client.SetAttr{{Mode: new(a.Mode ^ 0o1000)}, {UID: &n, GID: &n}, {Mtime: new(eggs.Time(n + 1))}}
+	switch i := m.rng.IntN(len(changes) + 2); {
+	case i < len(changes):
+		_, err = m.client.SetAttr(m.ctx, id, changes[i])
+	case a.Xattrs["user.n"] != nil && n%2 == 0:
+		err = m.client.RemoveXattr(m.ctx, id, "user.n")
+	default:
+		err = m.client.SetXattr(m.ctx, id, "user.n", []byte{byte(n)}, false, false)
+	}
+	m.must(err)
+}
+
 // collectNow is `eggs gc --now` of a directory.
-func (m *model) collectNow() {
+func (m *model) collectNow() { m.purge(pick(m, modelDirs)) }
+
+// keepNothing gives a directory the policy snapshot=0 for a while. A purge then frees what the collectors have left, so
+// that the result does not depend on their timing.
+func (m *model) keepNothing() {
 	dir := pick(m, modelDirs)
+	m.awaitDrops(anyVersion)
+	if slices.ContainsFunc(m.all(isPast), func(v version) bool { return v.within(dir) && v.anchor != 0 }) {
+		m.purge(dir) // it finds anchors by their removed links
+	}
+	m.must(m.client.SetPolicy(m.ctx, m.dirs[dir], &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
+	time.Sleep(client.PolicyKeep + 2*gcInterval)
+	m.purge(dir)
+	m.must(m.client.SetPolicy(m.ctx, m.dirs[dir], &wire.Policies{Snapshot: modelPolicy}, 0))
+	time.Sleep(client.PolicyKeep + gcInterval)
+}
+
+func (m *model) purge(dir string) {
 	m.note("%s", dir)
 	m.touched = []string{}
 	m.awaitDrops(func(v version) bool { return !v.within(dir) })
 	report, err := gc.NewCollector(gc.Config{Client: m.client}).CollectNow(m.ctx, eggs.Root, path.Base(dir))
-	held := m.all(func(v version) bool { return v.held && !v.current && v.within(dir) })
+	held := m.all(func(v version) bool { return isProtected(v) && !v.current && v.within(dir) })
 	switch {
 	case m.disturbed && report.Left+report.Failed > 0 && err != nil: // it says that blocks are not erased yet
+	case len(held) == 0 && report.Retained && len(m.snapshots) > 0: // a former name of a file, or a version in an anchor
+		m.refused(err, eggs.Permission)
 	case len(held) == 0:
 		m.must(err)
 	case !errors.Is(err, eggs.Permission):
-		m.failf("%s (%v) has a legal hold, and the collection returned %v", held[0].path, held[0].id, err)
+		m.failf("%s (%v) has a legal hold or is retained, and the collection returned %v", held[0].path, held[0].id, err)
 	}
 	m.purgeAnchors(dir)
 	for _, v := range m.all(isPast) {
-		if v.within(dir) && !v.held {
+		if v.within(dir) && !isProtected(v) {
 			delete(m.versions, v.id)
 		}
 	}

@@ -2,6 +2,7 @@ package whole
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"eggsfs/client"
@@ -109,12 +110,13 @@ func (m *model) hardLink() {
 	if e := m.lookup(v.path); e.Anchor != 0 && !v.counted { // also if a quota has refused the second name
 		m.versions[v.id] = version{
 			id: v.id, data: v.data, family: v.family, aclUser: v.aclUser, anchor: e.Anchor, restored: v.restored,
+			snapshots: v.snapshots,
 		}
 		v.id, v.anchor, v.counted, v.lagging = e.Target, e.Anchor, true, false
 		m.link(v, v.path)
 	}
 	if m.admitted(err, to, v.charged) {
-		v.id = m.lookup(to).Target
+		v.id, v.snapshots = m.lookup(to).Target, nil
 		m.link(v, to)
 	}
 }
@@ -204,11 +206,11 @@ func (m *model) purgeAnchors(dir string) {
 	for _, anchor := range m.anchors() {
 		links := m.all(func(v version) bool { return v.anchor == anchor && hasPath(v) })
 		if !slices.ContainsFunc(links, func(v version) bool { return v.within(dir) }) ||
-			slices.ContainsFunc(links, func(v version) bool { return v.held || !v.within(dir) }) {
+			slices.ContainsFunc(links, func(v version) bool { return !v.within(dir) || isPast(v) && isProtected(v) }) {
 			continue
 		}
 		if restored := m.all(func(v version) bool { return v.restored == restoredLink{v.id, anchor} }); len(restored) > 0 {
-			stays := func(v version) bool { return v.current || v.held || hasPath(v) && !v.within(dir) }
+			stays := func(v version) bool { return v.current || isProtected(v) || hasPath(v) && !v.within(dir) }
 			// Those that this collection frees may go before or after it looks at the anchor.
 			versions, err := m.client.AllVersions(m.ctx, anchor, eggs.AnchorName)
 			oldest := m.inAnchor(anchor)[0].id
@@ -221,12 +223,27 @@ func (m *model) purgeAnchors(dir string) {
 			freed = freed[:len(freed)-1]
 		}
 		for _, v := range freed {
-			delete(m.versions, v.id)
+			if !isRetained(v) && !m.staysForSnapshots(v) {
+				delete(m.versions, v.id)
+			}
 		}
 	}
 }
 
-// destroyInAnchor removes an old version of a file with hard links, as the collector does.
+// staysForSnapshots reports whether a purge has left a version in an anchor while there are snapshots. An anchor does
+// not know which of them have one of its names.
+func (m *model) staysForSnapshots(v version) bool {
+	if len(m.snapshots) == 0 {
+		return false
+	}
+	versions, err := m.client.AllVersions(m.ctx, v.anchor, eggs.AnchorName)
+	if !errors.Is(err, eggs.NotExist) {
+		m.must(err)
+	}
+	return slices.ContainsFunc(versions, func(x client.Version) bool { return x.Target == v.id })
+}
+
+// destroyInAnchor removes an old version of a file with hard links, as the collector does. No snapshot shows it.
 func (m *model) destroyInAnchor(v version) {
 	versions, err := m.client.AllVersions(m.ctx, v.anchor, eggs.AnchorName)
 	m.must(err)
@@ -234,6 +251,7 @@ func (m *model) destroyInAnchor(v version) {
 	_, err = m.client.Shard(m.ctx, v.anchor.Shard(), &wire.Verb{Verb: &wire.Verb_RemoveSnapshotEdge{
 		RemoveSnapshotEdge: &wire.RemoveSnapshotEdge{
 			Dir: uint64(v.anchor), Name: eggs.AnchorName, Time: int64(versions[i].From), Target: uint64(v.id), Owned: true,
+			Clearance: &wire.Clearance{Epoch: math.MaxUint64},
 		},
 	}})
 	m.must(err)

@@ -56,14 +56,15 @@ func (m *model) deleteVersion() {
 	}
 }
 
-// destroy deletes a version for good, unless it has a legal hold.
+// destroy deletes a version for good, unless it has a legal hold or a snapshot retains it.
 func (m *model) destroy(v version) {
 	m.note("%s (%v) is deleted", v.path, v.id)
 	m.awaitDrops(func(x version) bool { return x.id == v.id })
 	err := history.Of(m.client).DeleteVersion(m.ctx, m.edgeOf(v), history.Conditions{})
-	if v.held {
+	if isProtected(v) {
 		if !errors.Is(err, eggs.Permission) {
-			m.failf("%s (%v) has a legal hold, and its deletion returned %v", v.path, v.id, err)
+			m.failf("%s (%v) has a legal hold (%t) or is in the snapshots %q, and its deletion returned %v",
+				v.path, v.id, v.held, v.snapshots, err)
 		}
 		return
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ import (
 //   - The status is not healthy while a block is missing, and all damage is repaired (settle).
 //   - Nothing leaks (checkNothingLeaks).
 //
-// Those of dry runs and backups are checked by their operations.
+// Those of dry runs, backups and named snapshots are checked by their operations.
 
 // observed is where a version was stored after the last step.
 type observed struct {
@@ -118,15 +117,7 @@ func (m *model) checkName(p string) {
 
 func (m *model) checkContent(v version) {
 	m.t.Helper()
-	r, err := m.client.Open(m.ctx, v.id)
-	var got []byte
-	if err == nil {
-		got = make([]byte, r.Size())
-		if _, err = r.ReadAt(got, 0); errors.Is(err, io.EOF) {
-			err = nil
-		}
-		r.Close()
-	}
+	got, err := readFile(m.ctx, m.client, v.id)
 	if err != nil || !bytes.Equal(got, v.data) {
 		m.failf("%s (%v) does not read back: %d of %d bytes, %v", v.path, v.id, len(got), len(v.data), err)
 	}

@@ -18,6 +18,9 @@ var (
 	modelNames = []string{"x", "y", "z"}
 )
 
+// modelPolicy keeps every version for longer than a run.
+var modelPolicy = &wire.SnapshotPolicy{KeepForNs: int64(30 * 24 * time.Hour)}
+
 // maxContent bounds the bytes of all versions, so that the disks have space for any layout of them.
 const maxContent = 8 << 20
 
@@ -40,6 +43,8 @@ type version struct {
 	charged int64 // the size with which a current link counts in its directory
 
 	restored restoredLink
+
+	snapshots []string // the names of those that show it; never changed in place
 }
 
 // restoredLink is a removed link that has become an independent file. Its anchor still counts it.
@@ -63,10 +68,15 @@ type tree struct {
 	order    []versionID       // by creation, since ids differ between runs of a seed
 	quotas   map[string]int64  // bytes, by directory
 	aclUsers map[string]uint32 // whom the default ACL names, by directory
+
+	snapshots map[string]snapshot // by name
 }
 
 func (t tree) clone() tree {
-	return tree{t.dirs, maps.Clone(t.versions), slices.Clone(t.order), maps.Clone(t.quotas), maps.Clone(t.aclUsers)}
+	return tree{
+		t.dirs, maps.Clone(t.versions), slices.Clone(t.order), maps.Clone(t.quotas), maps.Clone(t.aclUsers),
+		maps.Clone(t.snapshots),
+	}
 }
 
 // all returns the versions that a filter accepts.
@@ -83,6 +93,9 @@ func anyVersion(version) bool  { return true }
 func isCurrent(v version) bool { return v.current }
 func isPast(v version) bool    { return !v.current && v.path != "" }
 func hasPath(v version) bool   { return v.path != "" }
+
+// isProtected reports whether a version survives a purge.
+func isProtected(v version) bool { return v.held || isRetained(v) }
 
 // within reports whether a version is at or below a path.
 func (v version) within(p string) bool {
@@ -142,10 +155,10 @@ func (m *model) someVersion(accept func(version) bool) (version, bool) {
 func (m *model) setUpTree() {
 	m.tree = tree{
 		dirs: map[string]eggs.InodeID{}, versions: map[versionID]version{}, quotas: map[string]int64{},
-		aclUsers: map[string]uint32{},
+		aclUsers: map[string]uint32{}, snapshots: map[string]snapshot{},
 	}
 	m.must(m.client.SetPolicy(m.ctx, eggs.Root, &wire.Policies{
-		Snapshot: &wire.SnapshotPolicy{KeepForNs: int64(30 * 24 * time.Hour)},
+		Snapshot: modelPolicy,
 		Versions: &wire.VersionsPolicy{Deletable: true},
 	}, 0))
 	for _, dir := range modelDirs {
