@@ -332,7 +332,7 @@ func (a *apply) verbs(reply *wire.ShardReply) error {
 		return err
 	}
 	if a.req.Epoch != nil && a.version() >= wire.SnapshotsVersion {
-		return a.epochStep(a.req.Epoch, reply)
+		return a.epochStep(reply)
 	}
 	if len(a.req.Verbs) == 0 {
 		return nil

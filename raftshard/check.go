@@ -41,6 +41,7 @@ func CheckWith(ctx context.Context, r statestore.Reader, shard eggs.ShardID, tem
 	defer c.stored.spilled.Close()
 	c.blocks, c.shapes = newBlockChecker(c), newShapeChecker(c)
 	defer c.blocks.runs.Close()
+	c.epochsRecord()
 	c.directories()
 	c.directoryIndexes()
 	c.sharing.collect()
@@ -53,6 +54,7 @@ func CheckWith(ctx context.Context, r statestore.Reader, shard eggs.ShardID, tem
 	c.uncertifiedIndex()
 	c.sessionRecords()
 	c.registrations()
+	c.savedRecords()
 	c.counts()
 	if err := interrupted(ctx, temp); err != nil {
 		return nil, err
@@ -78,6 +80,7 @@ type checker struct {
 	shard   eggs.ShardID
 	temp    *spill.Dir
 	state   state
+	epochs  *EpochsRecord
 	faults  []*wire.Fault
 	shapes  *shapeChecker
 	sharing *sharingChecker

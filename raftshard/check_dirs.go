@@ -75,6 +75,7 @@ func (c *checker) directory(id eggs.InodeID, d *DirectoryRecord) {
 	}
 	c.stored.add(id, d)
 	c.volumeRoot(id, d)
+	c.inodeEpoch(id, d.Epoch)
 	if id.IsAnchor() {
 		c.links.anchor(id, d)
 	} else if gone := removed(id, d); gone != (d.LastOwner != 0) || gone != (d.LastTime != 0) || d.Released && !gone {

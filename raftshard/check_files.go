@@ -84,6 +84,7 @@ func (c *checker) linked(id eggs.InodeID, f *checkedFile, k, v []byte) {
 	f.file = rec
 	c.stored.add(id, rec)
 	c.fileID(id)
+	c.inodeEpoch(id, rec.Epoch)
 	c.links.file(id, rec)
 	if (id.Kind() == eggs.KindSymlink && !rec.isStub()) != (len(rec.Symlink) > 0) {
 		c.fault(14, "%v %v has a target of %d bytes", id.Kind(), id, len(rec.Symlink))

@@ -73,9 +73,20 @@ func (a *apply) writeEpochs() {
 	}
 }
 
+// checkEpochRequest is not part of checkRequest, because replicas of earlier protocols ignore the step of an entry.
+func checkEpochRequest(r *wire.ShardRequest) error {
+	if r.Session != 0 || r.Fence != nil || len(r.Verbs)+len(r.Steps) > 0 {
+		return eggs.E("raftshard.EpochStep", eggs.Invalid, "a step of an epoch stands alone")
+	}
+	return nil
+}
+
 // epochStep runs the steps that change the state.
-func (a *apply) epochStep(v *wire.EpochStep, reply *wire.ShardReply) error {
-	switch v.Kind {
+func (a *apply) epochStep(reply *wire.ShardReply) error {
+	if err := checkEpochRequest(a.req); err != nil {
+		return err
+	}
+	switch v := a.req.Epoch; v.Kind {
 	case wire.EpochStep_START:
 		return a.startEpoch(v.Epoch)
 	case wire.EpochStep_UNPIN:

@@ -19,6 +19,9 @@ func (s *Shard) doEpochStep(ctx context.Context, t *leaseTable, req *wire.ShardR
 		return nil, eggs.E(op, eggs.Unavailable, fmt.Sprintf(
 			"the request needs protocol %d, and this leader still uses %d", wire.SnapshotsVersion, v))
 	}
+	if err := checkEpochRequest(req); err != nil {
+		return &wire.ShardReply{Error: wire.ErrorOf(err)}, nil
+	}
 	switch v := req.Epoch; v.Kind {
 	case wire.EpochStep_FLUSH:
 		if err := s.FlushHolders(ctx); err != nil {

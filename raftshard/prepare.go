@@ -43,8 +43,6 @@ func checkRequest(shard eggs.ShardID, r *wire.ShardRequest) error {
 			return s.GetFence() == nil || len(s.Steps) > 0
 		}):
 		return eggs.E(op, eggs.Invalid, "steps stand alone, and each has a fence")
-	case r.Epoch != nil && (r.Session != 0 || r.Fence != nil || len(r.Verbs)+len(r.Steps) > 0):
-		return eggs.E(op, eggs.Invalid, "a step of an epoch stands alone")
 	}
 	return nil
 }

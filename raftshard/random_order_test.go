@@ -62,6 +62,8 @@ func (w *randomShard) join() {
 	}
 	e, want := w.edges[dir][name], eggs.Other
 	switch {
+	case len(w.pins.views) > 0: // the model has no shared spans: see TestJoinOfRetainedParts
+		return
 	case w.version() < wire.NameOrderVersion:
 		want = eggs.Invalid
 	case e.lock != 0:

@@ -38,6 +38,7 @@ func TestRandom(t *testing.T) {
 			}
 		}
 		w.verify()
+		w.unpinAll()
 		w.checkUsage()
 		w.replay()
 	})
@@ -84,6 +85,7 @@ type randomShard struct {
 	recordedStates []stateAtTime
 	forgotten      map[dirName]bool
 	thin           map[snapshotName]bool
+	pins           randomPins
 }
 
 func newRandomShard(t *rapid.T, key *auth.Key) *randomShard {
@@ -226,7 +228,7 @@ func (w *randomShard) step(i int) {
 		w.attributes, w.reserve, w.undelete, w.undelete, w.time, w.leader, w.lease, w.garbage,
 		w.adopt, w.adopt, w.exchange, w.recordState, w.recordState, w.report, w.report, w.widen, w.widen,
 		w.join, w.join, w.order, w.blockFile, w.blockFile, w.mark, w.mark, w.moveDisk, w.assess,
-		w.leaseBlocks, w.addLeasedSpan, w.addLeasedSpan, w.endBlockLease,
+		w.leaseBlocks, w.addLeasedSpan, w.addLeasedSpan, w.endBlockLease, w.pin, w.pin, w.pin, w.unpin,
 	}
 	actions[rapid.IntRange(0, len(actions)-1).Draw(w.t, fmt.Sprint("action", i))]()
 }
@@ -295,6 +297,7 @@ func (w *randomShard) verify() {
 	}
 	w.checkOrder()
 	w.checkSnapshots()
+	w.checkEpochs()
 	w.checkThin()
 	w.checkSafety()
 }

@@ -362,6 +362,10 @@ func (w *randomShard) forget() {
 	}
 	i := rapid.IntRange(0, len(w.past)-1).Draw(w.t, "past")
 	v := w.past[i]
+	if w.isPresent(v.Dir, v.Name, v.Time) {
+		w.expect("forget", w.do(&wire.Verb{Verb: &wire.Verb_RemoveSnapshotEdge{RemoveSnapshotEdge: v}}), eggs.Conflict)
+		return
+	}
 	w.past = slices.Delete(w.past, i, i+1)
 	w.forgotten[dirName{v.Dir, v.Name}] = true
 	r := w.do(&wire.Verb{Verb: &wire.Verb_RemoveSnapshotEdge{RemoveSnapshotEdge: v}})
