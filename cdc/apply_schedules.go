@@ -58,7 +58,7 @@ func kept(s *wire.SnapshotSchedule) (n int) {
 func (a *applier) schedule(op *wire.SnapshotSchedule) *wire.Error {
 	c := a.snapshots()
 	var old *wire.SnapshotSchedule
-	if i, found := scheduleIndex(c, op.Root); found {
+	if i, found := retention.ScheduleIndex(c, op.Root); found {
 		old = c.Schedules[i]
 	}
 	total := kept(op) - kept(old)

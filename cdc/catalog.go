@@ -93,17 +93,10 @@ func (a *applier) dropSnapshot(s *wire.NamedSnapshot) {
 	a.state.NextTransaction++
 }
 
-// scheduleIndex returns the position that a directory's schedule has or would have.
-func scheduleIndex(c *wire.SnapshotCatalog, root uint64) (i int, found bool) {
-	return slices.BinarySearchFunc(c.Schedules, root, func(s *wire.SnapshotSchedule, root uint64) int {
-		return cmp.Compare(s.Root, root)
-	})
-}
-
 // putSchedule stores a schedule, or removes it if it has no periods.
 func (a *applier) putSchedule(s *wire.SnapshotSchedule) {
 	c, _ := a.changeCatalog()
-	i, found := scheduleIndex(c, s.Root)
+	i, found := retention.ScheduleIndex(c, s.Root)
 	if found {
 		c.Schedules = slices.Delete(c.Schedules, i, i+1)
 		a.tx.Delete(keySchedule(s.Root))

@@ -61,8 +61,8 @@
 // # Named snapshots
 //
 // An edge or a removed directory that would go stays while a named snapshot retains it, also in a purge: see package
-// retention. It is looked at again after an eighth of that snapshot's age, or when somebody removes a snapshot. A sweep
-// reads the catalog only if it meets a record that is present at a pinned epoch.
+// retention. It is looked at again when that snapshot is due to expire or to be pruned, when somebody removes a
+// snapshot, and daily. A sweep reads the catalog only if it meets a record that is present at a pinned epoch.
 //
 // # Which collector
 //

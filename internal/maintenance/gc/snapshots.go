@@ -38,7 +38,7 @@ func (h *history) retained(ctx context.Context, e *wire.SnapshotEdge) (bool, *wi
 	if err != nil || !v.Stays() {
 		return false, v.Clearance, err
 	}
-	h.mayGoAt(nextCheck(h.dir, v, h.now))
+	h.mayGoAt(nextCheck(checker, h.dir, v, h.now))
 	h.retains = true
 	h.reportRetained(v, fmt.Sprintf("a version of %q", e.Name))
 	return true, nil, nil
@@ -66,16 +66,22 @@ func (s *sweep) removeUnlessRetained(ctx context.Context, dir *wire.Attr) error 
 	if err != nil {
 		return err
 	}
-	return s.postpone(ctx, &wire.LeaveDirectory{Dir: dir.Id, Until: int64(nextCheck(id, v, now)), Ctime: dir.Ctime})
+	until := nextCheck(checker, id, v, now)
+	return s.postpone(ctx, &wire.LeaveDirectory{Dir: dir.Id, Until: int64(until), Ctime: dir.Ctime})
 }
 
-// nextCheck returns when a record that stays is looked at again. An old snapshot is likely to last.
-func nextCheck(dir eggs.InodeID, v retention.Verdict, now eggs.Time) eggs.Time {
-	wait := eggs.Time(time.Minute)
-	if v.Snapshot != nil {
-		wait = max(wait, (now-eggs.Time(v.Snapshot.Time))/8)
+// nextCheck returns when a record that stays is looked at again: soon after its snapshot expires or is pruned. A
+// removal by request needs no such time, since it has all directories visited, as a change of policy does.
+func nextCheck(c *retention.Checker, dir eggs.InodeID, v retention.Verdict, now eggs.Time) eggs.Time {
+	const soon = eggs.Time(time.Minute)
+	if v.Snapshot == nil {
+		return now + soon
 	}
-	return min(now+wait, dailyVisit(dir, now))
+	daily, ends := dailyVisit(dir, now), c.Ends(v.Snapshot)
+	if ends == 0 || ends >= daily {
+		return daily
+	}
+	return min(max(ends+soon, now+max(soon, (now-ends)/8)), daily) // one that is long overdue may stay for long
 }
 
 // reportRetained tells the caller of a purge what it has to leave.

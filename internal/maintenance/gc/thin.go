@@ -68,20 +68,14 @@ func (t *thinning) long(ctx context.Context, name nameOf, oldest eggs.Time) erro
 	t.unsure = false
 	since := max(oldest, t.g.thinned.get(name))
 	for end := false; !end && !t.done; {
-		ans, err := t.g.c.Query(ctx, &wire.ShardQuery{
-			Shard: uint32(t.dir.Shard()),
-			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(t.dir), Name: name.name, Since: int64(since), Limit: 10 * page, Presences: true,
-			}},
-		})
+		edges, last, err := t.edgesSince(ctx, name.name, int64(since))
 		if err != nil {
 			return err
 		}
-		edges := ans.GetListSnapshots().GetEdges()
 		if _, err := t.remove(ctx, edges); err != nil {
 			return err
 		}
-		if end = ans.GetListSnapshots().GetEnd() || len(edges) < 2; !end {
+		if end = last; !end {
 			since = eggs.Time(edges[len(edges)-1].Time) // when that one ended is not known yet
 		}
 	}

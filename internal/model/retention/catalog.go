@@ -27,6 +27,13 @@ func OfRoot(all []*wire.NamedSnapshot, root uint64) []*wire.NamedSnapshot {
 	return all[from:to:to]
 }
 
+// ScheduleIndex returns the position that a directory's schedule has or would have.
+func ScheduleIndex(c *wire.SnapshotCatalog, root uint64) (i int, found bool) {
+	return slices.BinarySearchFunc(c.Schedules, root, func(s *wire.SnapshotSchedule, root uint64) int {
+		return cmp.Compare(s.Root, root)
+	})
+}
+
 // Fetch reads all pages of one version of a listing.
 func Fetch(ctx context.Context, query CoordinatorQuery, list *wire.ListNamedSnapshots) (*wire.SnapshotCatalog, error) {
 	var all *wire.SnapshotCatalog

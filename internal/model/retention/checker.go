@@ -60,6 +60,22 @@ func (c *Checker) CheckDirectory(ctx context.Context, dir *wire.Attr) (Verdict, 
 	return v, err
 }
 
+// Ends returns when a snapshot is expected to expire or to be pruned, or 0 if it stays until someone removes it.
+func (c *Checker) Ends(s *wire.NamedSnapshot) eggs.Time {
+	if s.Hold != wire.NamedSnapshot_NONE {
+		return 0
+	}
+	i, scheduled := ScheduleIndex(c.catalog, s.Root)
+	if period := PeriodOf(s.Name); scheduled {
+		for _, p := range c.catalog.Schedules[i].Periods {
+			if p.Name == period && !c.catalog.Schedules[i].Suspended {
+				return boundary(period, s.Time, int(p.Keep))
+			}
+		}
+	}
+	return eggs.Time(s.Expires)
+}
+
 // retainer returns the newest snapshot that contains a span's directory at one of its epochs, or nil.
 func (c *Checker) retainer(ctx context.Context, span Span) (newest *wire.NamedSnapshot, err error) {
 	if len(c.catalog.Snapshots) == 0 {

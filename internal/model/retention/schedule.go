@@ -22,8 +22,13 @@ func Due(p *wire.ScheduledPeriod) eggs.Time {
 	if p.Last == 0 {
 		return eggs.Time(p.Since)
 	}
-	length := PeriodLength(p.Name)
-	return eggs.TimeOf(time.Unix(0, p.Last).Truncate(length).Add(length))
+	return boundary(p.Name, p.Last, 1)
+}
+
+// boundary returns a period's nth boundary after a time.
+func boundary(period string, t int64, n int) eggs.Time {
+	length := PeriodLength(period)
+	return eggs.TimeOf(time.Unix(0, t).Truncate(length).Add(time.Duration(n) * length))
 }
 
 // Overdue reports whether a period has missed two snapshots.
