@@ -22,6 +22,7 @@ func Check(r statestore.Reader) []*wire.Fault {
 	c.volumeParents()
 	c.transactions()
 	c.factRecords()
+	c.catalog()
 	return c.faults
 }
 

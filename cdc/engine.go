@@ -64,7 +64,9 @@ func newEngine(ctx context.Context, c *CDC) *engine {
 // more.
 func (e *engine) run() {
 	e.work.Go(e.logFinished)
-	e.work.Go(e.snapshots.run)
+	if !e.c.offline {
+		e.work.Go(e.snapshots.run)
+	}
 	var last uint64
 	for {
 		if begun := e.c.machine.after(last); len(begun) > 0 {

@@ -61,6 +61,9 @@ func (l *loneMachine) checkInvariants() {
 	if diff := cmp.Diff(l.m.Facts(), fresh.Facts(), protocmp.Transform()); diff != "" {
 		l.t.Errorf("facts in memory and in the keys differ: %s", diff)
 	}
+	if diff := cmp.Diff(l.m.Catalog(), fresh.Catalog(), protocmp.Transform()); diff != "" {
+		l.t.Errorf("the catalogs in memory and in the keys differ: %s", diff)
+	}
 	for _, f := range Check(l.state) {
 		l.t.Errorf("broken: %v", f)
 	}

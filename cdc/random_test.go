@@ -442,6 +442,22 @@ func (g *randomTest) lead(t *rapid.T) {
 	g.group.lead(next)
 }
 
+// snapshot creates a snapshot with a fault, and removes it. The reference has none, so nothing else runs meanwhile. It
+// is rare, as it takes a thousand steps.
+func (g *randomTest) snapshot(t *rapid.T) {
+	if rapid.IntRange(0, 39).Draw(t, "snapshot") != 23 {
+		return
+	}
+	g.inject(rapid.SampledFrom(faults[:4]).Draw(t, "fault"), rapid.IntRange(1, 3*eggs.Shards).Draw(t, "step"))
+	s := g.want(g.do(makeSnapshot(root, "s")), eggs.Other).Snapshot
+	g.awaitPinned(s.Epoch)
+	g.want(g.do(removeSnapshot(root, "s")), eggs.Other)
+	g.awaitPinned()
+	g.network.mu.Lock()
+	defer g.network.mu.Unlock()
+	g.record = nil // a late START would delay the next round
+}
+
 // TestRandom runs random operations, one or a few at a time, while messages are lost, late and doubled and leaders
 // fail. The answers and the contents afterwards must be those of the reference, which does one whole operation after
 // the other, in some order. This finds scenarios that nobody thought of. rapid shrinks a failing run.
@@ -454,8 +470,9 @@ func TestRandom(t *testing.T) {
 			g.spreadTransactions()
 			rt.Repeat(map[string]func(*rapid.T){
 				"round": g.round, "another": g.round, "one more": g.round, "report": g.report, "lead": g.lead,
-				"soon":    func(*rapid.T) { time.Sleep(tick) }, // there may be preallocated inodes
-				"quiesce": func(*rapid.T) { g.quiesce() },
+				"snapshot": g.snapshot,
+				"soon":     func(*rapid.T) { time.Sleep(tick) }, // there may be preallocated inodes
+				"quiesce":  func(*rapid.T) { g.quiesce() },
 			})
 			w.inject(faults[0], 0)
 			w.quiesce()

@@ -58,7 +58,7 @@ type Generation struct {
 // magnitude can be the end of the hold.
 //
 // Ids of new directories continue from the present time, for the reasons that raftshard.Revive gives. So do those of
-// sessions.
+// sessions, and the counters of named snapshots.
 func Revive(gen Generation, now eggs.Time, next func() (k, v []byte, err error)) func() (k, v []byte, err error) {
 	first := gen.First
 	var version uint64
@@ -78,6 +78,7 @@ func Revive(gen Generation, now eggs.Time, next func() (k, v []byte, err error))
 			s := &wire.CdcState{}
 			decode(v, s)
 			s.NextDirectory = max(s.NextDirectory, uint64(max(now, eggs.Time(s.Time)))>>4)
+			reviveSnapshots(s.Snapshots, now)
 			s.Protocol = max(s.Protocol, first.Protocol)
 			s.Facts++
 			version = s.Facts
@@ -121,5 +122,15 @@ func Revive(gen Generation, now eggs.Time, next func() (k, v []byte, err error))
 			return k, v, nil
 		}
 		return slices.Clone(k), encode(m), nil
+	}
+}
+
+// reviveSnapshots moves the counters past those of the cluster that was backed up, whose clients may still run. They
+// would take another snapshot for the one that had its epoch, or a changed catalog for the one that they have. An epoch
+// that was open is abandoned.
+func reviveSnapshots(s *wire.SnapshotState, now eggs.Time) {
+	if s != nil {
+		n := uint64(now) >> 20 // about a thousand a second
+		s.Epoch, s.Version, s.Removals, s.Opened = max(s.Epoch, n), max(s.Version+1, n), max(s.Removals, n), 0
 	}
 }

@@ -29,6 +29,8 @@ type State struct {
 	Time   eggs.Time     // of the last change in any shard
 	Faults []*wire.Fault // where shards disagree
 
+	Dropped []cdc.DroppedSnapshot
+
 	groups   [eggs.Groups]*statestore.Group
 	machines [eggs.Groups]statestore.Editable
 }
@@ -43,6 +45,7 @@ func Open(replay Replay) (*State, error) {
 	}
 	s.Facts, s.Keys = machine.Facts(), machine.Keys()
 	var oldest, last uint64
+	var epochs [eggs.Shards]cdc.ShardEpochs
 	for i := range eggs.Shards {
 		shard := eggs.ShardID(i)
 		s.machines[i].Machine = raftshard.NewMachine(shard, nil)
@@ -53,6 +56,7 @@ func Open(replay Replay) (*State, error) {
 		p := raftshard.ProgressOf(view)
 		view.Close()
 		s.Time, oldest, last = max(s.Time, p.Time), max(oldest, p.OldestTransaction), max(last, p.LastTransaction)
+		epochs[i] = cdc.ShardEpochs{Current: p.Epochs.Current, Pinned: p.Epochs.Pinned, Removals: p.Epochs.Removals}
 	}
 	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) {
 		cdc.DropFinished(tx, oldest)
@@ -68,7 +72,10 @@ func Open(replay Replay) (*State, error) {
 		}
 		shards, _ = s.surveyShards()
 	}
-	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) { cdc.Realign(tx, owners, volumesOf(shards), last) })
+	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) {
+		cdc.Realign(tx, owners, volumesOf(shards), last)
+		s.Dropped = cdc.RealignSnapshots(tx, epochs[:], owners)
+	})
 	var parents []*wire.Survey
 	view := s.groups[eggs.CDCGroup].View()
 	defer view.Close()
@@ -89,7 +96,7 @@ func (s *State) drain(machine *cdc.Machine) error {
 	l := &local{ctx: ctx, groups: &s.groups, version: wire.Writes(s.Facts.Protocol), now: s.Time}
 	defer l.engine.Wait()
 	defer cancel()
-	return cdc.New(cdc.Config{Group: l, Machine: machine, Shards: l, Clock: l.clock}).Drain(ctx)
+	return cdc.New(cdc.Config{Group: l, Machine: machine, Shards: l, Clock: l.clock, Offline: true}).Drain(ctx)
 }
 
 // local implements cdc.Group and cdc.Shards by applying entries directly.

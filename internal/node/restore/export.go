@@ -22,6 +22,8 @@ type Exported struct {
 	backup.Header
 	backup.Totals
 	Faults []string // where shards disagree, because the node had missed a part of a transaction
+
+	Dropped []string // the named snapshots that the node may not have completely, each with the reason
 }
 
 // Export writes a backup of the metadata in the data directory of a stopped node, which must have a replica of every
@@ -82,6 +84,9 @@ func export(cfg *config.Config, file string) (*Exported, error) {
 	out := &Exported{}
 	for _, f := range state.Faults {
 		out.Faults = append(out.Faults, f.Text)
+	}
+	for _, s := range state.Dropped {
+		out.Dropped = append(out.Dropped, s.String())
 	}
 	return out, backup.WriteFile(file, filepath.Join(scratch, "backup"), func(to io.Writer) (err error) {
 		out.Header, out.Totals, err = state.Write(to)
