@@ -13,8 +13,11 @@ import (
 // in memory.
 func Between(shards, coordinator []*wire.Survey) []*wire.Fault {
 	t := newTree(nil)
+	t.epochs.shards = 0 // a simulation has only those that it uses
 	for _, s := range shards {
-		t.take(s)
+		if t.take(s); s.Epoch != 0 {
+			t.epochs.shards++
+		}
 	}
 	for _, s := range coordinator {
 		t.takeParents(s)

@@ -20,15 +20,18 @@ type rule struct {
 // mismatch is one thing that groups disagree about.
 type mismatch struct {
 	what   *rule
-	id     uint64 // the inode
+	id     uint64 // the inode, or the epoch
 	dir    uint64 // where it has, or should have, a name
 	second uint64
 }
 
 // subject returns the inode whose path helps to find a mismatch.
 func (m mismatch) subject() uint64 {
-	if m.what == stubWithoutLink { // the other names of its file
+	switch m.what {
+	case stubWithoutLink: // the other names of its file
 		return m.second
+	case unpinnedEpoch, unknownEpoch:
+		return 0
 	}
 	return m.id
 }
@@ -38,6 +41,7 @@ var rules = []*rule{
 	fileWithoutName, fileWithTwoNames, dangling, dirWithoutName, dirWithTwoNames, wrongOwner, removedWithName,
 	unreachable, wrongParent, unknownDir, lockedForever, unreachableRemoved, wrongCount,
 	stubWithoutLink, linkWithoutStub, endedElsewhere, pendingForever, wrongVolume, wrongParentVolume,
+	unpinnedEpoch, unknownEpoch,
 }
 
 func (m mismatch) record() spill.Record {

@@ -32,9 +32,12 @@ type tree struct {
 	dirs, files uint64
 	anchors     uint64
 	faults      []*wire.Fault // the coordinator's own
+	epochs      epochs
 }
 
-func newTree(temp *spill.Dir) *tree { return &tree{temp: temp, facts: temp.Sorter()} }
+func newTree(temp *spill.Dir) *tree {
+	return &tree{temp: temp, facts: temp.Sorter(), epochs: epochs{pins: map[uint64]int{}, shards: eggs.Shards}}
+}
 
 func (t *tree) close() { t.facts.Close() }
 
@@ -53,6 +56,7 @@ func (t *tree) take(w *wire.Survey) {
 		t.facts.Add(hardLinkFact(l))
 	}
 	t.takeVolumes(w)
+	t.epochs.takeShard(w)
 }
 
 // takeParents takes a survey of the coordinator.
@@ -62,12 +66,14 @@ func (t *tree) takeParents(w *wire.Survey) {
 		t.facts.Add(spill.Record{d, factParent, w.Owners[i]})
 	}
 	t.addVolumes(factParentVolume, w.VolumeDirs, w.Volumes)
+	t.epochs.takeCoordinator(w)
 }
 
 // add moves what o has to t.
 func (t *tree) add(o *tree) {
 	t.dirs, t.files, t.faults = t.dirs+o.dirs, t.files+o.files, append(t.faults, o.faults...)
 	t.anchors += o.anchors
+	t.epochs.add(&o.epochs)
 	for r := o.facts.Sorted(); r.Valid; r.Next() {
 		t.facts.Add(r.Record)
 	}
@@ -122,6 +128,7 @@ func (t *tree) check() *spill.Sorter {
 			ways.Add(spill.Record{n.id, wayOpen, n.owner})
 		}
 	}
+	t.epochs.check(bad)
 	t.close()
 	findUnreachable(t.temp, ways, bad)
 	return bad
@@ -264,6 +271,11 @@ func (k *check) checkTree(ctx context.Context) error {
 	}
 	k.report.Directories, k.report.Files, k.report.Anchors = k.tree.dirs, k.tree.files, k.tree.anchors
 	k.ownFaults("coordinator", k.tree.faults)
+	if len(k.tree.epochs.listed) > 0 {
+		if err := k.checkSnapshotRoots(ctx); err != nil {
+			return err
+		}
+	}
 	bad := k.tree.check()
 	defer bad.Close()
 	if err := k.temp.Err(); err != nil || bad.Len() == 0 {
