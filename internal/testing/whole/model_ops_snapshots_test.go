@@ -268,7 +268,10 @@ func (m *model) checkSnapshots(readAll bool) {
 func (m *model) checkSnapshot(s snapshot, readAll bool) {
 	view := m.client.InSnapshot(s.NamedSnapshot)
 	got, err := describe(m.ctx, view, s.Root)
-	if err = cmp.Or(err, got.equals(s.attrs)); err != nil {
+	if err == nil {
+		err = got.equals(s.attrs)
+	}
+	if err != nil {
 		m.failf("snapshot %s: %v", s.Name, err)
 	}
 	for p, a := range got {
