@@ -25,7 +25,9 @@ import (
 // fillTree creates a directory with small files, perDir in each of its subdirectories.
 func fillTree(t *testing.T, c *cluster.Cluster, name string, files, perDir int) {
 	ctx, o := t.Context(), client.CreateOptions{Mode: 0o755, Unregistered: true}
-	l, err := client.Open(ctx, client.Config{Addrs: c.Addrs(), KeyFile: c.Key(), Timeout: wait.Limit, WriteBehind: true})
+	l, err := client.Open(ctx, client.Config{
+		Addrs: c.Addrs(), KeyFile: c.Key(), Timeout: wait.Limit, WriteBehind: true,
+	})
 	require.NoError(t, err)
 	defer l.Close()
 	root, err := l.Mkdir(ctx, eggs.Root, name, o)
@@ -58,8 +60,8 @@ type commandCost struct {
 
 // measureEggs runs eggs under time(1): the rusage of a direct child would include the peak memory of this process.
 func measureEggs(t *testing.T, c *cluster.Cluster, line string) commandCost {
-	args := slices.Concat([]string{"-f", "\n%M", filepath.Join(binaries, "eggs")}, c.ClientFlags(), strings.Fields(line))
-	cmd := exec.CommandContext(t.Context(), "/usr/bin/time", args...)
+	args := append([]string{"-f", "\n%M", filepath.Join(binaries, "eggs")}, c.ClientFlags()...)
+	cmd := exec.CommandContext(t.Context(), "/usr/bin/time", append(args, strings.Fields(line)...)...)
 	var messages bytes.Buffer
 	cmd.Stderr = &messages
 	began := time.Now()
@@ -79,10 +81,17 @@ func TestMeasureSnapshotTrees(t *testing.T) {
 	const limitMiB = 256
 	files, perDir := setting(t, "FILES", 1_000_000), setting(t, "PER_DIR", 1000)
 	c := start(t, 3)
-	began := time.Now()
+	nodeCPU := func() (sum float64) {
+		for _, n := range c.Nodes() {
+			sum += cpuSeconds(t, n)
+		}
+		return sum
+	}
+	began, idle := time.Now(), nodeCPU()
 	fillTree(t, c, "small", 1000, perDir)
 	fillTree(t, c, "large", files, perDir)
-	t.Logf("created %d files in %.1f s", files, time.Since(began).Seconds())
+	t.Logf("created %d files in %.1f s; CPU time %.1f s in the nodes",
+		files, time.Since(began).Seconds(), nodeCPU()-idle)
 
 	times := map[string][]time.Duration{}
 	for i := range 5 {
@@ -98,9 +107,10 @@ func TestMeasureSnapshotTrees(t *testing.T) {
 	}
 
 	report := func(what, line string) []byte {
+		before := nodeCPU()
 		cost := measureEggs(t, c, line)
-		t.Logf("%s: %.1f s, %.0f files/s, %.1f s of CPU time, %d MiB", what, cost.took.Seconds(),
-			float64(files)/cost.took.Seconds(), cost.cpu.Seconds(), cost.peakMiB)
+		t.Logf("%s: %.1f s, %.0f files/s, %d MiB; CPU time %.1f s, and %.1f s in the nodes", what,
+			cost.took.Seconds(), float64(files)/cost.took.Seconds(), cost.peakMiB, cost.cpu.Seconds(), nodeCPU()-before)
 		if cost.peakMiB > limitMiB {
 			t.Errorf("%s exceeds %d MiB", what, limitMiB)
 		}

@@ -149,7 +149,7 @@ bench-volumes: #- compare idle CPU time and create rate with VOLUMES (1000) volu
 	$(GO) test -tags grow ./jepsen -run TestMeasureVolumes -count=1 -v -timeout 600s
 
 bench-snapshot-trees: #- time snapshot make, diff and restore of FILES (1000000) small files, with their peak memory (about 8 minutes, as root)
-	@[ -x /usr/bin/time ] || tools/needs.sh /usr/bin/time
+	@tools/needs.sh /usr/bin/time
 	$(GO) test -tags grow ./jepsen -run TestMeasureSnapshotTrees -count=1 -v -timeout 3600s
 
 bench-small-blocks: #- put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)

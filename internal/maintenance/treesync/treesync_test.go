@@ -181,7 +181,8 @@ func TestRestoreWithLimits(t *testing.T) {
 
 		require.NoError(s, s.c.Unlink(ctx, a.ID, "f", 0))
 		s.put(s.root, "surplus", "", plain)
-		o := ApplyOptions{Source: s.c, Content: SharedSpans{s.c}, Failed: func(_ string, err error) error { return err }}
+		o := ApplyOptions{Source: s.c, Content: SharedSpans{s.c}}
+		o.Failed = func(_ string, err error) error { return err }
 		if err := Apply(ctx, s.diff(s.snapshot(), old), Destination{s.c, s.root, ""}, o); !errors.Is(err, eggs.Quota) {
 			s.Fatalf("got %v", err)
 		}
