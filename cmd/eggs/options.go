@@ -27,8 +27,6 @@ type options struct {
 
 	settings string         // path of the settings file
 	command  *cobra.Command // the one below the root that is running
-
-	writeBehind bool // the command calls Client.Sync, and has many small changes
 }
 
 func (o *options) addFlags(f *pflag.FlagSet) {
@@ -90,7 +88,7 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 		defer notice.Stop()
 	}
 	c, err := client.Open(ctx, client.Config{
-		Addrs: strings.Split(o.cluster, ","), KeyFile: o.keyFile, Timeout: o.timeout, WriteBehind: o.writeBehind,
+		Addrs: strings.Split(o.cluster, ","), KeyFile: o.keyFile, Timeout: o.timeout,
 	})
 	if k := eggs.KindOf(err); k == eggs.Unavailable || k == eggs.Timeout {
 		err = noAnswer(o.cluster, err)

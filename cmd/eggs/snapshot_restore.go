@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"path"
-	"runtime/debug"
 	"strings"
 	"time"
 
@@ -20,12 +18,7 @@ import (
 	"eggsfs/internal/spill"
 )
 
-const (
-	beforeRestoreExpiry = 7 * 24 * time.Hour
-	// restoreMemory is the soft memory limit in bytes. The lease cache of write-behind takes up to half of it, and the
-	// garbage collector would otherwise let the heap grow to twice of what is in use.
-	restoreMemory = 192 << 20
-)
+const beforeRestoreExpiry = 7 * 24 * time.Hour
 
 func snapshotRestoreCommand(o *options) *cobra.Command {
 	var to string
@@ -53,15 +46,12 @@ what still differs.
 		Example: `  eggs snapshot restore --dry-run /data/sub before-run7
   eggs snapshot restore --to /scratch/run7 /data before-run7`,
 		PreRunE: func(cmd *cobra.Command, a []string) error {
-			if o.writeBehind = !dryRun; cmd.Flags().Changed("to") && to == "" {
+			if cmd.Flags().Changed("to") && to == "" {
 				return usageError{errors.New("--to: an empty path")}
 			}
 			return checkSnapshotNames(a[1])
 		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			if debug.SetMemoryLimit(-1) == math.MaxInt64 {
-				defer debug.SetMemoryLimit(debug.SetMemoryLimit(restoreMemory))
-			}
 			r := &snapshotRestore{o: o, c: c, dryRun: dryRun, to: treesync.Destination{Client: c}}
 			return r.run(ctx, a[0], a[1], to)
 		}),

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/internal/testing/require"
@@ -79,6 +83,21 @@ added       $'x\n\377'
 	s.run(exitUsage, "snapshot diff /t s -0 -o json", "cannot be combined")
 }
 
+// TestInterruptedDiff: the temporary snapshot is removed although the command's context has ended.
+func TestInterruptedDiff(t *testing.T) {
+	s := newCommandScript(t)
+	s.run(exitOK, "snapshot make / s")
+	ctx, interrupt := context.WithCancel(t.Context())
+	_, remove, err := presentTree(ctx, s.c, s.expectSnapshots(1), "/")
+	interrupt()
+	require.NoError(t, err)
+	if temporary := s.expectSnapshots(2); temporary.Expires == 0 {
+		t.Errorf("%+v does not expire", temporary)
+	}
+	remove()
+	s.expectSnapshots(1)
+}
+
 // TestSnapshotRestoreInPlace restores a file, a tree and a removed root, and undoes a restore.
 func TestSnapshotRestoreInPlace(t *testing.T) {
 	s := changedTree(t)
@@ -140,6 +159,22 @@ func TestSnapshotRestoreVolumes(t *testing.T) {
 	ann.output("snapshot diff / s", "modified    f\n")
 	s.run(exitPartly, "snapshot restore / empty", "/ann: permission denied: it is a volume", "1 failed")
 	ann.output("cat /f", "text")
+
+	// At the key's limit nothing is restored. Concurrent requests share an epoch.
+	c, err := client.Open(t.Context(), client.Config{Addrs: s.flags[1:2], KeyFile: key})
+	require.NoError(t, err)
+	defer c.Close()
+	var group errgroup.Group
+	for i := range 62 {
+		group.Go(func() error {
+			_, err := c.MakeSnapshot(t.Context(), c.Root(), fmt.Sprint("n", i), client.SnapshotOptions{})
+			return err
+		})
+	}
+	require.NoError(t, group.Wait())
+	ann.run(exitOK, "rm /f")
+	ann.run(exitFailure, "snapshot restore / s", "/: nothing is restored, since no snapshot of the present", "64")
+	ann.run(exitNotFound, "cat /f")
 }
 
 // TestSnapshotSize: a file that two snapshots have counts only when both are removed.

@@ -38,7 +38,7 @@ type Action struct {
 // Destination is the tree that Apply changes. Its root is the entry Name of Dir, which is created if necessary, or Dir
 // itself if Name is "". For a dry run Dir may be 0: it does not exist.
 type Destination struct {
-	Client *client.Client // with Config.WriteBehind small files are much faster
+	Client *client.Client
 	Dir    eggs.InodeID
 	Name   string
 }
