@@ -54,8 +54,11 @@ do not affect the exit code.
 
 ` + exitCodes,
 		Example: `  eggs snapshot diff /data before-run7
-  eggs snapshot diff -0 --dirs /data mon tue |
-    rsync -a --from0 --files-from=- --delete-missing-args --force /mnt/data/.snapshot/tue/ host:copy/`,
+
+  # update a copy of mon to tue
+  eggs snapshot diff -0 --dirs --only removed /data mon tue | (cd /copy && xargs -0 rm -rf --)
+  eggs snapshot diff -0 --dirs --only added,modified,attributes,renamed /data mon tue |
+    rsync -aH --from0 --files-from=- /mnt/data/.snapshot/tue/ /copy/`,
 		PreRunE: func(_ *cobra.Command, a []string) error {
 			return cmp.Or(flags.check(o), checkSnapshotNames(a[1:]...))
 		},
