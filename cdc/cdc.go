@@ -213,11 +213,15 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 
 // begin logs a request.
 func (e *engine) begin(ctx context.Context, r *wire.CdcRequest) (applied, error) {
+	paused := e.c.epochPause.Closed()
 	leave, err := e.c.admit(ctx, r)
 	if err != nil {
 		return applied{}, err
 	}
 	defer leave()
+	if paused { // all that have waited go on at the same instant: see Config.Jitter
+		e.backoff(r.Session+r.Sequence, 0)
+	}
 	if err := e.checkQueues(r); err != nil {
 		return applied{}, err
 	}
