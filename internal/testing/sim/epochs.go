@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"eggsfs/client"
@@ -9,7 +10,7 @@ import (
 	"eggsfs/wire"
 )
 
-// The steps of an epoch go to all 256 shards, of which a run uses some twenty. The others answer at once, and get the
+// The steps of an epoch go to all 256 shards, of which a run uses a few. The others answer at once, and get the
 // steps as the beginning of their log if they are used later.
 
 // missedStep is a step that a shard got before its first use.
@@ -53,17 +54,21 @@ func (s shardRouter) epochStep(ctx context.Context, r *wire.ShardRequest) (*wire
 	}
 	name := w.seed.of('E', uint64(shard), uint64(w.now()))
 	troubled := w.faultsOn() && w.seed.one(3, 'E', r.Epoch.Epoch) && r.Epoch.Kind != wire.EpochStep_FLUSH
-	if troubled && w.seed.one(6, name, 1) {
-		delay := w.seed.between(0, 150*time.Millisecond, name, 2)
-		w.changeSoon(shard, delay*3/4, name)
+	late := w.seed.one(2, name, 1)
+	if r.Epoch.Kind != wire.EpochStep_START { // faults matter less in the other steps
+		troubled = troubled && w.seed.one(4, name, 7)
+	}
+	if troubled && late {
+		delay := w.seed.between(60*time.Millisecond, 160*time.Millisecond, name, 2)
+		w.changeSoon(shard, delay-10*time.Millisecond, name)
 		sleep(ctx, delay)
 	}
-	if w.faultsOn() && w.seed.one(400, name, 3) {
+	if w.faultsOn() && w.seed.one(150, name, 3) {
 		w.depose(eggs.CDCGroup, name)
 	}
 	for pause := time.Millisecond; ; pause = min(2*pause, time.Second/4) {
 		m, err := w.send(ctx, message{s.from, shard.Group(), r})
-		if err == nil && troubled && w.seed.one(12, name, 4) {
+		if err == nil && troubled && !late {
 			w.depose(shard.Group(), name)
 			w.changeSoon(shard, w.seed.between(0, 20*time.Millisecond, name, 5), name+1)
 		}
@@ -87,7 +92,7 @@ func (w *World) depose(id eggs.GroupID, name uint64) {
 func (w *World) changeSoon(shard eggs.ShardID, delay time.Duration, name uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, dir := range w.volumes.dirs[0] {
+	for _, dir := range slices.Concat(w.volumes.dirs[0], w.volumes.roots) {
 		if dir.Shard() == shard {
 			time.AfterFunc(delay, func() {
 				c, mode := w.snapshots.bystander, uint32(name%0o777)

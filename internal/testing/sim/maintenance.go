@@ -120,6 +120,16 @@ func (k *maintenance) CDC(ctx context.Context, q *wire.CdcRequest) (r *wire.CdcR
 	return r, err
 }
 
+// QueryCDC sometimes delays the catalog of snapshots, so that epochs start during a sweep.
+func (k *maintenance) QueryCDC(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, error) {
+	answer, err := k.actor.QueryCDC(ctx, q)
+	name := k.w.seed.of('C', k.id, uint64(k.w.now()))
+	if answer.GetCatalog() != nil && k.w.faultsOn() && k.w.seed.one(3, name) {
+		sleep(ctx, k.w.seed.between(0, 1500*time.Millisecond, name, 1))
+	}
+	return answer, err
+}
+
 // Routes returns the cluster as this node sees it. Repair spreads spans over failure domains by it.
 func (k *maintenance) Routes() *wire.Routes { return k.node.clusterMap() }
 

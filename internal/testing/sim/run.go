@@ -13,21 +13,21 @@ import (
 	"eggsfs/wire"
 )
 
-// clientCounts is the number of clients of each kind in a run: ten in all, enough for contention.
-type clientCounts struct{ names, files, dirs, versions int }
+// clientCounts is the number of clients of each kind in a run: about ten in all, enough for contention.
+type clientCounts struct {
+	names, files, dirs, versions int
+	operations                   int // of each
+}
 
 // firstReplay is the first seed of TestReplay. In its runs no client has write-behind changes to several names, which
 // would be sent concurrently in a nondeterministic order.
 const firstReplay Seed = 1_000_000
 
-// operationsEach is how many operations each client does.
-const operationsEach = 40
-
 func (s Seed) clientCounts() clientCounts {
 	if s.hasSnapshots() {
-		return clientCounts{names: 1, files: 1, dirs: 2, versions: 4}
+		return clientCounts{names: 1, files: 1, dirs: 2, versions: 4, operations: 22}
 	}
-	c := clientCounts{names: 2 + int(s.of('z', 1)%4), files: 1 + int(s.of('z', 2)%4)}
+	c := clientCounts{names: 2 + int(s.of('z', 1)%4), files: 1 + int(s.of('z', 2)%4), operations: 40}
 	c.dirs = 10 - c.names - c.files
 	return c
 }
@@ -141,35 +141,35 @@ func (w *World) runClients(by clientCounts) {
 		if !w.seed.one(4, 'z', 4, uint64(i)) {
 			connect = w.holder
 		}
-		startWith(connect, func(c *actor) { c.namesClient(w.namesDirs[i%where], operationsEach) })
+		startWith(connect, func(c *actor) { c.namesClient(w.namesDirs[i%where], by.operations) })
 	}
 	for i := range by.files {
 		start(func(c *actor) {
 			c.settleIn(i%3, w.seed.one(2, 'V', c.id))
-			c.filesClient(operationsEach)
+			c.filesClient(by.operations)
 		})
 	}
 	for i := range by.dirs {
 		start(func(c *actor) {
 			c.settleIn(i%3, w.seed.one(2, 'V', c.id))
-			c.dirsClient(operationsEach)
+			c.dirsClient(by.operations)
 		})
 	}
 	for i := range by.versions {
 		start(func(c *actor) {
 			c.settleIn(i%3, false)
-			c.versionsClient(3 * operationsEach / 2)
+			c.versionsClient(2 * by.operations)
 		})
 	}
 	start(func(c *actor) { c.retireDisks() })
 	name += 1 + name%2 // so that the next one writes behind
 	other := w.client(name)
 	defer other.Close()
-	startWith(w.holder, func(c *actor) { c.soleClient(other, operationsEach/4) })
+	startWith(w.holder, func(c *actor) { c.soleClient(other, by.operations/4) })
 	for i, connect := range []func(uint64) *actor{w.holder, w.client, w.releasedClient} { // none writes behind
 		startWith(connect, func(c *actor) {
 			c.settleIn(0, i == 0)
-			c.linksClient(operationsEach / 2)
+			c.linksClient(by.operations / 2)
 		})
 	}
 	if w.seed.hasSnapshots() {

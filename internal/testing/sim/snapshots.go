@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/lease"
 )
 
 // firstWithSnapshots is the first of the seeds whose runs have named snapshots. They have fewer of the other actors,
@@ -55,16 +57,27 @@ type snapshotCall struct {
 	instants []time.Duration
 }
 
-// setUpTrees makes some nested directories, which dirsClient actors will move.
+// setUpTrees makes some nested directories in several shards, which dirsClient actors will move.
 func (c *actor) setUpTrees() {
 	for _, volume := range append([]eggs.InodeID{0}, c.w.volumes.roots...) {
 		dirs := c.w.volumes.dirs[volume]
 		for i := range 5 - len(c.w.volumes.roots) {
+			if c.to(2) == 0 {
+				c.skipShard()
+			}
 			a, err := c.Mkdir(c.w.ctx, pick(c.stream, dirs), string(rune('p'+i)), client.CreateOptions{})
 			c.checkError("mkdir", err)
 			dirs = append(dirs, a.ID)
 		}
 		c.w.volumes.dirs[volume] = dirs
+	}
+}
+
+// skipShard uses up the ids of directories that the coordinator takes from one shard, by mkdirs that fail.
+func (c *actor) skipShard() {
+	const together = 32
+	for range together {
+		_, _ = c.Mkdir(c.w.ctx, eggs.Root, "one", client.CreateOptions{})
 	}
 }
 
@@ -117,11 +130,19 @@ func (c *actor) snapshotsClient(ctx context.Context) {
 			mine = slices.Delete(mine, i, i+1)
 			continue
 		}
+		if c.to(10) == 0 {
+			c.snapshotEmptyDir()
+			continue
+		}
 		var o client.SnapshotOptions
 		if c.to(8) == 0 {
 			o.ExpireAfter = c.w.seed.between(1, 10*time.Second, 'X', c.next())
 		}
-		switch call := c.makeSnapshot(c.firstDir(), o); {
+		dir := c.firstDir()
+		if c.to(5) == 0 { // only a tree in several shards can show that they started at different instants
+			dir = cmp.Or(c.home, eggs.Root)
+		}
+		switch call := c.makeSnapshot(dir, o); {
 		case call == nil:
 		case o.ExpireAfter == 0 && c.to(8) == 0:
 			c.w.snapshots.permanent.Store(true)
@@ -129,6 +150,17 @@ func (c *actor) snapshotsClient(ctx context.Context) {
 			mine = append(mine, call)
 		}
 	}
+}
+
+// snapshotEmptyDir leaves a snapshot whose removed root nothing else retains.
+func (c *actor) snapshotEmptyDir() {
+	at := c.newPlace()
+	a, err := c.Mkdir(c.w.ctx, at.dir, at.name, client.CreateOptions{})
+	if err == nil {
+		c.makeSnapshot(a.ID, client.SnapshotOptions{})
+		err = c.Rmdir(c.w.ctx, at.dir, at.name)
+	}
+	c.checkError("make or remove a directory", err)
 }
 
 // makeSnapshot returns nil unless the snapshot was certainly created.
@@ -173,9 +205,14 @@ func (c *actor) removeWhileReading(call *snapshotCall) {
 // false when an outcome is unknown.
 func (c *actor) isInSnapshot(dir eggs.InodeID, other *actor) bool {
 	var at place
-	for range 3 { // the first ones get it the lease
-		at = c.placeIn(dir)
-		if c.Sync(c.w.ctx) != nil || c.writeFile(dir, at.name, c.token()) != nil {
+	for i := range 3 { // the first ones get it the lease
+		if c.Sync(c.w.ctx) != nil {
+			return false
+		}
+		if i == 2 { // for less than the others wait for it
+			time.AfterFunc(c.w.seed.between(0, lease.Trust/2, 'W', c.next()), c.w.stop(c.id))
+		}
+		if at = c.placeIn(dir); c.writeFile(dir, at.name, c.token()) != nil {
 			return false
 		}
 	}

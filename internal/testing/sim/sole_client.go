@@ -22,18 +22,18 @@ func (c *actor) soleClient(other *actor, turns int) {
 		return
 	}
 	names := map[string]uint64{}
-	for range turns {
+	for turn := range turns {
 		if !c.think() {
 			return
 		}
 		ok := false
 		switch n := c.to(5); {
+		case c.w.seed.hasSnapshots() && (n == 2 || turn == 0): // at first the snapshotter is likely to be idle
+			ok = c.isInSnapshot(dir.ID, other)
 		case n == 0:
 			ok = c.isOvertaken(dir.ID, other)
 		case n == 1:
 			ok = c.setsAttributes(dir.ID, other)
-		case n == 2 && c.w.seed.hasSnapshots():
-			ok = c.isInSnapshot(dir.ID, other)
 		case n == 2:
 			ok = c.w.seed >= firstReplay || c.removesTree(dir.ID, other)
 		default:

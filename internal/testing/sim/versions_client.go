@@ -54,6 +54,8 @@ func (c *actor) changeEntry(at place, e client.Entry) error {
 	switch n := c.to(20); {
 	case n < 3:
 		return c.changeAttributes(e.Attr.ID)
+	case n < 4 && e.Anchor == 0:
+		return c.moveAndPurge(at, e)
 	case n < 6:
 		return c.Rename(ctx, at.dir, at.name, to.dir, to.name, false)
 	case n < 8:
@@ -70,6 +72,20 @@ func (c *actor) changeEntry(at place, e client.Entry) error {
 		return c.join(at, e, to.name)
 	}
 	return c.newVersion(at, e.Target)
+}
+
+// moveAndPurge tries to destroy a file under another name, which may become a hard link before.
+func (c *actor) moveAndPurge(at place, e client.Entry) error {
+	ctx, to := c.w.ctx, c.placeIn(c.firstDir())
+	err := c.Rename(ctx, at.dir, at.name, to.dir, to.name, true)
+	if err == nil && e.Attr.Symlink == "" && c.to(3) > 0 {
+		_, err = c.Anchor(ctx, to.dir, to.name, e.Attr)
+	}
+	if err == nil {
+		err = c.Unlink(ctx, to.dir, to.name, 0)
+		c.purge(to.dir, to.name, false)
+	}
+	return err
 }
 
 func (c *actor) changeAttributes(id eggs.InodeID) error {
