@@ -1,7 +1,10 @@
 package treesync
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 
 	"eggsfs/client"
@@ -35,26 +38,43 @@ func (s SharedSpans) Create(ctx context.Context, f *File, o client.CreateOptions
 }
 
 // Checksum returns the CRC-32C of a file's content. It combines those of the spans, and reads no block.
-func Checksum(ctx context.Context, c *client.Client, file *client.Attr) (crc uint32, err error) {
+func Checksum(ctx context.Context, c *client.Client, file *client.Attr) (uint32, error) {
+	sum, err := summarize(ctx, c, file)
+	return sum.crc, err
+}
+
+// summary is what the spans of a file say about its content.
+type summary struct {
+	crc    uint32
+	stored [sha256.Size]byte // of its inline bytes and block ids: equal for files of one cluster that share all spans
+}
+
+func summarize(ctx context.Context, c *client.Client, file *client.Attr) (sum summary, err error) {
+	stored := sha256.New()
 	for done := uint64(0); done < uint64(file.Size); {
 		ans, err := c.Query(ctx, &wire.ShardQuery{Shard: uint32(file.ID.Shard()), Query: &wire.ShardQuery_GetSpans{
 			GetSpans: &wire.GetSpans{File: uint64(file.ID), Offset: done},
 		}})
 		if err != nil {
-			return 0, err
+			return summary{}, err
 		}
 		spans := ans.GetGetSpans().GetSpans()
 		if len(spans) == 0 || spans[0].Offset != done {
-			return 0, &eggs.Error{
+			return summary{}, &eggs.Error{
 				Op: "treesync.Checksum", Inode: file.ID, Kind: eggs.NotExist,
 				Err: fmt.Errorf("no span begins at offset %d", done),
 			}
 		}
 		for _, s := range spans {
-			crc, done = erasure.CombineCRC(crc, s.Crc, int64(s.Size)), done+s.Size
+			sum.crc, done = erasure.CombineCRC(sum.crc, s.Crc, int64(s.Size)), done+s.Size
+			stored.Write(append(binary.BigEndian.AppendUint64(nil, s.Size), s.Inline...))
+			for _, l := range s.Locations {
+				stored.Write(binary.BigEndian.AppendUint64(nil, l.Blocks[0].Id))
+			}
 		}
 	}
-	return crc, nil
+	stored.Sum(sum.stored[:0])
+	return sum, nil
 }
 
 // isOriginal reports whether an inode of the destination is the source's own.
@@ -71,15 +91,52 @@ func (a *applier) hasContent(ctx context.Context, have, want *client.Attr) (bool
 		return false, nil
 	case want.ID.Kind() == eggs.KindSymlink:
 		return have.Symlink == want.Symlink, nil
-	case have.Mtime != want.Mtime: // 32 bits of checksum are too few by themselves
+	case have.Mtime != want.Mtime: // writing it again is cheaper than reading both
 		return false, nil
 	}
-	got, err := Checksum(ctx, a.Client, have)
+	got, err := summarize(ctx, a.Client, have)
 	if err != nil {
 		return false, ignoreNotExist(err)
 	}
-	wanted, err := Checksum(ctx, a.Source, want)
-	return got == wanted, err
+	wanted, err := summarize(ctx, a.Source, want)
+	switch {
+	case err != nil || got.crc != wanted.crc:
+		return false, err
+	case a.Source == a.Client && got.stored == wanted.stored:
+		return true, nil
+	}
+	// Equal checksums prove nothing: all files that end with their own CRC-32C have the same one.
+	return a.hasBytes(ctx, have, want)
+}
+
+// hasBytes compares two files of one size. A destination that cannot be read differs.
+func (a *applier) hasBytes(ctx context.Context, have, want *client.Attr) (bool, error) {
+	size := min(want.Size, copyBuffer/2)
+	if err := a.copying.Acquire(ctx, 2*size); err != nil {
+		return false, err
+	}
+	defer a.copying.Release(2 * size)
+	source, err := a.changes.source.View.Open(ctx, want.ID)
+	if err != nil {
+		return false, err
+	}
+	defer source.Close()
+	destination, err := a.Client.Open(ctx, have.ID)
+	if err != nil {
+		return false, ignoreNotExist(err)
+	}
+	defer destination.Close()
+	wanted, got := make([]byte, size), make([]byte, size)
+	for at := int64(0); at < want.Size; at += size {
+		n := min(size, want.Size-at)
+		if read, err := source.ReadAt(wanted[:n], at); int64(read) < n {
+			return false, err
+		}
+		if read, _ := destination.ReadAt(got[:n], at); !bytes.Equal(got[:read], wanted[:n]) {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 func ignoreNotExist(err error) error {

@@ -1,9 +1,12 @@
 package treesync
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"sync"
@@ -214,5 +217,27 @@ func TestExclusive(t *testing.T) {
 				s.Errorf("got %v, %v; want %s", got, err, want)
 			}
 		}
+	})
+}
+
+// TestRestoreWithEqualChecksums: a file with the size, the mtime and the CRC-32C of the original may still differ.
+func TestRestoreWithEqualChecksums(t *testing.T) {
+	sealed := func(fill string, n int) string {
+		b := bytes.Repeat([]byte(fill), n)
+		return string(binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))))
+	}
+	onSite(t, func(s *site) {
+		write := func(fill string) {
+			for _, n := range []int{10, 30_000, 200_000} {
+				s.put(s.root, fmt.Sprint(n), sealed(fill, n), client.CreateOptions{Mtime: 1e18})
+			}
+		}
+		write("a")
+		want := s.snapshot()
+		write("b")
+		actions, _ := s.restore(want)
+		s.expect("the restore", actions, "replace 10", "replace 200000", "replace 30000", "update ")
+		actions, _ = s.restore(want)
+		s.expect("its repetition", actions)
 	})
 }
