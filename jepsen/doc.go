@@ -30,6 +30,9 @@
 // The workload hardlinks changes files through all their names, and uses link(2) as a lock. `make jepsen SUITE=links`
 // runs it while nodes and mounts are killed, paused and partitioned. The workload links has symlinks.
 //
+// The workload snapshots takes named snapshots of running SQLite databases and git repositories, and has these programs
+// check a copy of each. `make jepsen SUITE=snapshots` runs it under kills, pauses, partitions and power loss.
+//
 // Package bench measures speed with the same clusters.
 //
 // The harness found these bugs, among others. Each has a regression test:

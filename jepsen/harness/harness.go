@@ -187,7 +187,7 @@ func (r *run) check() error {
 		if i < 0 {
 			return fmt.Errorf("harness: there is no workload %q; see eggsjepsen list", name)
 		}
-		if workload.Shares(name) && r.o.Mounts < 2 {
+		if (workload.Shares(name) || name == "snapshots") && r.o.Mounts < 2 {
 			return fmt.Errorf("harness: the workload %s needs two mounts or more", name)
 		}
 		r.loads = append(r.loads, workload.Known()[i])

@@ -3,6 +3,7 @@ package harness
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -93,6 +94,23 @@ func (r *run) setPolicy(ctx context.Context, path, policy string) error {
 	return err
 }
 
+// purge is workload.Env.Purge. The command can fail until gossip has announced the disks of a restarted node.
+func (r *run) purge(ctx context.Context, path string) error {
+	for end := time.Now().Add(repairLimit); ; time.Sleep(time.Second) {
+		out, err := r.cluster.Eggs(ctx, "-o", "json", "gc", "--now", "--yes", path)
+		var report struct {
+			Left, Failed int
+			Retained     bool
+		}
+		if err == nil || json.Unmarshal(out, &report) == nil && report.Retained && report.Left+report.Failed == 0 {
+			return nil
+		}
+		if time.Now().After(end) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
 // open makes clients, mounts and the workloads' directories.
 func (r *run) open(ctx context.Context) error {
 	for range clients + 1 { // the last one is for the nemesis
@@ -142,7 +160,7 @@ func (r *run) open(ctx context.Context) error {
 			Clients: r.clients[:clients], Mounts: dirs, Recorder: r.rec, Seed: r.o.Seed + uint64(i)<<32, Base: base.ID,
 			Path: "/" + w.Name(), Out: r.o.Out, Web: web, Pace: r.o.Pace, MountIO: r.o.MountIO,
 			Keep: r.setRetention, Set: r.setPolicy, WriteBehind: r.o.WriteBehind || r.o.OneBehind,
-			WritesBehind: r.writesBehind, Releasing: r.releasing, StartGateway: r.startGateway,
+			WritesBehind: r.writesBehind, Releasing: r.releasing, StartGateway: r.startGateway, Purge: r.purge,
 			StoppedSince: func(mount int, t time.Time) bool { return r.mounts[mount].StoppedSince(t) },
 		}
 		if err := w.Setup(ctx, e); err != nil {

@@ -22,8 +22,8 @@ import (
 // request is one step of reading or writing a file through a mount.
 type request struct {
 	// Op is begin, rest, close, read or stat; of links lookup, symlink, put, rename or unlink; of files that may change
-	// open, append, lines, content, edit or sync; of copies clone or patch. With Root, see dataset. With Call, see
-	// hardLink.
+	// open, append, lines, content, edit or sync; of copies clone or patch; of snapshots tree. With Root, see dataset.
+	// With Call, see hardLink.
 	Op   string `json:"op"`
 	Call string `json:"call,omitempty"` // write, read, link, rename, unlink or chmod
 	Root string `json:"root,omitempty"` // the directory that Path and To are in
@@ -123,6 +123,9 @@ func (q *request) serve(file **os.File, a *answer) (err error) {
 		return err
 	case "stat":
 		_, err := os.Stat(q.Path)
+		return err
+	case "tree":
+		a.Sum, err = treeSum(q.Path)
 		return err
 	case "lookup", "symlink", "put", "rename", "unlink":
 		return q.link(a)

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -123,6 +124,8 @@ type program struct {
 	w       *shared
 	e       *Env
 	mount   int
+	class   string // of sharing.py; "": the workload's name
+	noSync  bool   // it does not call fsync(2) where write-behind needs that
 	process *mountProcess
 	random  *rand.Rand
 }
@@ -155,11 +158,12 @@ func (e killedError) Error() string { return unix.SignalName(syscall.Signal(e)) 
 // ask sends one request. On a mount with write-behind it asks for fsync(2) where a careful program needs that.
 func (p *program) ask(q request) (a answer, err error) {
 	if p.process == nil {
-		if p.process, err = startMount([]string{python, "-I", "-c", sharingScript, p.w.name}); err != nil {
+		command := []string{python, "-I", "-c", sharingScript, cmp.Or(p.class, p.w.name)}
+		if p.process, err = startMount(command); err != nil {
 			return a, err
 		}
 	}
-	q.Sync = p.e.WritesBehind(p.mount)
+	q.Sync = p.e.WritesBehind(p.mount) && !p.noSync
 	a, err = p.process.ask(q)
 	switch {
 	case a.Refused:

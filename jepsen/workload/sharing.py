@@ -1,4 +1,4 @@
-"""A program on one mount, for the sharing workloads. It answers one JSON request per line of its input.
+"""A program on one mount, for the workloads of sharing and snapshots. It answers one JSON request per input line.
 
 A request with a path begins an operation and changes to that directory. All other names are relative to it, so an
 operation never continues on a mount that has replaced a killed one. A refusal is an error that the workload expects.
@@ -158,6 +158,7 @@ class Sqlite(Program):
     """Transfers between accounts, with SQLite's default settings. Its connection and page cache stay open."""
 
     mode = "delete"
+    closes = False  # after each transaction
     db = None
 
     def transaction(self, q, steps):
@@ -172,8 +173,8 @@ class Sqlite(Program):
                 raise OSError(errno.EIO, f"{e.sqlite_errorname}: {e}") from None
             self.exit()
             raise Refused(errno.EAGAIN, str(e)) from None
-        if self.mode == "wal" and not self.db.in_transaction:
-            self.exit()  # while it is open, the database is busy on other mounts
+        if self.closes and not self.db.in_transaction:
+            self.exit()
         return result
 
     def init(self, q):
@@ -211,6 +212,11 @@ class Sqlite(Program):
 
         self.transaction(q, steps)
 
+    def add(self, q):
+        self.take(q)
+        self.commit(q)
+        sync_directory(q)  # a commit ends with the removal of the journal, which SQLite does not sync by default
+
     def read(self, q):
         def steps():
             self.db.execute("begin")
@@ -233,6 +239,17 @@ class Sqlite(Program):
 
 class Wal(Sqlite):
     mode = "wal"
+    closes = True  # while it is open, the database is busy on other mounts
+
+
+class Checkpoints(Sqlite):
+    """Keeps a database open in WAL mode, and restarts its log after every few transfers."""
+
+    mode = "wal"
+
+    def take(self, q):
+        super().take(q)
+        self.db.execute("pragma wal_autocheckpoint=20")
 
 
 class Git(Program):
@@ -292,6 +309,59 @@ class Git(Program):
     def exit(self):
         if self.local:
             self.local.cleanup()
+
+
+class Worktree(Git):
+    """Commits in a repository of its own, and repacks it. The file `last` has the subject of the newest commit."""
+
+    commits = 0
+
+    def run(self, q, *args):
+        settings = ["-c", "core.fsync=all"] if q["sync"] else []
+        return self.git("-C", q["name"], *settings, *args)
+
+    def init(self, q):
+        self.git("init", "-q", "--template=", "-b", "main", q["name"])
+        self.commit({**q, "lines": [0]})
+        sync_directory({"sync": True})
+
+    def commit(self, q):
+        number = q["lines"][0]
+        with open(q["name"] + "/last", "wb") as f:
+            f.write(line(number) * (1 + number % 3 * 200))
+        self.run(q, "add", "last")
+        self.run(q, "commit", "-q", "-m", str(number))
+
+    def add(self, q):
+        if not self.commits:  # the program before it may have failed
+            for name in "index", "HEAD", "refs/heads/main", "packed-refs":
+                remove(f"{q['name']}/.git/{name}.lock")
+            remove(q["name"] + "/.git/packed-refs.new")
+        self.commits += 1
+        if self.commits % 3 == 0:
+            self.run(q, "repack", "-adnq")
+            self.run(q, "pack-refs", "--all")
+        self.commit(q)
+        sync_directory(q)  # git does not sync the rename that updates the branch
+
+    def read(self, q):
+        self.run(q, "fsck", "--full", "--strict", "--no-dangling")
+        answer = self.log(q["name"] + "/.git", "main")
+        last = int(self.run(q, "show", "main:last").split()[0])
+        if [last] != (answer["lines"][-1:] or [0]):
+            answer["damage"] = f"the newest commit has the file of commit {last}"
+        return answer
+
+
+class Inspector(Program):
+    """Has the program q["to"] recover and check a local copy of its data."""
+
+    def inspect(self, q):
+        program = globals()[q["to"].capitalize()]()
+        try:
+            return program.read(q)
+        finally:
+            program.exit()
 
 
 class Ranks(Program):

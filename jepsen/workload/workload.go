@@ -43,6 +43,8 @@ type Env struct {
 	// Set sets a policy of a path, as eggs policy set does.
 	Set  func(ctx context.Context, path, policy string) error
 	Pace time.Duration
+	// Purge runs eggs gc --now on a path. It is no error that named snapshots retain something there.
+	Purge func(ctx context.Context, path string) error
 	// StoppedSince reports whether one of Mounts has been shut down by SIGTERM since t.
 	StoppedSince func(mount int, t time.Time) bool
 
@@ -82,9 +84,10 @@ func All() []Workload {
 	}
 }
 
-// Known are the workloads of All, datasets, copies, hardlinks, and those of Sharing.
+// Known are the workloads of All, datasets, copies, hardlinks, snapshots, and those of Sharing.
 func Known() []Workload {
-	return append(append(All(), &datasets{}, &copies{}, &hardLinks{}), Sharing()...)
+	others := []Workload{&datasets{}, &copies{}, &hardLinks{}, &snapshots{shared: shared{name: "snapshots"}}}
+	return slices.Concat(All(), others, Sharing())
 }
 
 // Shares reports whether a workload is one of Sharing.
@@ -108,6 +111,7 @@ var About = map[string]string{
 	"copies":   "copies and versions that share spans, whose sources are collected: never a wrong byte",
 
 	"hardlinks": "files changed through all their names, and link(2) as a lock: one file, the right count",
+	"snapshots": "named snapshots of running SQLite databases and git repositories: one instant, intact, unchanged",
 
 	"sqlite":   "SQLite transfers and integrity checks on every mount: no commit lost, no damage",
 	"wal":      "the same in WAL mode",
