@@ -39,7 +39,8 @@ var releases = []release{
 // In a second upgrade, mounts of all releases and of this checkout use the same directories: O_EXCL has one winner,
 // rmdir(2) works, appended lines are kept, and locks block nobody who can't see them.
 //
-// Two more upgrades are about hard links and volumes: see linksDuringUpgrade and volumesDuringUpgrade.
+// Three more upgrades are about hard links, volumes and named snapshots: see linksDuringUpgrade, volumesDuringUpgrade
+// and snapshotsDuringUpgrade.
 //
 // It starts from each release in turn, or from the one that EGGS_UPGRADE_FROM names.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -60,6 +61,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 		t.Run("sharing-"+r.commit, func(t *testing.T) { shareDuringUpgrade(t, r, built) })
 		t.Run("links-"+r.commit, func(t *testing.T) { linksDuringUpgrade(t, r) })
 		t.Run("volumes-"+r.commit, func(t *testing.T) { volumesDuringUpgrade(t, r) })
+		t.Run("snapshots-"+r.commit, func(t *testing.T) { snapshotsDuringUpgrade(t, r) })
 	}
 }
 
@@ -116,17 +118,22 @@ func waitProtocol(t *testing.T, c *cluster.Cluster, want int) {
 	}
 }
 
-// buildRelease gets the release's source from git and builds its binaries.
+// buildRelease gets the release's source from git and builds its binaries. They are kept in bin/releases for the next
+// run.
 func buildRelease(t *testing.T, commit string) (source, bin string) {
 	t.Helper()
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Fatalf("git does not have the released commit %s (%v). If this is a shallow clone, get it with:"+
 			"\n\tgit fetch --unshallow", commit, err)
 	}
-	source, bin = t.TempDir(), t.TempDir()
+	bin, err := filepath.Abs("../bin/releases/" + commit)
+	require.NoError(t, err)
+	source = t.TempDir()
 	sh(t, `git -C .. archive %s | tar x -C %s
-		cd %[2]s && go build -o %[3]s/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
-		[ ! -d cmd/eggss3 ] || go build -C cmd/eggss3 -o %[3]s/ .`, commit, source, bin)
+		[ ! -d %[3]s ] || exit 0
+		cd %[2]s; go build -o %[3]s.new/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
+		[ ! -d cmd/eggss3 ] || go build -C cmd/eggss3 -o %[3]s.new/ .
+		mv %[3]s.new %[3]s`, commit, source, bin)
 	return source, bin
 }
 
