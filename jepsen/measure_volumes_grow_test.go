@@ -139,15 +139,22 @@ func TestMeasureVolumes(t *testing.T) {
 	t.Logf("idle CPU time of three nodes: %.1f %% of a core with %d volumes, %.1f %% without: ratio %.2f",
 		100*with/idle.Seconds(), trees, 100*without/idle.Seconds(), with/without)
 
+	without, with, ratio := compareCreateRates(t, plain, volumes)
+	t.Logf("creates per second by %d clients: %.0f with %d volumes, %.0f without: ratio %.2f (medians of the rounds)",
+		len(plain.writers), with, trees, without, ratio)
+}
+
+// compareCreateRates has two clusters take ROUNDS (15) turns at creating files. It returns the medians of their rates,
+// and of the ratios of b's to a's.
+func compareCreateRates(t *testing.T, a, b *tenantCluster) (rateA, rateB, ratio float64) {
 	var rates [2][]float64
 	var ratios []float64
 	for round := range setting(t, "ROUNDS", 15) {
 		for turn := range 2 {
 			i := (round + turn) % 2 // neither is always the first
-			rates[i] = append(rates[i], []*tenantCluster{plain, volumes}[i].createRate(700*time.Millisecond))
+			rates[i] = append(rates[i], []*tenantCluster{a, b}[i].createRate(700*time.Millisecond))
 		}
 		ratios = append(ratios, rates[1][round]/rates[0][round])
 	}
-	t.Logf("creates per second by %d clients: %.0f with %d volumes, %.0f without: ratio %.2f (medians of the rounds)",
-		len(plain.writers), median(rates[1]), trees, median(rates[0]), median(ratios))
+	return median(rates[0]), median(rates[1]), median(ratios)
 }
