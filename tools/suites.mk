@@ -24,8 +24,8 @@ jepsen sim bench long:
 	  sed -nE 's/^$@-([a-z0-9-]+):.*[#]- (.*)/  SUITE=\1|\2/p' tools/suites.mk | awk -F'|' '{ printf "%-26s %s\n", $$1, $$2 }'; \
 	  [ "$(SUITE)" = list ]; fi
 
-upgrade: needs ## upgrade a cluster from each release, or FROM=commit, while clients work (10 minutes each, as root)
-	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run UpgradeFromRelease -count=1 -v -timeout 3600s
+upgrade: needs ## upgrade a cluster from each release, or FROM=commit, while clients work; PART=snapshots runs one part (10 minutes each, as root)
+	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 3600s
 
 guards: ## remove each guard against a race in turn, and check that its test fails (3 minutes)
 	$(GO) test -tags guards ./internal/testing/arch -run Guards -count=1 -v -timeout 3600s
@@ -74,6 +74,12 @@ jepsen-links: build #- hard links on three mounts, with snapshot=0, kills, pause
 	@$(BIN)/eggsjepsen run --nodes 3 --time 22s --tempo 2 --pace 20ms --workload hardlinks --one-write-behind \
 	  --nemesis kill-mount,kill-mount,pause-mount,cut-mount,kill-leader,kill-all,pause-one,partition-leader \
 	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),2) --out run/links $(JEPSEN)
+
+jepsen-snapshots: build #- named snapshots of running SQLite and git, under kills, pauses, partitions and power loss; SEEDS (20) from FROM (1), JOBS (3) at once (8 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft git /usr/bin/python3
+	@$(BIN)/eggsjepsen run --nodes 3 --time 20s --tempo 2 --pace 150ms --workload snapshots --mounts 2 --one-write-behind \
+	  --nemesis kill-mount,pause-mount,cut-mount,kill-leader,kill-one,pause-one,partition-leader,power-one,power-all \
+	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),3) --out run/snapshots $(JEPSEN)
 
 jepsen-growth: build #- five nodes that grow, shrink, lose a node and repair blocks; SEEDS (20), JOBS (2) at once (15 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft
@@ -151,6 +157,9 @@ bench-volumes: #- compare idle CPU time and create rate with VOLUMES (1000) volu
 bench-snapshot-trees: #- time snapshot make, diff and restore of FILES (1000000) small files, with their peak memory (about 8 minutes, as root)
 	@tools/needs.sh /usr/bin/time
 	$(GO) test -tags grow ./jepsen -run TestMeasureSnapshotTrees -count=1 -v -timeout 3600s
+
+bench-snapshots: #- measure the pause of writers during snapshot make, and compare idle work and create rate with SNAPSHOTS (100) and without (3 minutes, as root)
+	$(GO) test -tags grow ./jepsen -run TestMeasureSnapshots -count=1 -v -timeout 600s
 
 bench-small-blocks: #- put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)
 	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/blockstore/segment -run TestScale -count=1 -v -timeout 3600s
