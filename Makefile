@@ -12,7 +12,7 @@ PREFIX    ?= /usr/local
 RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
-.PHONY: help build cluster release install uninstall deb deb-test image module proto clean
+.PHONY: help build build-main build-s3 cluster release install uninstall deb deb-test image module proto clean
 
 help: ## list the targets
 	@echo "EggsFS: make TARGET"
@@ -24,8 +24,12 @@ help: ## list the targets
 	@echo "New here?  make cluster    a three-node cluster, mounted at run/mnt, until Ctrl-C"
 	@echo "           make test       everything that must be green before a change lands"
 
-build: ## build the binaries into bin/
+build: build-main build-s3 ## build the binaries into bin/
+
+build-main:
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
+
+build-s3:
 	$(GO) build -C $(S3) -ldflags '$(LDFLAGS)' -o $(abspath $(BIN))/ .
 
 cluster: ## start three nodes on loopback under run/, mount at run/mnt, stop on Ctrl-C

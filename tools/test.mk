@@ -18,13 +18,14 @@ PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
 SUBMAKE   := $(MAKE) --no-print-directory
 
 .PHONY: test test-full explore race lint vet staticcheck golden needs
-.PHONY: phases phase-programs phase-packages phase-s3 phase-lint
+.PHONY: compile-main compile-s3 phases phase-programs phase-packages phase-s3 phase-vet phase-staticcheck
 
 # All phases use the same flags, so that each package is compiled once. No package needs C, and the one that would use
 # it takes half a minute to compile. Programs compile and link faster without debug information, and
 # with one thread a package while others compile too. The large libraries that tests hardly run are not optimized.
 GCFLAGS     := -dwarf=false -c=1
-UNOPTIMIZED := aws nats-io segmentio hashicorp/vault-client-go
+UNOPTIMIZED := aws nats-io segmentio hashicorp/vault-client-go andybalholm getsentry go-ldap gogo miekg minio/minio-go \
+  prometheus/procfs rabbitmq tinylib
 test lint: export CGO_ENABLED = 0
 test lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -ldflags=-s '-gcflags=all=$(GCFLAGS)' \
   $(foreach p,$(UNOPTIMIZED),'-gcflags=github.com/$(p)/...=$(GCFLAGS) -N -l')
@@ -40,14 +41,23 @@ gotest = $(PHASE) $(1) $(GOTESTSUM) --format pkgname --format-hide-empty-pkg \
 test: needs ## run the linters and every test that gates a change; a skipped test fails when root (5 minutes)
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
-	+@$(PHASE) build $(SUBMAKE) build LDFLAGS='$(LDFLAGS)'
-	@$(GO) build -modfile=tools/go.mod -o $(GOTESTSUM) gotest.tools/gotestsum
-	+@EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_TEST_SAMPLE=$(SAMPLE) $(PHASE) all-tests $(SUBMAKE) -j4 phases
+	+@$(PHASE) build $(SUBMAKE) build-main LDFLAGS='$(LDFLAGS)'
+	+@$(PHASE) compile $(SUBMAKE) -j2 compile-main compile-s3 LDFLAGS='$(LDFLAGS)'
+	+@EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_TEST_SAMPLE=$(SAMPLE) $(PHASE) all-tests $(SUBMAKE) -j5 phases
 	@echo; echo "The slowest tests:"
 	@cat $(RESULTS)/*.json | $(GOTESTSUM) tool slowest --num 20 --jsonfile -
 	@echo; cat $(RESULTS)/phases
 
-phases: phase-programs phase-packages phase-s3 phase-lint
+# Go commands that run at the same time share no work, so each phase would compile the libraries of the tests again.
+# These two have few packages in common that build-main has not compiled.
+compile-main:
+	@$(GO) list -export -test ./... >/dev/null
+
+compile-s3: build-s3
+	@$(GO) list -C $(S3) -export -test ./... >/dev/null
+	@$(GO) build -modfile=tools/go.mod -o $(GOTESTSUM) gotest.tools/gotestsum
+
+phases: phase-programs phase-packages phase-s3 phase-vet phase-staticcheck
 
 phase-programs:
 	@$(call gotest,programs,$(RUN_PROGRAMS))
@@ -60,9 +70,8 @@ phase-s3:
 	@cd $(S3) && $(call gotest,s3-clients,./blackbox)
 	@cd $(S3) && $(call gotest,s3,-p 1 $$($(GO) list ./... | grep -v /blackbox))
 
-phase-lint:
-	+@$(PHASE) vet $(SUBMAKE) vet
-	+@$(PHASE) staticcheck $(SUBMAKE) staticcheck
+phase-vet phase-staticcheck: phase-%:
+	+@$(PHASE) $* $(SUBMAKE) $*
 
 test-full: ## run make test with all seeds, rounds and crash points, instead of a sample
 	+@$(SUBMAKE) test SAMPLE=0
