@@ -82,7 +82,7 @@ func (a *apply) writing(file uint64) (eggs.InodeID, *TransientRecord, error) {
 	if eggs.Time(t.Deadline) <= a.now {
 		return id, nil, fail(eggs.Expired, id, "", "")
 	}
-	t.Deadline = int64(a.now + life(t))
+	t.Deadline = t.File.limitDeadline(a.now + life(t))
 	a.transient.touch(a.tx, id)
 	return id, t, nil
 }

@@ -67,9 +67,19 @@ func (a *apply) lendSpans(part eggs.InodeID, f *FileRecord, id eggs.InodeID, t *
 	if err := a.moveSpans(part, id, t); err != nil || moved.size == 0 {
 		return err
 	}
+	t.File.LastDeadline = t.File.limitDeadline(a.now + ConstructionLife)
 	f.Size, f.Spans, f.Last, f.Content = 0, 0, 0, 0
 	a.files.touch(a.tx, part)
 	return a.appendExtent(part, f, moved)
+}
+
+// limitDeadline returns the deadline that a file under construction gets in place of t. Repair does not cover such a
+// file, so a client must not keep the spans of a retained one there for long.
+func (f *FileRecord) limitDeadline(t eggs.Time) int64 {
+	if f.LastDeadline != 0 {
+		return min(int64(t), f.LastDeadline)
+	}
+	return int64(t)
 }
 
 // moveSpans moves all spans of a linked file to the end of a file under construction.

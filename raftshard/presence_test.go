@@ -296,7 +296,7 @@ func TestJoinOfRetainedParts(t *testing.T) {
 		},
 	}
 	for what, create := range parts {
-		for _, end := range []string{"linked", "scrapped", "expired"} {
+		for _, end := range []string{"linked", "scrapped", "expired", "kept alive"} {
 			t.Run(what+"/"+end, func(t *testing.T) {
 				x := newLinkShard(t, 1)
 				create(x)
@@ -325,9 +325,15 @@ func (x *linkShard) joinRetained(end string) {
 	case "scrapped":
 		x.want(succeeds, &wire.Verb{Verb: &wire.Verb_Scrap{Scrap: &wire.Scrap{File: joined.Id, Cookie: joined.Cookie}}})
 	default:
-		later := eggs.TimeOf(time.Now()) + 2*ConstructionLife
-		x.s.clock, x.session = func() eggs.Time { return later }, 0
-		x.session = x.do(x.t, openVerb).Results[0].GetSessionOpened().Session
+		advance := func(by eggs.Time) {
+			later := x.s.clock() + by
+			x.s.clock, x.session = func() eggs.Time { return later }, 0
+			x.session = x.do(x.t, openVerb).Results[0].GetSessionOpened().Session
+		}
+		if advance(ConstructionLife * 3 / 4); end == "kept alive" && part.Attr.Size > 0 && !x.sharesSpans(joined.Id) {
+			x.want(succeeds, &wire.Verb{Verb: &wire.Verb_SetAttr{SetAttr: &wire.SetAttr{Id: joined.Id, Cookie: joined.Cookie}}})
+		}
+		advance(ConstructionLife / 2)
 		x.want(succeeds, &wire.Verb{Verb: &wire.Verb_CondemnSpan{CondemnSpan: &wire.CondemnSpan{File: joined.Id}}})
 	}
 	if x.wantAtEpoch("part", 1, want); x.statAt(part.Target, 1).Size != part.Attr.Size {
@@ -338,6 +344,14 @@ func (x *linkShard) joinRetained(end string) {
 	if x.remove(succeeds, x.dir, x.owner(x.dir, "part"), 0); x.counts().Files > 0 {
 		x.t.Errorf("left are %v", x.counts())
 	}
+}
+
+// sharesSpans reports whether a file under construction has extents.
+func (x *linkShard) sharesSpans(id uint64) bool {
+	view := x.s.group.Local()
+	defer view.Close()
+	t, _ := load[TransientRecord](view, key1(tableTransient, id))
+	return t.GetFile().GetExtents() > 0
 }
 
 // TestJoinOfManyRetainedParts: an upload may have 10,000 parts, which is more than a file can have extents.

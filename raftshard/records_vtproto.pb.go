@@ -410,6 +410,14 @@ func (m *FileRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LastDeadline != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.LastDeadline))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc1
+	}
 	if m.Saved {
 		i--
 		if m.Saved {
@@ -1819,6 +1827,9 @@ func (m *FileRecord) SizeVT() (n int) {
 	}
 	if m.Saved {
 		n += 3
+	}
+	if m.LastDeadline != 0 {
+		n += 10
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3473,6 +3484,16 @@ func (m *FileRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Saved = bool(v != 0)
+		case 24:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastDeadline", wireType)
+			}
+			m.LastDeadline = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LastDeadline = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

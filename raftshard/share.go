@@ -229,7 +229,7 @@ func (a *apply) endLink(v *wire.EndLink) (*wire.Result, error) {
 		a.files.put(a.tx, id, nil)
 		a.recountRisks(id)
 		a.transient.add(id, &TransientRecord{
-			File: f, Deadline: int64(a.now + ConstructionLife), Dir: v.Dir, Name: v.Name, MtimeGiven: true,
+			File: f, Deadline: f.limitDeadline(a.now + ConstructionLife), Dir: v.Dir, Name: v.Name, MtimeGiven: true,
 		})
 	}
 	return nil, nil
