@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/retention"
@@ -169,11 +170,15 @@ func (a *applier) removeSnapshot(r *wire.CdcRequest, op *wire.RemoveSnapshot) *w
 		return refusal(verb, eggs.Permission, op.Root, op.Name, "the snapshot is held: release the hold first")
 	}
 	a.dropSnapshot(s)
-	if a.m.Facts().Cluster != 0 { // as after a change of policy, collectors revisit what they have postponed
-		return a.putCluster(&wire.PutCluster{Policies: int64(a.now)})
+	if s.Expires != 0 && eggs.Time(s.Expires) <= a.now+expiresSoon || a.m.Facts().Cluster == 0 {
+		return nil
 	}
-	return nil
+	return a.putCluster(&wire.PutCluster{Policies: int64(a.now)}) // collectors revisit all that they have postponed
 }
+
+// expiresSoon is the remaining life below which the removal of a snapshot is not announced to the collectors. They
+// return at its expiry anyway. Each diff with the present removes such a snapshot.
+const expiresSoon = eggs.Time(time.Hour)
 
 func (a *applier) holdSnapshot(r *wire.CdcRequest, op *wire.HoldSnapshot) *wire.Error {
 	const verb = "cdc.HoldSnapshot"
