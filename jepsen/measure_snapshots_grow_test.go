@@ -176,8 +176,12 @@ func TestMeasureSnapshots(t *testing.T) {
 	plainAfter, keptAfter := plain.work(), kept.work()
 	for i, what := range []string{"CPU seconds", "requests", "commits"} {
 		without, with := plainAfter[i]-plainBefore[i], keptAfter[i]-keptBefore[i]
+		ratio := 1.0 // idle nodes may commit nothing
+		if with != without {
+			ratio = with / without
+		}
 		t.Logf("%s of three idle nodes in %s: %.4g with %d snapshots, %.4g without: ratio %.2f (target: at most 1.10)",
-			what, idle, with, count, without, with/without)
+			what, idle, with, count, without, ratio)
 	}
 
 	without, with, ratio := compareCreateRates(t, plain, kept)
