@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -85,7 +86,9 @@ func (a *applier) makeSnapshot(r *wire.CdcRequest, op *wire.MakeSnapshot) *wire.
 		return &wire.CdcReply{Error: e}
 	}
 	s := a.newSnapshot(op.Root, op.Name)
-	s.Key, s.KeyName = r.Key, a.m.Key(r.Key).GetName()
+	if s.Key = r.Key; s.Key != 0 { // the key may have been forgotten since its connection was accepted
+		s.KeyName = cmp.Or(a.m.Key(r.Key).GetName(), fmt.Sprintf("%016x", r.Key))
+	}
 	if op.ExpireAfterNs > 0 {
 		s.Expires = s.Time + min(op.ExpireAfterNs, math.MaxInt64-s.Time)
 	}

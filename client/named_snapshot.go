@@ -114,7 +114,7 @@ func (c *Client) NamedSnapshots(ctx context.Context, roots ...eggs.InodeID) ([]N
 func byEpoch(a, b NamedSnapshot) int { return cmp.Compare(a.Epoch, b.Epoch) }
 
 // SnapshotsContaining lists the snapshots in which a directory is, from the oldest. Of those that have the same name it
-// lists the one whose root is nearest.
+// prefers the cluster key's, and then the one whose root is nearest.
 func (c *Client) SnapshotsContaining(ctx context.Context, dir eggs.InodeID) ([]NamedSnapshot, error) {
 	all, err := c.snapshotsContaining(ctx, dir, "")
 	return all, fail("SnapshotsContaining", dir, "", err)
@@ -150,11 +150,15 @@ func (c *Client) snapshotsContaining(ctx context.Context, dir eggs.InodeID, name
 		return nil, err
 	}
 	var all []NamedSnapshot
-	taken := map[string]bool{}
+	byName := map[string]int{} // in all
 	for _, above := range ancestors {
 		for _, s := range retention.OfRoot(catalog.Snapshots, above.Dir) {
-			if above.Has(s.Epoch) && !taken[s.Name] {
-				all, taken[s.Name] = append(all, namedSnapshotOf(s)), true
+			switch i, taken := byName[s.Name]; {
+			case !above.Has(s.Epoch):
+			case !taken:
+				all, byName[s.Name] = append(all, namedSnapshotOf(s)), len(all)
+			case s.Key == 0 && all[i].Key != "":
+				all[i] = namedSnapshotOf(s)
 			}
 		}
 	}

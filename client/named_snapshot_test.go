@@ -170,6 +170,23 @@ func TestFindSnapshot(t *testing.T) {
 	}
 }
 
+// TestSnapshotOfAnotherKeyHidesNone: a restricted key cannot put its snapshot in the place of part of an operator's.
+func TestSnapshotOfAnotherKeyHidesNone(t *testing.T) {
+	w, c := newCluster(t, memcluster.Config{})
+	volume := memcluster.MakeVolume(t, c, eggs.Root, "v", nil)
+	sub := mkdir(t, c, volume, "sub")
+	operators := makeSnapshot(t, c, volume, "s")
+	makeSnapshot(t, w.ConfinedClient(volume, client.Options{}), sub, "s")
+	_, _, err := c.FindSnapshot(bg, "/v/sub/f", "s")
+	wantKind(t, err, eggs.Conflict)
+	if s, _, err := c.FindSnapshot(bg, client.SnapshotRoot{ID: volume}.IDPath()+"/sub", "s"); err != nil || s != operators {
+		t.Errorf("by the root's id: %+v, %v", s, err)
+	}
+	if s, err := c.SnapshotContaining(bg, sub, "s"); err != nil || s != operators {
+		t.Errorf("by the directory: %+v, %v", s, err)
+	}
+}
+
 // TestScheduleOfCollectedRoot: a schedule outlives its directory, and can still be found and removed.
 func TestScheduleOfCollectedRoot(t *testing.T) {
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))

@@ -16,7 +16,8 @@ import (
 //
 // below is the path in InSnapshot(s): "/" for the root, and without ".." or symlinks before its last name. Symlinks are
 // the present ones above the root, and the snapshot's below it. Kinds: NotExist, also if the path leads out of the
-// snapshot, and Conflict if several roots have had the same path.
+// snapshot, and Conflict if several roots have had the same path, or a root further up has another key's snapshot of
+// the name.
 func (c *Client) FindSnapshot(ctx context.Context, path, name string) (s NamedSnapshot, below string, err error) {
 	v, err := c.findSnapshot(ctx, path, name)
 	var steps []pathStep
@@ -106,6 +107,9 @@ func (f *snapshotSearch) search(ctx context.Context, path string, preferRemoved 
 	case 0:
 		return nil, nil
 	case 1:
+		if err := f.checkHidesNone(steps, roots[0]); err != nil {
+			return nil, err
+		}
 		return f.c.place(f.byRoot[roots[0]], at), nil
 	default:
 		return nil, f.ambiguous(at, roots)
@@ -133,6 +137,29 @@ func (f *snapshotSearch) nearest(steps []pathStep) (at string, roots []eggs.Inod
 		}
 	}
 	return "", nil
+}
+
+// checkHidesNone fails if another key's snapshot is above the nearest root of a walk. Otherwise any key could put its
+// own content in the place of part of an operator's snapshot.
+func (f *snapshotSearch) checkHidesNone(steps []pathStep, nearest eggs.InodeID) error {
+	choice := func(id eggs.InodeID) string {
+		owner := "the cluster key"
+		if key := f.byRoot[id].Key; key != "" {
+			owner = "the key " + key
+		}
+		return fmt.Sprintf("%s (of %s)", SnapshotRoot{ID: id}.IDPath(), owner)
+	}
+	for n := range steps {
+		at, roots := f.nearest(steps[:len(steps)-n])
+		for _, id := range roots {
+			if f.byRoot[id].Key != f.byRoot[nearest].Key {
+				inner, _ := f.nearest(steps)
+				return eggs.E("", eggs.Conflict, fmt.Sprintf("%q and %q both have a snapshot %s: instead of the "+
+					"first write %s, or instead of the second %s", at, inner, f.name, choice(id), choice(nearest)))
+			}
+		}
+	}
+	return nil
 }
 
 func (f *snapshotSearch) leadsToRemoved(dir string) bool {
