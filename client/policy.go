@@ -19,15 +19,15 @@ const (
 	policyDepth = 4096            // ancestors, far more than a path can name
 )
 
-// The bits of wire.SetPolicy.Clear.
+// The bits of the argument clear of SetPolicy.
 const (
-	tagSnapshot = 1 << iota
-	tagSpan
-	tagStripe
-	tagInline
-	tagFiles
-	tagVersions
-	tagsAll = tagSnapshot | tagSpan | tagStripe | tagInline | tagFiles | tagVersions
+	TagSnapshot = 1 << iota
+	TagSpan
+	TagStripe
+	TagInline
+	TagFiles
+	TagVersions
+	tagsAll = TagSnapshot | TagSpan | TagStripe | TagInline | TagFiles | TagVersions
 )
 
 // policyCache caches each directory's own tags and parent, and the effective policies that follow from them.
@@ -111,7 +111,7 @@ func (c *Client) inherit(
 		}
 		at = own.owner
 	}
-	f.defaultSpans = missing&tagSpan != 0
+	f.defaultSpans = missing&TagSpan != 0
 	c.policy.effective.Add(dir, f)
 	return f, nil
 }
@@ -158,13 +158,13 @@ func applyTags(p *eggs.Policies, w *wire.Policies, want int) (took int) {
 	if w == nil {
 		return 0
 	}
-	if s := w.Snapshot; s != nil && want&tagSnapshot != 0 {
+	if s := w.Snapshot; s != nil && want&TagSnapshot != 0 {
 		p.Snapshot = eggs.SnapshotPolicy{
 			KeepFor: time.Duration(s.KeepForNs), KeepVersions: s.KeepVersions,
 		}
-		took |= tagSnapshot
+		took |= TagSnapshot
 	}
-	if s := w.Span; s != nil && len(s.Classes) > 0 && want&tagSpan != 0 {
+	if s := w.Span; s != nil && len(s.Classes) > 0 && want&TagSpan != 0 {
 		p.Span = nil
 		for _, k := range s.Classes {
 			p.Span = append(p.Span, eggs.SpanClass{
@@ -172,23 +172,23 @@ func applyTags(p *eggs.Policies, w *wire.Policies, want int) (took int) {
 				Parity:  eggs.Parity{D: uint8(k.D), P: uint8(k.P)}, Class: uint8(k.Class),
 			})
 		}
-		took |= tagSpan
+		took |= TagSpan
 	}
-	if s := w.Stripe; s != nil && want&tagStripe != 0 {
+	if s := w.Stripe; s != nil && want&TagStripe != 0 {
 		p.Stripe.CellSize = s.CellSize
-		took |= tagStripe
+		took |= TagStripe
 	}
-	if s := w.Inline; s != nil && want&tagInline != 0 {
+	if s := w.Inline; s != nil && want&TagInline != 0 {
 		p.Inline.MaxSize = s.MaxSize
-		took |= tagInline
+		took |= TagInline
 	}
-	if s := w.Files; s != nil && want&tagFiles != 0 {
+	if s := w.Files; s != nil && want&TagFiles != 0 {
 		p.Files.Changeable = s.Changeable
-		took |= tagFiles
+		took |= TagFiles
 	}
-	if s := w.Versions; s != nil && want&tagVersions != 0 {
+	if s := w.Versions; s != nil && want&TagVersions != 0 {
 		p.Versions.Deletable = s.Deletable
-		took |= tagVersions
+		took |= TagVersions
 	}
 	return took
 }
@@ -198,7 +198,7 @@ func (c *Client) defaults() eggs.Policies {
 	cluster := c.rpc.Map()
 	if n := cluster.Routes.MemberDisks; n > 0 {
 		p := eggs.DefaultPolicies(int(cluster.Routes.MemberDomains), int(n))
-		applyTags(&p, &wire.Policies{Span: cluster.Routes.DefaultSpans}, tagSpan) // absent before protocol 7
+		applyTags(&p, &wire.Policies{Span: cluster.Routes.DefaultSpans}, TagSpan) // absent before protocol 7
 		return p
 	}
 	return defaultsByDisks(cluster.Routes)
@@ -210,12 +210,12 @@ func (c *Client) defaults() eggs.Policies {
 func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Policies,
 	clear uint32,
 ) error {
-	if p.GetFiles() != nil || clear&tagFiles != 0 {
+	if p.GetFiles() != nil || clear&TagFiles != 0 {
 		if err := c.checkFilesVersion(ctx); err != nil {
 			return fail("SetPolicy", dir, "", err)
 		}
 	}
-	if p.GetVersions() != nil || clear&tagVersions != 0 {
+	if p.GetVersions() != nil || clear&TagVersions != 0 {
 		if err := c.CheckObjectLocks(ctx); err != nil {
 			return fail("SetPolicy", dir, "", err)
 		}
@@ -229,7 +229,7 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 		SetPolicy: &wire.SetPolicy{Dir: uint64(dir), Policies: p, Clear: clear},
 	}})
 	c.policy.clear()
-	if err == nil && c.root == eggs.Root && (p.GetSnapshot() != nil || clear&tagSnapshot != 0) {
+	if err == nil && c.root == eggs.Root && (p.GetSnapshot() != nil || clear&TagSnapshot != 0) {
 		// This makes the garbage collectors rescan what they have retained. If it is lost, or the key may not send it,
 		// they do so within a day.
 		_, _ = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{

@@ -55,10 +55,10 @@ do not affect the exit code.
 ` + exitCodes,
 		Example: `  eggs snapshot diff /data before-run7
 
-  # update a copy of mon to tue
+  # update a copy of mon to tue; hard links become separate files
   eggs snapshot diff -0 --dirs --only removed /data mon tue | (cd /copy && xargs -0 rm -rf --)
   eggs snapshot diff -0 --dirs --only added,modified,attributes,renamed /data mon tue |
-    rsync -aH --from0 --files-from=- /mnt/data/.snapshot/tue/ /copy/`,
+    rsync -aAXI --from0 --files-from=- /mnt/data/.snapshot/tue/ /copy/`,
 		PreRunE: func(_ *cobra.Command, a []string) error {
 			return cmp.Or(flags.check(o), checkSnapshotNames(a[1:]...))
 		},

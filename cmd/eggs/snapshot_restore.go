@@ -26,17 +26,17 @@ func snapshotRestoreCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore PATH NAME", Short: "restore a tree or a file from a snapshot", Args: args(cobra.ExactArgs(2)),
 		Long: `restore makes PATH what it was in the snapshot NAME, and removes what was added since. PATH is
-a directory or a file in the snapshot, and need not exist any more. It first creates the
-snapshot before-restore-TIME, which expires in a week: restore that to undo it.
+a directory or a file in the snapshot, and need not exist any more. If it exists, restore first
+creates the snapshot before-restore-TIME, which expires in a week: restore that to undo it.
 
 With --to it changes nothing at PATH. DIR becomes a copy of a directory, and may hold only what
 an earlier run has put there. A file is copied into DIR.
 
 Restored files share the blocks of the snapshot's. They keep owners, modes, ACLs, extended
 attributes, times, holes and the hard links among them. A file that is also linked outside
-PATH is never changed: its name gets a new file. Directories that are created again get their
-policies and quotas. Object locks are not copied. Entries named .eggss3* are left alone, and so
-are volumes that were created or removed since.
+PATH is never changed: its name gets a new file. Directories that were removed or replaced get
+their policies and quotas. Object locks are not copied. Entries named .eggss3* are left alone,
+and so are volumes that were created or removed since.
 
 restore is not atomic: stop the programs that write to PATH first. It removes files last, so it
 needs quota for both trees. Errors are reported, and it continues. Running it again writes only
@@ -115,10 +115,41 @@ func (r *snapshotRestore) run(ctx context.Context, p, name, to string) error {
 	if r.dryRun {
 		return r.list(ctx, changes)
 	}
-	return r.finish(ctx, name, r.write(ctx, changes))
+	if err = r.write(ctx, changes); r.inPlace && err == nil {
+		err = r.reportSuspended(ctx)
+	}
+	return r.finish(ctx, name, err)
+}
+
+// reportSuspended names the schedules of removed directories in the restored tree. The directories that a restore
+// creates are new ones.
+func (r *snapshotRestore) reportSuspended(ctx context.Context) error {
+	schedules, err := r.c.SnapshotSchedules(ctx)
+	if err != nil {
+		return err
+	}
+	for _, s := range schedules {
+		if !s.Suspended {
+			continue
+		}
+		roots, err := r.c.SnapshotRoots(ctx, s.Root)
+		if err != nil {
+			return err
+		}
+		if root := roots[s.Root]; isAtOrBelow(root.Path, r.path) && root.Path != root.IDPath() {
+			r.o.say("the schedule of the removed directory %s is suspended: set one on the restored directory, and "+
+				"run 'eggs snapshot schedule %s none'", quoted(root.Path), root.IDPath())
+		}
+	}
+	return nil
 }
 
 func (r *snapshotRestore) prepareInPlace(ctx context.Context, p string, s client.NamedSnapshot, below string) error {
+	if !r.dryRun {
+		if err := undeleteRoot(ctx, r.c, s); err != nil {
+			return errorAt(p, err)
+		}
+	}
 	at, err := locate(ctx, r.c, s, below)
 	if err != nil {
 		return errorAt(p, err)
@@ -139,12 +170,14 @@ func (r *snapshotRestore) prepareInPlace(ctx context.Context, p string, s client
 		}
 		return nil
 	}
-	if err := r.snapshotBefore(ctx, &at); err != nil {
-		const what = "nothing is restored, since no snapshot of the present can be created"
-		return snapshotError(at.nearestDirPath(), what, err)
-	}
-	if r.present, err = at.treeIn(ctx, r.c, *r.before); err != nil {
-		return errorAt(p, err)
+	if at.present != nil { // otherwise there is nothing to save, and its parent may be huge
+		if err := r.snapshotBefore(ctx, &at); err != nil {
+			const what = "nothing is restored, since no snapshot of the present can be created"
+			return snapshotError(at.nearestDirPath(), what, err)
+		}
+		if r.present, err = at.treeIn(ctx, r.c, *r.before); err != nil {
+			return errorAt(p, err)
+		}
 	}
 	r.to.Dir, err = at.createParents(ctx, r.c, r.source.View)
 	return err

@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/wire"
 )
 
 // livePlace is the place in the present tree that corresponds to a path in a snapshot.
@@ -29,6 +30,9 @@ func locate(ctx context.Context, c *client.Client, s client.NamedSnapshot, below
 	root := roots[s.Root]
 	if err != nil || root.Removed && root.Path == root.IDPath() {
 		return livePlace{}, err
+	}
+	if root.Path == root.IDPath() {
+		return livePlace{}, eggs.E("", eggs.Conflict, "the snapshot's directory is being moved: try again")
 	}
 	at := livePlace{path: path.Join(root.Path, below), rootPath: root.Path, dir: c.Root(), dirPath: "/"}
 	if at.path == "/" {
@@ -116,4 +120,21 @@ func (at *livePlace) createParents(ctx context.Context, c *client.Client, view c
 		}
 	}
 	return dir, nil
+}
+
+// undeleteRoot gives a snapshot's removed root its last path again, if that is free. A new directory there would have
+// neither its snapshots nor its schedule.
+func undeleteRoot(ctx context.Context, c *client.Client, s client.NamedSnapshot) error {
+	root, err := c.Stat(ctx, s.Root)
+	if err != nil || !root.Removed || root.IsVolume() {
+		return err
+	}
+	at, err := locate(ctx, c, s, "/")
+	if err != nil || at.path == "" || at.present != nil || len(at.missing) > 0 {
+		return err
+	}
+	_, err = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_ResurrectDirectory{
+		ResurrectDirectory: &wire.ResurrectDirectory{Target: uint64(s.Root), Dir: uint64(at.dir), Name: at.name},
+	}})
+	return err
 }

@@ -109,15 +109,15 @@ func TestSnapshotRestoreInPlace(t *testing.T) {
 	s.run(exitFailure, "snapshot restore /t/gone/g s", "/t/gone: not a directory: restore this path itself")
 	s.expectSnapshots(1)
 
-	s.run(exitOK, "snapshot restore /t/d/e/f s", "keeps the present state of /t for a week", "1 created")
+	s.run(exitOK, "snapshot restore /t/d/e/f s", "1 created")
 	s.run(exitOK, "snapshot restore /t s -o json", `"replaced": 1`, `"before": "before-restore-`)
-	before := s.expectSnapshots(3)
+	before := s.expectSnapshots(2)
 	if before.Expires == 0 {
 		t.Errorf("%+v does not expire", before)
 	}
 	s.output("cat /t/d/e/f /t/gone/g /t/text /t/type", "oldoldoldold")
 	s.run(exitOK, "snapshot restore /t s", "/t is as in s already")
-	s.expectSnapshots(3)
+	s.expectSnapshots(2)
 	s.run(exitOK, "snapshot restore /t "+before.Name)
 	s.output("cat /t/text /t/moved/e/f", "newold")
 
@@ -190,4 +190,38 @@ func TestSnapshotSize(t *testing.T) {
 	s.run(exitOK, "rm -r /t")
 	s.run(exitOK, "snapshot remove --dry-run /t s u", "21 B in 7 files")
 	s.expectSnapshots(2)
+}
+
+// TestRestoreKeepsSchedules: a restore undeletes the root, names a schedule that it cannot resume, and takes no snapshot
+// of the parent of a missing path.
+func TestRestoreKeepsSchedules(t *testing.T) {
+	s := newCommandScript(t)
+	for _, line := range []string{
+		"mkdir -p /t/sub/x", "snapshot make /t s", "rm -r /t/sub/x", "snapshot restore /t/sub/x s",
+	} {
+		s.run(exitOK, line)
+	}
+	s.expectSnapshots(1)
+	root := s.attr("/t").ID
+	s.run(exitOK, "snapshot schedule /t/sub weekly=1")
+	s.run(exitOK, "rm -r /t")
+	s.run(exitOK, "snapshot restore /t s", "the schedule of the removed directory /t/sub is suspended")
+	if s.attr("/t").ID != root {
+		t.Error("the snapshot's root is a new directory")
+	}
+}
+
+// TestRestoreCompletesPolicies: another directory at the same path gets the policies of the snapshot's.
+func TestRestoreCompletesPolicies(t *testing.T) {
+	s := newCommandScript(t)
+	for _, line := range []string{
+		"mkdir -p /t/d", "policy set /t/d snapshot=30d versions=deletable quota=1M", "snapshot make /t s", "rm -r /t/d",
+		"mkdir /t/d", "policy set /t/d snapshot=0 files=changeable", "snapshot restore /t s",
+	} {
+		s.run(exitOK, line)
+	}
+	if p := s.attr("/t/d").Policies; p.GetSnapshot().GetKeepForNs() == 0 || p.GetVersions() == nil ||
+		p.GetQuota() == nil || p.GetFiles() != nil {
+		t.Errorf("the directory has %v", p)
+	}
 }

@@ -75,9 +75,9 @@ suspended while its directory is removed.
 				return usageError{fmt.Errorf("schedule: %w", err)}
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-				find, done := existingDir, "is set"
+				find, done := existingDir, "is set; each period removes its oldest snapshots when it creates one"
 				if len(periods) == 0 {
-					find, done = scheduledDir, "is removed"
+					find, done = scheduledDir, "is removed; existing snapshots stay until 'eggs snapshot remove'"
 				}
 				dir, err := find(ctx, c, a[0])
 				if err != nil {
@@ -86,8 +86,7 @@ suspended while its directory is removed.
 				if err := c.ScheduleSnapshots(ctx, dir, periods...); err != nil {
 					return snapshotError(a[0], "", err)
 				}
-				o.say("the schedule of %s %s; existing snapshots stay until their period creates the next one, "+
-					"or 'eggs snapshot remove' removes them", quoted(a[0]), done)
+				o.say("the schedule of %s %s", quoted(a[0]), done)
 				return nil
 			})(cmd, a)
 		},

@@ -10,7 +10,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/spill"
-	"eggsfs/wire"
 )
 
 // Op is what Apply does with a path.
@@ -107,10 +106,8 @@ type applier struct {
 	stop    context.CancelCauseFunc
 	copying *semaphore.Weighted // see copyMemory
 
-	mu     sync.Mutex     // also held during callbacks
-	linked *spill.Strings // the names that writeEntries leaves to writeLinked
-	// quotas are those of created directories. They are set last, since the source may exceed them.
-	quotas map[eggs.InodeID]*wire.QuotaPolicy
+	mu     sync.Mutex      // also held during callbacks
+	linked *spill.Strings  // the names that writeEntries leaves to writeLinked
 	failed map[string]bool // the last directories that were reported
 }
 

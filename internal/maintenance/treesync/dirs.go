@@ -3,11 +3,8 @@ package treesync
 import (
 	"context"
 
-	"google.golang.org/protobuf/proto"
-
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/wire"
 )
 
 // find looks up a directory of the destination. It returns nil if there is none, or if it is skipped.
@@ -55,7 +52,13 @@ var errWasVolume = refusal(eggs.Permission, "it was a volume: create that again,
 
 // findOrCreate is the enter of writeEntries.
 func (a *applier) findOrCreate(ctx context.Context, d *directory) {
-	if a.find(ctx, d) != nil || d.skipped {
+	if have := a.find(ctx, d); have != nil {
+		if common, _ := a.policiesFor(d, have); !common.isEmpty() && !a.DryRun {
+			a.report(ctx, Update, &d.Change, common.send(ctx, a.Client, d.id))
+		}
+		return
+	}
+	if d.skipped {
 		return
 	}
 	if !a.DryRun {
@@ -65,31 +68,20 @@ func (a *applier) findOrCreate(ctx context.Context, d *directory) {
 			return
 		}
 		d.id, d.empty = made.ID, true
-		if quota := d.source.Policies.GetQuota(); quota != nil {
-			a.mu.Lock()
-			if a.quotas == nil {
-				a.quotas = map[eggs.InodeID]*wire.QuotaPolicy{}
-			}
-			a.quotas[d.id] = quota
-			a.mu.Unlock()
-		}
 	}
 	a.report(ctx, Create, &d.Change, nil)
 }
 
-// mkdir creates a directory with the policies of another one, except for the limits.
+// mkdir creates a directory with those policies of another one that any client key may set.
 func mkdir(ctx context.Context, c *client.Client, dir eggs.InodeID, name string, like *client.Attr) (
 	client.Attr, error,
 ) {
 	made, err := c.Mkdir(ctx, dir, name, createOptions(like))
-	if err != nil || like.Policies == nil {
-		return made, err
+	if err == nil {
+		common, _ := policyChanges(nil, like.Policies, true)
+		err = common.send(ctx, c, made.ID)
 	}
-	policies := proto.CloneOf(like.Policies)
-	if policies.Quota, policies.Stored = nil, nil; proto.Size(policies) == 0 {
-		return made, nil
-	}
-	return made, c.SetPolicy(ctx, made.ID, policies, 0)
+	return made, err
 }
 
 // MakeDir creates an empty directory with the attributes and policies of another one, which must not be a volume. It is
@@ -101,8 +93,8 @@ func MakeDir(ctx context.Context, c *client.Client, dir eggs.InodeID, name strin
 		return 0, errWasVolume
 	}
 	made, err := mkdir(ctx, c, dir, name, like)
-	if quota := like.Policies.GetQuota(); err == nil && quota != nil {
-		err = c.SetPolicy(ctx, made.ID, &wire.Policies{Quota: quota}, 0)
+	if _, reserved := policyChanges(nil, like.Policies, true); err == nil {
+		err = reserved.send(ctx, c, made.ID)
 	}
 	if err != nil {
 		return 0, err
@@ -110,7 +102,7 @@ func MakeDir(ctx context.Context, c *client.Client, dir eggs.InodeID, name strin
 	return made.ID, setAttrs(ctx, c, &made, like)
 }
 
-// finishDirs sets the attributes of directories, whose entries no longer change.
+// finishDirs sets the attributes and the quotas of directories, whose entries no longer change.
 func (a *applier) finishDirs(ctx context.Context) {
 	a.pass(ctx, visitor{
 		wants: func(c *Change) bool { return c.New.ID.IsDir() },
@@ -122,17 +114,16 @@ func (a *applier) finishDirs(ctx context.Context) {
 				}
 				return
 			}
-			a.mu.Lock()
-			quota := a.quotas[d.id]
-			a.mu.Unlock()
+			common, reserved := a.policiesFor(d, have)
 			var err error
-			if quota != nil {
-				err = a.Client.SetPolicy(ctx, d.id, &wire.Policies{Quota: quota}, 0)
-			}
-			differs := !hasAttrs(have, d.source)
-			if err == nil && differs && !a.DryRun {
+			wrongAttrs := !hasAttrs(have, d.source)
+			if wrongAttrs && !a.DryRun {
 				err = setAttrs(ctx, a.Client, have, d.source)
 			}
+			if err == nil && !a.DryRun {
+				err = reserved.send(ctx, a.Client, d.id)
+			}
+			differs := wrongAttrs || !reserved.isEmpty() || a.DryRun && !common.isEmpty()
 			if err != nil || differs && d.Old.ID != 0 { // otherwise it has been reported as created
 				a.report(ctx, Update, &d.Change, err)
 			}

@@ -23,6 +23,7 @@
 // have. Any other file is replaced by a new one. So a file with a name outside the tree never changes, and a mount that
 // has the old file open for writing does not merge its changes into the new one.
 //
-// Policies are set only on directories that Apply creates. Object locks are not copied. Apply creates no volume, and
+// A directory that is not the source's own gets the policies and the quota of the source's.
+// Object locks are not copied. Apply creates no volume, and
 // enters none but the one that the source has at that path. It leaves the S3 gateway's own entries alone.
 package treesync

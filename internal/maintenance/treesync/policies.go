@@ -1,0 +1,67 @@
+package treesync
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// policyChange is one SetPolicy.
+type policyChange struct {
+	set   wire.Policies
+	clear uint32
+}
+
+func (p *policyChange) isEmpty() bool { return p.clear == 0 && p.set.SizeVT() == 0 }
+
+func (p *policyChange) send(ctx context.Context, c *client.Client, dir eggs.InodeID) error {
+	if p.isEmpty() {
+		return nil
+	}
+	return c.SetPolicy(ctx, dir, &p.set, p.clear)
+}
+
+// policyChanges returns what gives a directory with the tags have those of want. With onlyAdd it keeps all that it has.
+// Any client key may send common, which should precede the directory's files. reserved needs the cluster key, and
+// should follow them, since a tree may exceed its quota.
+func policyChanges(have, want *wire.Policies, onlyAdd bool) (common, reserved *policyChange) {
+	common, reserved = &policyChange{}, &policyChange{}
+	common.set.Snapshot = changedTag(common, client.TagSnapshot, have.GetSnapshot(), want.GetSnapshot(), onlyAdd)
+	common.set.Span = changedTag(common, client.TagSpan, have.GetSpan(), want.GetSpan(), onlyAdd)
+	common.set.Stripe = changedTag(common, client.TagStripe, have.GetStripe(), want.GetStripe(), onlyAdd)
+	common.set.Inline = changedTag(common, client.TagInline, have.GetInline(), want.GetInline(), onlyAdd)
+	common.set.Files = changedTag(common, client.TagFiles, have.GetFiles(), want.GetFiles(), onlyAdd)
+	reserved.set.Versions = changedTag(reserved, client.TagVersions, have.GetVersions(), want.GetVersions(), onlyAdd)
+	reserved.set.Quota = changedTag(reserved, 0, have.GetQuota(), want.GetQuota(), onlyAdd)
+	if have.GetQuota() != nil && want.GetQuota() == nil && !onlyAdd {
+		reserved.set.Quota = &wire.QuotaPolicy{} // it has no bit
+	}
+	return common, reserved
+}
+
+// changedTag returns the value to set for one tag, or nil. It adds the bit to p if the tag is to be cleared.
+func changedTag[T any, P interface {
+	*T
+	proto.Message
+}](p *policyChange, bit uint32, have, want P, onlyAdd bool) P {
+	if have != nil && (onlyAdd || want != nil && proto.Equal(have, want)) {
+		return nil
+	}
+	if have != nil && want == nil {
+		p.clear |= bit
+	}
+	return want
+}
+
+// policiesFor is policyChanges for a directory that the destination has. The source's own keeps its present ones.
+// So does a root that the caller has chosen.
+func (a *applier) policiesFor(d *directory, have *client.Attr) (common, reserved *policyChange) {
+	if a.isOriginal(have, d.source) {
+		return &policyChange{}, &policyChange{}
+	}
+	return policyChanges(have.Policies, d.source.Policies, d.Path == "" && (a.Name == "" || have.IsVolume()))
+}
