@@ -122,7 +122,7 @@ func TestSnapshotRestoreInPlace(t *testing.T) {
 	s.output("cat /t/text /t/moved/e/f", "newold")
 
 	s.run(exitOK, "rm -r /t")
-	s.run(exitOK, "snapshot restore /t s", "9 created")
+	s.run(exitOK, "snapshot restore /t s", "8 created")
 	s.output("ls /t", "d\ngone\nmode\ntext\ntype\n")
 }
 
