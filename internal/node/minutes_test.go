@@ -83,7 +83,7 @@ func TestMethods(t *testing.T) {
 		names[m.name] = true
 	}
 	var r requests
-	if len(methods) > len(r.took) || len(methods) != len(placeOf) {
+	if len(methods) > len(r.took) || len(methods) != len(placeOf)+epochSteps {
 		t.Errorf("%d methods, %d types, capacity for %d", len(methods), len(placeOf), len(r.took))
 	}
 	for say, req := range map[string]wire.Message{
