@@ -63,6 +63,9 @@ func (m *Machine) Apply(tx statestore.Tx, e statestore.Entry) any {
 			a.facts = nil
 		}
 	}
+	if a.committed != 0 && !entry.SkipSchedules { // after the requests, which may finish a mirror's round
+		a.runSchedules()
+	}
 	a.preallocate(entry.Spares)
 	a.keep()
 	if len(results) > 0 {
@@ -128,6 +131,8 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	switch {
 	case r.GetMakeSnapshot() != nil && a.committed == 0: // the answer is not kept, so it may be tried again
 		return applied{reply: refused("cdc.MakeSnapshot", eggs.Busy, 0, "", "its epoch was not committed")}
+	case r.GetPutMirror() != nil:
+		reply = a.putMirror(r.GetPutMirror())
 	case aboutSnapshots(r):
 		reply = a.snapshotRequest(r)
 	default:
@@ -164,6 +169,9 @@ func (a *applier) beginTransaction(r *wire.CdcRequest) applied {
 	}
 	rec := &wire.CdcTransaction{Request: r, Begun: int64(a.now)}
 	e := a.checkVolumes(r, rec)
+	if e == nil {
+		e = a.checkReplica(r, rec.Volume)
+	}
 	if e == nil {
 		e = a.reserveParent(r, rec)
 	}

@@ -12,11 +12,7 @@ func (a *applier) epochChange(entry *wire.CdcEntry) *wire.CdcReply {
 	case entry.OpenEpoch:
 		return a.openEpoch()
 	case entry.CommitEpoch != 0:
-		outcome := a.commitEpoch(entry.CommitEpoch)
-		if outcome.Error == nil && !entry.SkipSchedules {
-			a.runSchedules()
-		}
-		return outcome
+		return a.commitEpoch(entry.CommitEpoch)
 	case entry.AbandonEpoch != 0:
 		a.closeEpoch(entry.AbandonEpoch)
 		return &wire.CdcReply{Id: entry.AbandonEpoch}

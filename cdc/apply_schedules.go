@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/retention"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
 
@@ -91,12 +92,17 @@ func (a *applier) schedule(op *wire.SnapshotSchedule) *wire.Error {
 	return nil
 }
 
+// canRun reports whether a schedule creates the snapshots that are due.
+func canRun(state statestore.Reader, c *wire.SnapshotCatalog, s *wire.SnapshotSchedule) bool {
+	return known(state, s.Root) && !awaitsRound(state, c, s.Volume)
+}
+
 // runSchedules gives the periods that are due a snapshot in the epoch that this entry commits.
 func (a *applier) runSchedules() {
 	now := eggs.Time(a.committed)
 	due := func(p *wire.ScheduledPeriod) bool { return retention.Due(p) <= now }
 	for _, old := range slices.Clone(a.snapshots().Schedules) {
-		if !slices.ContainsFunc(old.Periods, due) || !known(a.tx, old.Root) {
+		if !slices.ContainsFunc(old.Periods, due) || !canRun(a.tx, a.snapshots(), old) {
 			continue
 		}
 		s := &wire.SnapshotSchedule{}

@@ -110,6 +110,8 @@ func checkNewSnapshot(state statestore.Reader, c *wire.SnapshotCatalog, r *wire.
 	switch {
 	case !known(state, op.Root) || only != 0 && volumeOf(state, op.Root) != only:
 		return refusal(verb, eggs.NotExist, op.Root, "", "")
+	case checkMirrorToken(state, r, volumeOf(state, op.Root)) != nil:
+		return refusal(verb, eggs.Permission, op.Root, op.Name, wire.MirrorFenced)
 	case findSnapshot(c, op.Root, op.Name) != nil:
 		return refusal(verb, eggs.Exist, op.Root, op.Name, "the directory already has a snapshot of this name")
 	}
@@ -155,6 +157,8 @@ func (a *applier) ownSnapshot(verb string, r *wire.CdcRequest, root uint64, name
 	switch {
 	case s == nil || only != 0 && s.Volume != only || epoch != 0 && s.Epoch != epoch:
 		return nil, refusal(verb, eggs.NotExist, root, name, "the directory has no such snapshot")
+	case checkMirrorToken(a.tx, r, s.Volume) != nil:
+		return nil, refusal(verb, eggs.Permission, root, name, wire.MirrorFenced)
 	case r.Key != 0 && s.Key == 0:
 		return nil, refusal(verb, eggs.Permission, root, name, "the snapshot belongs to the cluster key")
 	case r.Key != 0 && s.Key != r.Key:
@@ -173,7 +177,7 @@ func (a *applier) removeSnapshot(r *wire.CdcRequest, op *wire.RemoveSnapshot) *w
 		return refusal(verb, eggs.Permission, op.Root, op.Name, "the snapshot is held: release the hold first")
 	}
 	a.dropSnapshot(s)
-	if s.Expires != 0 && eggs.Time(s.Expires) <= a.now+expiresSoon || a.m.Facts().Cluster == 0 {
+	if op.Routine || s.Expires != 0 && eggs.Time(s.Expires) <= a.now+expiresSoon || a.m.Facts().Cluster == 0 {
 		return nil
 	}
 	return a.putCluster(&wire.PutCluster{Policies: int64(a.now)}) // collectors revisit all that they have postponed

@@ -181,7 +181,7 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 	}
 	version := c.machine.Facts().GetProtocol()
 	err = cmp.Or(checkRegistrationVersion(r, version), checkLinkVersion(r, version), checkVolumesVersion(r, version),
-		checkSnapshotsVersion(r, version))
+		checkSnapshotsVersion(r, version), checkMirrorsVersion(r, version))
 	if err != nil {
 		return nil, err
 	}

@@ -297,6 +297,7 @@
 //	0b directory(8)             nothing: it is the root of a volume
 //	0c root(8) name             NamedSnapshot. This and the next since version 16
 //	0d root(8)                  SnapshotSchedule
+//	0e volume(8)                Mirror. Since version 17
 //	10 …                        sessions, see statestore.Sessions
 //
 // An entry of the log is a CdcEntry: the requests that came while the last one was committed, and preallocated inodes

@@ -23,6 +23,7 @@ const (
 	prefixVolume      = 0x0b
 	prefixSnapshot    = 0x0c
 	prefixSchedule    = 0x0d
+	prefixMirror      = 0x0e
 	prefixSession     = 0x10
 )
 
@@ -44,6 +45,7 @@ func keyVolume(id uint64) []byte      { return key8(prefixVolume, id) }
 func keyNode(id uint64) []byte        { return key8(prefixNode, id) }
 func keyDisk(id uint64) []byte        { return key8(prefixDisk, id) }
 func keyKey(id uint64) []byte         { return key8(prefixKey, id) }
+func keyMirror(volume uint64) []byte  { return key8(prefixMirror, volume) }
 func keySchedule(root uint64) []byte  { return key8(prefixSchedule, root) }
 
 func keySnapshot(root uint64, name string) []byte { return append(key8(prefixSnapshot, root), name...) }

@@ -15,7 +15,7 @@ const maxPause = 2 * time.Second
 // admit waits while transactions are paused, if the request uses a transaction's number. The caller must call leave
 // once the request is logged.
 func (c *CDC) admit(ctx context.Context, r *wire.CdcRequest) (leave func(), err error) {
-	if !isTransaction(r) && r.GetRemoveSnapshot() == nil {
+	if !isTransaction(r) && r.GetRemoveSnapshot() == nil && r.GetPutMirror() == nil {
 		return func() {}, nil
 	}
 	if err = c.pause.Enter(ctx); err == nil {

@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -32,6 +33,9 @@ func (c *CDC) Query(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, err
 	case *wire.CdcQuery_ListNamedSnapshots:
 		only := q.Confinement.GetVolume()
 		return &wire.CdcAnswer{Catalog: listSnapshots(view, c.machine.Catalog(), query.ListNamedSnapshots, only)}, nil
+	case *wire.CdcQuery_ListMirrors:
+		limit := min(cmp.Or(query.ListMirrors.GetLimit(), mirrorsPage), mirrorsPage)
+		return &wire.CdcAnswer{Mirrors: listMirrors(view, query.ListMirrors.GetAfter(), int(limit))}, nil
 	case *wire.CdcQuery_ListKeys:
 		return &wire.CdcAnswer{Keys: c.listKeys(query.ListKeys.GetIds())}, nil
 	}

@@ -154,7 +154,7 @@ func (s *snapshotter) nextDue() (scheduled, expiry eggs.Time) {
 	for _, schedule := range catalog.Schedules {
 		for _, p := range schedule.Periods {
 			due := retention.Due(p)
-			if due <= now && !known(view, schedule.Root) { // its root may be restored
+			if due <= now && !canRun(view, catalog, schedule) {
 				due = now + eggs.Time(clockCheck)
 			}
 			scheduled = min(scheduled, due)

@@ -35,6 +35,8 @@ func validate(r *wire.CdcRequest) *wire.Error {
 		return validateAnchorFile(op.AnchorFile)
 	case *wire.CdcRequest_AddLink:
 		return validateAddLink(op.AddLink)
+	case *wire.CdcRequest_PutMirror:
+		return validateMirror(op.PutMirror)
 	case *wire.CdcRequest_HardUnlink:
 		return validateUnlink(op.HardUnlink)
 	case *wire.CdcRequest_DeleteVersion:

@@ -53,6 +53,11 @@ func (c *Client) CheckSnapshots(ctx context.Context) error {
 	return c.checkProtocol(ctx, wire.SnapshotsVersion, "named snapshots")
 }
 
+// CheckMirrors fails with Kind Version while a node is too old for mirrors.
+func (c *Client) CheckMirrors(ctx context.Context) error {
+	return c.checkProtocol(ctx, wire.MirrorsVersion, "mirrors")
+}
+
 func (c *Client) checkProtocol(ctx context.Context, needed uint32, feature string) error {
 	if c.protocol() >= needed {
 		return nil

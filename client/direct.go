@@ -180,7 +180,7 @@ func (d *direct) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, 
 			return &wire.ShardRequest{
 				Shard: uint32(ch.shard), Session: session, Sequence: sequence, Lowest: lowest, Verbs: ch.verbs,
 				Holder: holder, Answered: acknowledged,
-				Client: d.c.registrations.Client(), Registrations: ch.fence,
+				Client: d.c.registrations.Client(), Registrations: ch.fence, MirrorToken: mirrorToken(ctx),
 			}
 		},
 		Reply: func() wire.Message {
@@ -205,7 +205,7 @@ func (d *direct) transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRep
 		Build: func(session, sequence, lowest uint64) wire.Message {
 			return &wire.CdcRequest{
 				Session: session, Sequence: sequence, Lowest: lowest, Op: r.Op, IfVersion: r.IfVersion,
-				Holder: r.Holder, Client: r.Client, Registrations: r.Registrations,
+				Holder: r.Holder, Client: r.Client, Registrations: r.Registrations, MirrorToken: mirrorToken(ctx),
 			}
 		},
 		Reply: newCdcReply, Refusal: cdcRefusal,

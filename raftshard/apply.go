@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -37,6 +38,7 @@ type Machine struct {
 	hasBlocks  atomic.Bool              // state.blocks is not 0
 	time       atomic.Int64             // as state.time
 	changed    atomic.Int64             // no verb has had an effect after this time of the group
+	guards     atomic.Bool              // a volume may have a guard
 	leased     atomic.Bool              // directories were leased in this group
 	behind     atomic.Pointer[[]uint64] // holders that may write behind
 	registered chan struct{}            // signalled when a registration is created
@@ -97,6 +99,7 @@ func (m *Machine) Restored(r statestore.Reader) {
 	m.placesChanged.Store(int64(st.time))
 	m.changed.Store(int64(st.time))
 	m.epochs = readEpochs(r)
+	m.guards.Store(hasGuards(r))
 	m.hasBlocks.Store(st.blocks > 0)
 	version := uint32(0)
 	if v, ok := r.Get([]byte{tableVersion}); ok {
@@ -375,7 +378,7 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 	if a.req.Session == 0 {
 		return nil, "Apply", fail(eggs.BadSession, 0, "", "only OpenSession needs none")
 	}
-	if err := a.checkStored(v); err != nil {
+	if err := cmp.Or(a.checkGuards(v), a.checkStored(v)); err != nil {
 		return nil, "Apply", err
 	}
 	switch x := v.Verb.(type) {

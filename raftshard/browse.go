@@ -43,7 +43,7 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 	if g != nil { // ask checks whether the term has changed
 		out.Lease = &wire.Lease{Term: g.table.term, Generation: g.Generation, Exclusive: g.exclusive}
 		out.Lease.Behind = g.exclusive && !reserves(a.r, dir) && !othersDecide(a.r, dir, v.Client) &&
-			!d.ObjectLocks && a.s.isBehind(g.table, v.Holder)
+			!d.ObjectLocks && !a.s.machine.isGuarded(a.r, dir) && a.s.isBehind(g.table, v.Holder)
 		for _, e := range out.Entries {
 			e.Unleased = e.Attr == nil || eggs.InodeID(e.Target).IsDir() || !g.Covers(e.Target)
 		}

@@ -19,6 +19,7 @@ import (
 //	'a' inode epoch             the DirectoryRecord or FileRecord that the inode had at the start of that epoch
 //	'c' epoch inode             the epoch(8) in the key of the inode's saved record, of which this is the last user.
 //	                            The inode may be gone
+//	'W' volume                  wire.GuardVolume. Since version 17
 //	'S' …                       statestore.Sessions
 //	'd' dir                     DirectoryRecord
 //	'e' dir hash name           EdgeRecord: the current edge
@@ -77,6 +78,7 @@ const (
 	tableEpochs      = 'P'
 	tableSaved       = 'a'
 	tableSavedFor    = 'c'
+	tableGuard       = 'W'
 	tableSessions    = 'S'
 	tableDirectory   = 'd'
 	tableEdge        = 'e'

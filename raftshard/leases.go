@@ -194,7 +194,7 @@ func (c *leaseChange) fillReply(reply *wire.ShardReply) {
 	}
 	c.lease.Behind = c.lease.Exclusive && c.lease.Dir != 0 && c.s.isBehind(c.table, c.holder) &&
 		!reserves(view, eggs.InodeID(c.lease.Dir)) && !othersDecide(view, eggs.InodeID(c.lease.Dir), c.client) &&
-		!hasObjectLocks(view, eggs.InodeID(c.lease.Dir))
+		!hasObjectLocks(view, eggs.InodeID(c.lease.Dir)) && !c.s.machine.isGuarded(view, eggs.InodeID(c.lease.Dir))
 }
 
 // entry returns what a name is after the change.

@@ -119,6 +119,10 @@ func (p *preparation) verb(i uint32, v *wire.Verb) {
 		if p.guarded { // it could leak blocks by calling their slots unsent
 			p.entry.Denied = append(p.entry.Denied, i)
 		}
+	case *wire.Verb_DropLink:
+		if p.guarded && p.entry.Version >= wire.MirrorsVersion { // in a replica only the collector may send it
+			p.entry.Denied = append(p.entry.Denied, i)
+		}
 	case *wire.Verb_AdoptSpan:
 		p.cookie(i, x.AdoptSpan.GetFile(), x.AdoptSpan.GetCookie())
 		p.cookie(i, x.AdoptSpan.GetScratch(), x.AdoptSpan.GetScratchCookie())
@@ -357,7 +361,7 @@ func (s *Shard) prepare(
 		return reply, nil, nil
 	}
 	err := cmp.Or(p.checkFilesPolicy(), p.checkObjectLockVersion(), p.checkSharingVersion(), p.checkLinksVersion(),
-		p.checkVolumesVersion())
+		p.checkVolumesVersion(), p.checkMirrorsVersion())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -472,7 +472,8 @@ type FileRecord struct {
 	Epoch uint64 `protobuf:"varint,22,opt,name=epoch,proto3" json:"epoch,omitempty"` // it has had these attributes at the start of every later epoch that is pinned
 	Saved bool   `protobuf:"varint,23,opt,name=saved,proto3" json:"saved,omitempty"` // earlier records of it may be saved
 	// It has taken over spans of a file that a snapshot may retain, so its construction ends by this time; 0: it has not.
-	LastDeadline  int64 `protobuf:"fixed64,24,opt,name=last_deadline,json=lastDeadline,proto3" json:"last_deadline,omitempty"`
+	LastDeadline  int64  `protobuf:"fixed64,24,opt,name=last_deadline,json=lastDeadline,proto3" json:"last_deadline,omitempty"`
+	FirstDir      uint64 `protobuf:"fixed64,25,opt,name=first_dir,json=firstDir,proto3" json:"first_dir,omitempty"` // as in wire.InodeChanges. Since protocol version 17
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -671,6 +672,13 @@ func (x *FileRecord) GetSaved() bool {
 func (x *FileRecord) GetLastDeadline() int64 {
 	if x != nil {
 		return x.LastDeadline
+	}
+	return 0
+}
+
+func (x *FileRecord) GetFirstDir() uint64 {
+	if x != nil {
+		return x.FirstDir
 	}
 	return 0
 }
@@ -1836,7 +1844,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\x8f\x05\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\xac\x05\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -1865,7 +1873,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x06volume\x18\x15 \x01(\x06R\x06volume\x12\x14\n" +
 	"\x05epoch\x18\x16 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05saved\x18\x17 \x01(\bR\x05saved\x12#\n" +
-	"\rlast_deadline\x18\x18 \x01(\x10R\flastDeadline\"\xa6\x01\n" +
+	"\rlast_deadline\x18\x18 \x01(\x10R\flastDeadline\x12\x1b\n" +
+	"\tfirst_dir\x18\x19 \x01(\x06R\bfirstDir\"\xa6\x01\n" +
 	"\n" +
 	"StubRecord\x12\x16\n" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x18\n" +

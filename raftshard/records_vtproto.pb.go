@@ -410,6 +410,14 @@ func (m *FileRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FirstDir != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.FirstDir))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc9
+	}
 	if m.LastDeadline != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.LastDeadline))
@@ -1829,6 +1837,9 @@ func (m *FileRecord) SizeVT() (n int) {
 		n += 3
 	}
 	if m.LastDeadline != 0 {
+		n += 10
+	}
+	if m.FirstDir != 0 {
 		n += 10
 	}
 	n += len(m.unknownFields)
@@ -3493,6 +3504,16 @@ func (m *FileRecord) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.LastDeadline = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 25:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstDir", wireType)
+			}
+			m.FirstDir = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.FirstDir = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
 		default:
 			iNdEx = preIndex

@@ -21,7 +21,7 @@ func withoutHolder(r *wire.ShardRequest) *wire.ShardRequest {
 	}
 	return &wire.ShardRequest{
 		Shard: r.Shard, Session: r.Session, Sequence: r.Sequence, Lowest: r.Lowest, Fence: r.Fence, Verbs: r.Verbs,
-		Client: r.Client, Registrations: r.Registrations, Confinement: r.Confinement,
+		Client: r.Client, Registrations: r.Registrations, Confinement: r.Confinement, MirrorToken: r.MirrorToken,
 	}
 }
 

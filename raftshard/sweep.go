@@ -35,6 +35,10 @@ func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
 		if a.knowsVolumes() {
 			return verb("ReportStored", x.ReportStored, a.reportStored)
 		}
+	case *wire.Verb_GuardVolume:
+		if a.knowsMirrors() {
+			return verb("GuardVolume", x.GuardVolume, a.guardVolume)
+		}
 	case *wire.Verb_WidenSpan:
 		if a.entry.Version >= wire.NarrowSpanVersion { // before, it is unknown
 			return verb("WidenSpan", x.WidenSpan, a.widenSpan)

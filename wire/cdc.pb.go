@@ -101,6 +101,7 @@ type CdcRequest struct {
 	//	*CdcRequest_RemoveSnapshot
 	//	*CdcRequest_HoldSnapshot
 	//	*CdcRequest_ScheduleSnapshots
+	//	*CdcRequest_PutMirror
 	Op isCdcRequest_Op `protobuf_oneof:"op"`
 	// If if_version is not 0, a change to the facts fails with Conflict unless they still have this version, on which the
 	// caller based its decision.
@@ -113,6 +114,7 @@ type CdcRequest struct {
 	// Of a request about a snapshot: the restricted key that has sent it, or 0. The node that receives it sets that,
 	// whatever the request had. Since version 16.
 	Key           uint64 `protobuf:"fixed64,29,opt,name=key,proto3" json:"key,omitempty"`
+	MirrorToken   uint64 `protobuf:"fixed64,35,opt,name=mirror_token,json=mirrorToken,proto3" json:"mirror_token,omitempty"` // as in ShardRequest, also for requests about snapshots. Since version 17
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -373,6 +375,15 @@ func (x *CdcRequest) GetScheduleSnapshots() *SnapshotSchedule {
 	return nil
 }
 
+func (x *CdcRequest) GetPutMirror() *PutMirror {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_PutMirror); ok {
+			return x.PutMirror
+		}
+	}
+	return nil
+}
+
 func (x *CdcRequest) GetIfVersion() uint64 {
 	if x != nil {
 		return x.IfVersion
@@ -411,6 +422,13 @@ func (x *CdcRequest) GetConfinement() *Confinement {
 func (x *CdcRequest) GetKey() uint64 {
 	if x != nil {
 		return x.Key
+	}
+	return 0
+}
+
+func (x *CdcRequest) GetMirrorToken() uint64 {
+	if x != nil {
+		return x.MirrorToken
 	}
 	return 0
 }
@@ -509,6 +527,10 @@ type CdcRequest_ScheduleSnapshots struct {
 	ScheduleSnapshots *SnapshotSchedule `protobuf:"bytes,33,opt,name=schedule_snapshots,json=scheduleSnapshots,proto3,oneof"`
 }
 
+type CdcRequest_PutMirror struct {
+	PutMirror *PutMirror `protobuf:"bytes,34,opt,name=put_mirror,json=putMirror,proto3,oneof"` // since version 17
+}
+
 func (*CdcRequest_OpenSession) isCdcRequest_Op() {}
 
 func (*CdcRequest_Mkdir) isCdcRequest_Op() {}
@@ -553,6 +575,8 @@ func (*CdcRequest_HoldSnapshot) isCdcRequest_Op() {}
 
 func (*CdcRequest_ScheduleSnapshots) isCdcRequest_Op() {}
 
+func (*CdcRequest_PutMirror) isCdcRequest_Op() {}
+
 type CdcReply struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Error     *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -566,6 +590,7 @@ type CdcReply struct {
 	Stub          *Stub          `protobuf:"bytes,8,opt,name=stub,proto3" json:"stub,omitempty"`                               // anchor_file, add_link: the link's stub
 	EndedLinks    []*EndedLink   `protobuf:"bytes,9,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"` // as in ShardReply
 	Snapshot      *NamedSnapshot `protobuf:"bytes,10,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                      // make_snapshot. Since version 16
+	Mirror        *Mirror        `protobuf:"bytes,11,opt,name=mirror,proto3" json:"mirror,omitempty"`                          // put_mirror. Since version 17
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -666,6 +691,13 @@ func (x *CdcReply) GetEndedLinks() []*EndedLink {
 func (x *CdcReply) GetSnapshot() *NamedSnapshot {
 	if x != nil {
 		return x.Snapshot
+	}
+	return nil
+}
+
+func (x *CdcReply) GetMirror() *Mirror {
+	if x != nil {
+		return x.Mirror
 	}
 	return nil
 }
@@ -1990,6 +2022,7 @@ type CdcQuery struct {
 	//	*CdcQuery_ListKeys
 	//	*CdcQuery_ListVolumes
 	//	*CdcQuery_ListNamedSnapshots
+	//	*CdcQuery_ListMirrors
 	Query         isCdcQuery_Query `protobuf_oneof:"query"`
 	Confinement   *Confinement     `protobuf:"bytes,8,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 16
 	unknownFields protoimpl.UnknownFields
@@ -2096,6 +2129,15 @@ func (x *CdcQuery) GetListNamedSnapshots() *ListNamedSnapshots {
 	return nil
 }
 
+func (x *CdcQuery) GetListMirrors() *ListMirrors {
+	if x != nil {
+		if x, ok := x.Query.(*CdcQuery_ListMirrors); ok {
+			return x.ListMirrors
+		}
+	}
+	return nil
+}
+
 func (x *CdcQuery) GetConfinement() *Confinement {
 	if x != nil {
 		return x.Confinement
@@ -2135,6 +2177,10 @@ type CdcQuery_ListNamedSnapshots struct {
 	ListNamedSnapshots *ListNamedSnapshots `protobuf:"bytes,7,opt,name=list_named_snapshots,json=listNamedSnapshots,proto3,oneof"` // since version 16
 }
 
+type CdcQuery_ListMirrors struct {
+	ListMirrors *ListMirrors `protobuf:"bytes,9,opt,name=list_mirrors,json=listMirrors,proto3,oneof"` // since version 17
+}
+
 func (*CdcQuery_GetFacts) isCdcQuery_Query() {}
 
 func (*CdcQuery_GetParent) isCdcQuery_Query() {}
@@ -2148,6 +2194,8 @@ func (*CdcQuery_ListKeys) isCdcQuery_Query() {}
 func (*CdcQuery_ListVolumes) isCdcQuery_Query() {}
 
 func (*CdcQuery_ListNamedSnapshots) isCdcQuery_Query() {}
+
+func (*CdcQuery_ListMirrors) isCdcQuery_Query() {}
 
 // ListVolumes lists the ids of the volumes' roots, in increasing order. One may be in the course of creation or removal.
 type ListVolumes struct {
@@ -2197,6 +2245,7 @@ type CdcAnswer struct {
 	FactsDelta    *FactsDelta            `protobuf:"bytes,7,opt,name=facts_delta,json=factsDelta,proto3" json:"facts_delta,omitempty"` // of get_facts; since version 10
 	Volumes       []uint64               `protobuf:"fixed64,8,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                // of list_volumes
 	Catalog       *SnapshotCatalog       `protobuf:"bytes,9,opt,name=catalog,proto3" json:"catalog,omitempty"`                         // of list_named_snapshots
+	Mirrors       []*Mirror              `protobuf:"bytes,10,rep,name=mirrors,proto3" json:"mirrors,omitempty"`                        // of list_mirrors
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2290,6 +2339,13 @@ func (x *CdcAnswer) GetVolumes() []uint64 {
 func (x *CdcAnswer) GetCatalog() *SnapshotCatalog {
 	if x != nil {
 		return x.Catalog
+	}
+	return nil
+}
+
+func (x *CdcAnswer) GetMirrors() []*Mirror {
+	if x != nil {
+		return x.Mirrors
 	}
 	return nil
 }
@@ -3218,7 +3274,7 @@ var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\xd7\f\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\xb1\r\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -3250,7 +3306,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\rmake_snapshot\x18\x1e \x01(\v2\x17.eggs.wire.MakeSnapshotH\x00R\fmakeSnapshot\x12D\n" +
 	"\x0fremove_snapshot\x18\x1f \x01(\v2\x19.eggs.wire.RemoveSnapshotH\x00R\x0eremoveSnapshot\x12>\n" +
 	"\rhold_snapshot\x18  \x01(\v2\x17.eggs.wire.HoldSnapshotH\x00R\fholdSnapshot\x12L\n" +
-	"\x12schedule_snapshots\x18! \x01(\v2\x1b.eggs.wire.SnapshotScheduleH\x00R\x11scheduleSnapshots\x12\x1d\n" +
+	"\x12schedule_snapshots\x18! \x01(\v2\x1b.eggs.wire.SnapshotScheduleH\x00R\x11scheduleSnapshots\x125\n" +
+	"\n" +
+	"put_mirror\x18\" \x01(\v2\x14.eggs.wire.PutMirrorH\x00R\tputMirror\x12\x1d\n" +
 	"\n" +
 	"if_version\x18\n" +
 	" \x01(\x04R\tifVersion\x12\x16\n" +
@@ -3258,8 +3316,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x06client\x18\x1a \x01(\x06R\x06client\x12?\n" +
 	"\rregistrations\x18\x1b \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\x128\n" +
 	"\vconfinement\x18\x1c \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12\x10\n" +
-	"\x03key\x18\x1d \x01(\x06R\x03keyB\x04\n" +
-	"\x02op\"\xd6\x02\n" +
+	"\x03key\x18\x1d \x01(\x06R\x03key\x12!\n" +
+	"\fmirror_token\x18# \x01(\x06R\vmirrorTokenB\x04\n" +
+	"\x02op\"\x81\x03\n" +
 	"\bCdcReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x0e\n" +
@@ -3272,7 +3331,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\vended_links\x18\t \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
 	"endedLinks\x124\n" +
 	"\bsnapshot\x18\n" +
-	" \x01(\v2\x18.eggs.wire.NamedSnapshotR\bsnapshot\"\x91\x02\n" +
+	" \x01(\v2\x18.eggs.wire.NamedSnapshotR\bsnapshot\x12)\n" +
+	"\x06mirror\x18\v \x01(\v2\x11.eggs.wire.MirrorR\x06mirror\"\x91\x02\n" +
 	"\x05Mkdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3394,7 +3454,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x04made\x18\x04 \x01(\x03R\x04made\x12\x18\n" +
 	"\arevoked\x18\x05 \x01(\x03R\arevoked\x12\x16\n" +
 	"\x06signer\x18\x06 \x01(\tR\x06signer\x12\x16\n" +
-	"\x06volume\x18\a \x01(\x06R\x06volume\"\xdc\x03\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\"\x99\x04\n" +
 	"\bCdcQuery\x122\n" +
 	"\tget_facts\x18\x01 \x01(\v2\x13.eggs.wire.GetFactsH\x00R\bgetFacts\x125\n" +
 	"\n" +
@@ -3403,10 +3463,11 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x05check\x18\x04 \x01(\v2\x15.eggs.wire.CheckShardH\x00R\x05check\x122\n" +
 	"\tlist_keys\x18\x05 \x01(\v2\x13.eggs.wire.ListKeysH\x00R\blistKeys\x12;\n" +
 	"\flist_volumes\x18\x06 \x01(\v2\x16.eggs.wire.ListVolumesH\x00R\vlistVolumes\x12Q\n" +
-	"\x14list_named_snapshots\x18\a \x01(\v2\x1d.eggs.wire.ListNamedSnapshotsH\x00R\x12listNamedSnapshots\x128\n" +
+	"\x14list_named_snapshots\x18\a \x01(\v2\x1d.eggs.wire.ListNamedSnapshotsH\x00R\x12listNamedSnapshots\x12;\n" +
+	"\flist_mirrors\x18\t \x01(\v2\x16.eggs.wire.ListMirrorsH\x00R\vlistMirrors\x128\n" +
 	"\vconfinement\x18\b \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
 	"\x05query\"\r\n" +
-	"\vListVolumes\"\xfa\x02\n" +
+	"\vListVolumes\"\xa7\x03\n" +
 	"\tCdcAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12&\n" +
 	"\x05facts\x18\x02 \x01(\v2\x10.eggs.wire.FactsR\x05facts\x12\x16\n" +
@@ -3417,7 +3478,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\vfacts_delta\x18\a \x01(\v2\x15.eggs.wire.FactsDeltaR\n" +
 	"factsDelta\x12\x18\n" +
 	"\avolumes\x18\b \x03(\x06R\avolumes\x124\n" +
-	"\acatalog\x18\t \x01(\v2\x1a.eggs.wire.SnapshotCatalogR\acatalog\"\x1c\n" +
+	"\acatalog\x18\t \x01(\v2\x1a.eggs.wire.SnapshotCatalogR\acatalog\x12+\n" +
+	"\amirrors\x18\n" +
+	" \x03(\v2\x11.eggs.wire.MirrorR\amirrors\"\x1c\n" +
 	"\bListKeys\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\"6\n" +
 	"\bGetFacts\x12\x16\n" +
@@ -3557,21 +3620,24 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*RemoveSnapshot)(nil),     // 41: eggs.wire.RemoveSnapshot
 	(*HoldSnapshot)(nil),       // 42: eggs.wire.HoldSnapshot
 	(*SnapshotSchedule)(nil),   // 43: eggs.wire.SnapshotSchedule
-	(*RegistrationId)(nil),     // 44: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 45: eggs.wire.Confinement
-	(*Error)(nil),              // 46: eggs.wire.Error
-	(*Stub)(nil),               // 47: eggs.wire.Stub
-	(*EndedLink)(nil),          // 48: eggs.wire.EndedLink
-	(*NamedSnapshot)(nil),      // 49: eggs.wire.NamedSnapshot
-	(*Delegate)(nil),           // 50: eggs.wire.Delegate
-	(*Policies)(nil),           // 51: eggs.wire.Policies
-	(*NamedValue)(nil),         // 52: eggs.wire.NamedValue
-	(*ObjectLock)(nil),         // 53: eggs.wire.ObjectLock
-	(*Clearance)(nil),          // 54: eggs.wire.Clearance
-	(*CheckShard)(nil),         // 55: eggs.wire.CheckShard
-	(*ListNamedSnapshots)(nil), // 56: eggs.wire.ListNamedSnapshots
-	(*Faults)(nil),             // 57: eggs.wire.Faults
-	(*SnapshotCatalog)(nil),    // 58: eggs.wire.SnapshotCatalog
+	(*PutMirror)(nil),          // 44: eggs.wire.PutMirror
+	(*RegistrationId)(nil),     // 45: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 46: eggs.wire.Confinement
+	(*Error)(nil),              // 47: eggs.wire.Error
+	(*Stub)(nil),               // 48: eggs.wire.Stub
+	(*EndedLink)(nil),          // 49: eggs.wire.EndedLink
+	(*NamedSnapshot)(nil),      // 50: eggs.wire.NamedSnapshot
+	(*Mirror)(nil),             // 51: eggs.wire.Mirror
+	(*Delegate)(nil),           // 52: eggs.wire.Delegate
+	(*Policies)(nil),           // 53: eggs.wire.Policies
+	(*NamedValue)(nil),         // 54: eggs.wire.NamedValue
+	(*ObjectLock)(nil),         // 55: eggs.wire.ObjectLock
+	(*Clearance)(nil),          // 56: eggs.wire.Clearance
+	(*CheckShard)(nil),         // 57: eggs.wire.CheckShard
+	(*ListNamedSnapshots)(nil), // 58: eggs.wire.ListNamedSnapshots
+	(*ListMirrors)(nil),        // 59: eggs.wire.ListMirrors
+	(*Faults)(nil),             // 60: eggs.wire.Faults
+	(*SnapshotCatalog)(nil),    // 61: eggs.wire.SnapshotCatalog
 }
 var file_wire_cdc_proto_depIdxs = []int32{
 	34, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
@@ -3596,50 +3662,54 @@ var file_wire_cdc_proto_depIdxs = []int32{
 	41, // 19: eggs.wire.CdcRequest.remove_snapshot:type_name -> eggs.wire.RemoveSnapshot
 	42, // 20: eggs.wire.CdcRequest.hold_snapshot:type_name -> eggs.wire.HoldSnapshot
 	43, // 21: eggs.wire.CdcRequest.schedule_snapshots:type_name -> eggs.wire.SnapshotSchedule
-	44, // 22: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	45, // 23: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
-	46, // 24: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	47, // 25: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
-	48, // 26: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
-	49, // 27: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
-	50, // 28: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	51, // 29: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
-	52, // 30: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
-	53, // 31: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	54, // 32: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
-	10, // 33: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 34: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 35: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 36: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	18, // 37: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	23, // 38: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	26, // 39: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	27, // 40: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	55, // 41: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	22, // 42: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	20, // 43: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
-	56, // 44: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
-	45, // 45: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
-	46, // 46: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	25, // 47: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	28, // 48: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	57, // 49: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	18, // 50: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	24, // 51: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	58, // 52: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
-	10, // 53: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 54: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 55: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	1,  // 56: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	30, // 57: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 58: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 59: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	33, // 60: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	44, // 22: eggs.wire.CdcRequest.put_mirror:type_name -> eggs.wire.PutMirror
+	45, // 23: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	46, // 24: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
+	47, // 25: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	48, // 26: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
+	49, // 27: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
+	50, // 28: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
+	51, // 29: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
+	52, // 30: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	53, // 31: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
+	54, // 32: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
+	55, // 33: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	56, // 34: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
+	10, // 35: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 36: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	16, // 37: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 38: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	18, // 39: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	23, // 40: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	26, // 41: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	27, // 42: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	57, // 43: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	22, // 44: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	20, // 45: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
+	58, // 46: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
+	59, // 47: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
+	46, // 48: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
+	47, // 49: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	25, // 50: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	28, // 51: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	60, // 52: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	18, // 53: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	24, // 54: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	61, // 55: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
+	51, // 56: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
+	10, // 57: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 58: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 59: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	1,  // 60: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	30, // 61: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 62: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 63: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	33, // 64: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -3648,6 +3718,7 @@ func file_wire_cdc_proto_init() {
 		return
 	}
 	file_wire_common_proto_init()
+	file_wire_mirror_proto_init()
 	file_wire_registration_proto_init()
 	file_wire_shard_proto_init()
 	file_wire_snapshot_proto_init()
@@ -3674,6 +3745,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_RemoveSnapshot)(nil),
 		(*CdcRequest_HoldSnapshot)(nil),
 		(*CdcRequest_ScheduleSnapshots)(nil),
+		(*CdcRequest_PutMirror)(nil),
 	}
 	file_wire_cdc_proto_msgTypes[18].OneofWrappers = []any{
 		(*CdcQuery_GetFacts)(nil),
@@ -3683,6 +3755,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcQuery_ListKeys)(nil),
 		(*CdcQuery_ListVolumes)(nil),
 		(*CdcQuery_ListNamedSnapshots)(nil),
+		(*CdcQuery_ListMirrors)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -73,7 +73,7 @@ func (x RebalanceStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RebalanceStatus_State.Descriptor instead.
 func (RebalanceStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type ChangeMembers_Change int32
@@ -125,7 +125,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{26, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -778,6 +778,7 @@ type NodeStatus struct {
 	OldClients    *OldClients      `protobuf:"bytes,32,opt,name=old_clients,json=oldClients,proto3" json:"old_clients,omitempty"` // absent if there are none
 	Volumes       *VolumeList      `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                         // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
 	Snapshots     *SnapshotSummary `protobuf:"bytes,34,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                     // on the CDC's leader, if there are named snapshots or schedules. Since version 16
+	Mirrors       *MirrorSummary   `protobuf:"bytes,35,opt,name=mirrors,proto3" json:"mirrors,omitempty"`                         // on the CDC's leader, if it has something to report. Since version 17
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1029,6 +1030,183 @@ func (x *NodeStatus) GetSnapshots() *SnapshotSummary {
 	return nil
 }
 
+func (x *NodeStatus) GetMirrors() *MirrorSummary {
+	if x != nil {
+		return x.Mirrors
+	}
+	return nil
+}
+
+// MirrorSummary describes the mirrors whose replicas are in this cluster, and the abandoned ones whose source is.
+type MirrorSummary struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Time            int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"` // of the leader's clock
+	Count           uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	Lagging         uint32                 `protobuf:"varint,3,opt,name=lagging,proto3" json:"lagging,omitempty"`
+	Mirrors         []*MirrorStatus        `protobuf:"bytes,4,rep,name=mirrors,proto3" json:"mirrors,omitempty"`      // some of them, the lagging ones first
+	Abandoned       uint32                 `protobuf:"varint,5,opt,name=abandoned,proto3" json:"abandoned,omitempty"` // snapshots that a mirror of another cluster has left here long ago
+	OldestAbandoned []*NamedSnapshot       `protobuf:"bytes,6,rep,name=oldest_abandoned,json=oldestAbandoned,proto3" json:"oldest_abandoned,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *MirrorSummary) Reset() {
+	*x = MirrorSummary{}
+	mi := &file_wire_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorSummary) ProtoMessage() {}
+
+func (x *MirrorSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorSummary.ProtoReflect.Descriptor instead.
+func (*MirrorSummary) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *MirrorSummary) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *MirrorSummary) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *MirrorSummary) GetLagging() uint32 {
+	if x != nil {
+		return x.Lagging
+	}
+	return 0
+}
+
+func (x *MirrorSummary) GetMirrors() []*MirrorStatus {
+	if x != nil {
+		return x.Mirrors
+	}
+	return nil
+}
+
+func (x *MirrorSummary) GetAbandoned() uint32 {
+	if x != nil {
+		return x.Abandoned
+	}
+	return 0
+}
+
+func (x *MirrorSummary) GetOldestAbandoned() []*NamedSnapshot {
+	if x != nil {
+		return x.OldestAbandoned
+	}
+	return nil
+}
+
+// MirrorStatus is the part of a Mirror that any reader of the status may see.
+type MirrorStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        uint64                 `protobuf:"fixed64,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	LagNs         int64                  `protobuf:"varint,2,opt,name=lag_ns,json=lagNs,proto3" json:"lag_ns,omitempty"`
+	MaxLagNs      int64                  `protobuf:"varint,3,opt,name=max_lag_ns,json=maxLagNs,proto3" json:"max_lag_ns,omitempty"`
+	InRound       bool                   `protobuf:"varint,4,opt,name=in_round,json=inRound,proto3" json:"in_round,omitempty"`
+	Failed        uint32                 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"` // files in the last round
+	Error         string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorStatus) Reset() {
+	*x = MirrorStatus{}
+	mi := &file_wire_node_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorStatus) ProtoMessage() {}
+
+func (x *MirrorStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorStatus.ProtoReflect.Descriptor instead.
+func (*MirrorStatus) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MirrorStatus) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *MirrorStatus) GetLagNs() int64 {
+	if x != nil {
+		return x.LagNs
+	}
+	return 0
+}
+
+func (x *MirrorStatus) GetMaxLagNs() int64 {
+	if x != nil {
+		return x.MaxLagNs
+	}
+	return 0
+}
+
+func (x *MirrorStatus) GetInRound() bool {
+	if x != nil {
+		return x.InRound
+	}
+	return false
+}
+
+func (x *MirrorStatus) GetFailed() uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *MirrorStatus) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // SnapshotSummary counts the named snapshots and their schedules, and lists a few of each.
 type SnapshotSummary struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1050,7 +1228,7 @@ type SnapshotSummary struct {
 
 func (x *SnapshotSummary) Reset() {
 	*x = SnapshotSummary{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1240,7 @@ func (x *SnapshotSummary) String() string {
 func (*SnapshotSummary) ProtoMessage() {}
 
 func (x *SnapshotSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1253,7 @@ func (x *SnapshotSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSummary.ProtoReflect.Descriptor instead.
 func (*SnapshotSummary) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SnapshotSummary) GetTime() int64 {
@@ -1175,7 +1353,7 @@ type OldClients struct {
 
 func (x *OldClients) Reset() {
 	*x = OldClients{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1365,7 @@ func (x *OldClients) String() string {
 func (*OldClients) ProtoMessage() {}
 
 func (x *OldClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1378,7 @@ func (x *OldClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldClients.ProtoReflect.Descriptor instead.
 func (*OldClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OldClients) GetMounts() uint32 {
@@ -1238,7 +1416,7 @@ type RebalanceStatus struct {
 
 func (x *RebalanceStatus) Reset() {
 	*x = RebalanceStatus{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1250,7 +1428,7 @@ func (x *RebalanceStatus) String() string {
 func (*RebalanceStatus) ProtoMessage() {}
 
 func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1263,7 +1441,7 @@ func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceStatus.ProtoReflect.Descriptor instead.
 func (*RebalanceStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RebalanceStatus) GetState() RebalanceStatus_State {
@@ -1315,7 +1493,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1505,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1518,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BackupStatus) GetDir() string {
@@ -1395,7 +1573,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1585,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1598,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -1496,7 +1674,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1508,7 +1686,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1521,7 +1699,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Work) GetTime() int64 {
@@ -1591,7 +1769,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1781,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1794,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -1650,7 +1828,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1840,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1853,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -1767,7 +1945,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +1957,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,7 +1970,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -1919,7 +2097,7 @@ type ScrubStatus struct {
 
 func (x *ScrubStatus) Reset() {
 	*x = ScrubStatus{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2109,7 @@ func (x *ScrubStatus) String() string {
 func (*ScrubStatus) ProtoMessage() {}
 
 func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2122,7 @@ func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubStatus.ProtoReflect.Descriptor instead.
 func (*ScrubStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ScrubStatus) GetOldestNs() int64 {
@@ -1983,7 +2161,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1995,7 +2173,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2008,7 +2186,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -2067,7 +2245,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2257,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2270,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -2148,7 +2326,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2338,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2351,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Event) GetTime() int64 {
@@ -2208,7 +2386,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2220,7 +2398,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2233,7 +2411,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Problem) GetWhat() string {
@@ -2270,7 +2448,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2282,7 +2460,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +2473,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -2328,7 +2506,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2518,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2531,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -2375,7 +2553,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2387,7 +2565,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2400,7 +2578,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -2433,7 +2611,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2445,7 +2623,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2458,7 +2636,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -2479,7 +2657,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2669,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2682,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -2532,7 +2710,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2722,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2735,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -2601,7 +2779,7 @@ type ReplaceBlocks struct {
 
 func (x *ReplaceBlocks) Reset() {
 	*x = ReplaceBlocks{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +2791,7 @@ func (x *ReplaceBlocks) String() string {
 func (*ReplaceBlocks) ProtoMessage() {}
 
 func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +2804,7 @@ func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocks.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReplaceBlocks) GetFile() uint64 {
@@ -2696,7 +2874,7 @@ type ReplaceBlocksReply struct {
 
 func (x *ReplaceBlocksReply) Reset() {
 	*x = ReplaceBlocksReply{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +2886,7 @@ func (x *ReplaceBlocksReply) String() string {
 func (*ReplaceBlocksReply) ProtoMessage() {}
 
 func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +2899,7 @@ func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocksReply.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocksReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReplaceBlocksReply) GetError() *Error {
@@ -2756,7 +2934,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2768,7 +2946,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2781,7 +2959,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -2800,7 +2978,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +2990,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +3003,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -2845,7 +3023,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +3035,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +3048,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -2891,7 +3069,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +3081,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +3094,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -2949,7 +3127,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2961,7 +3139,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2974,7 +3152,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 type ListClientsReply struct {
@@ -2986,7 +3164,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3176,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3189,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -3039,7 +3217,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3229,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3242,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -3145,7 +3323,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3335,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3348,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
 }
 
 type Pong struct {
@@ -3183,7 +3361,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3195,7 +3373,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3386,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{38}
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -3236,7 +3414,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3426,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3439,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{39}
+	return file_wire_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -3287,7 +3465,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3299,7 +3477,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3312,7 +3490,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{40}
+	return file_wire_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -3362,7 +3540,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3552,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3565,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{41}
+	return file_wire_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -3423,7 +3601,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3435,7 +3613,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3448,7 +3626,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{42}
+	return file_wire_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -3476,7 +3654,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3488,7 +3666,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3679,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{43}
+	return file_wire_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -3587,7 +3765,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
-	"\amembers\x18\x03 \x01(\fR\amembers\"\xa8\t\n" +
+	"\amembers\x18\x03 \x01(\fR\amembers\"\xdc\t\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -3624,7 +3802,23 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vold_clients\x18  \x01(\v2\x15.eggs.wire.OldClientsR\n" +
 	"oldClients\x12/\n" +
 	"\avolumes\x18! \x01(\v2\x15.eggs.wire.VolumeListR\avolumes\x128\n" +
-	"\tsnapshots\x18\" \x01(\v2\x1a.eggs.wire.SnapshotSummaryR\tsnapshots\"\xef\x02\n" +
+	"\tsnapshots\x18\" \x01(\v2\x1a.eggs.wire.SnapshotSummaryR\tsnapshots\x122\n" +
+	"\amirrors\x18# \x01(\v2\x18.eggs.wire.MirrorSummaryR\amirrors\"\xe9\x01\n" +
+	"\rMirrorSummary\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
+	"\alagging\x18\x03 \x01(\rR\alagging\x121\n" +
+	"\amirrors\x18\x04 \x03(\v2\x17.eggs.wire.MirrorStatusR\amirrors\x12\x1c\n" +
+	"\tabandoned\x18\x05 \x01(\rR\tabandoned\x12C\n" +
+	"\x10oldest_abandoned\x18\x06 \x03(\v2\x18.eggs.wire.NamedSnapshotR\x0foldestAbandoned\"\xa4\x01\n" +
+	"\fMirrorStatus\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12\x15\n" +
+	"\x06lag_ns\x18\x02 \x01(\x03R\x05lagNs\x12\x1c\n" +
+	"\n" +
+	"max_lag_ns\x18\x03 \x01(\x03R\bmaxLagNs\x12\x19\n" +
+	"\bin_round\x18\x04 \x01(\bR\ainRound\x12\x16\n" +
+	"\x06failed\x18\x05 \x01(\rR\x06failed\x12\x14\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\"\xef\x02\n" +
 	"\x0fSnapshotSummary\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x12\n" +
@@ -3849,7 +4043,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -3861,109 +4055,114 @@ var file_wire_node_proto_goTypes = []any{
 	(*RouteDisk)(nil),          // 7: eggs.wire.RouteDisk
 	(*GetNodeStatus)(nil),      // 8: eggs.wire.GetNodeStatus
 	(*NodeStatus)(nil),         // 9: eggs.wire.NodeStatus
-	(*SnapshotSummary)(nil),    // 10: eggs.wire.SnapshotSummary
-	(*OldClients)(nil),         // 11: eggs.wire.OldClients
-	(*RebalanceStatus)(nil),    // 12: eggs.wire.RebalanceStatus
-	(*BackupStatus)(nil),       // 13: eggs.wire.BackupStatus
-	(*Minute)(nil),             // 14: eggs.wire.Minute
-	(*Work)(nil),               // 15: eggs.wire.Work
-	(*Durations)(nil),          // 16: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 17: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 18: eggs.wire.DiskStatus
-	(*ScrubStatus)(nil),        // 19: eggs.wire.ScrubStatus
-	(*DiskWork)(nil),           // 20: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 21: eggs.wire.MemberStatus
-	(*Event)(nil),              // 22: eggs.wire.Event
-	(*Problem)(nil),            // 23: eggs.wire.Problem
-	(*HostGroup)(nil),          // 24: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 25: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 26: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 27: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 28: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 29: eggs.wire.AddDiskReply
-	(*ReplaceBlocks)(nil),      // 30: eggs.wire.ReplaceBlocks
-	(*ReplaceBlocksReply)(nil), // 31: eggs.wire.ReplaceBlocksReply
-	(*ChangeKey)(nil),          // 32: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 33: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 34: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 35: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 36: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 37: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 38: eggs.wire.ClientConnection
-	(*Ping)(nil),               // 39: eggs.wire.Ping
-	(*Pong)(nil),               // 40: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 41: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 42: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 43: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 44: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 45: eggs.wire.KeptLease
-	(*Error)(nil),              // 46: eggs.wire.Error
-	(*Process)(nil),            // 47: eggs.wire.Process
-	(*SpanPolicy)(nil),         // 48: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 49: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 50: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 51: eggs.wire.Facts
-	(*Safety)(nil),             // 52: eggs.wire.Safety
-	(*Lineage)(nil),            // 53: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 54: eggs.wire.FactsDelta
-	(*VolumeList)(nil),         // 55: eggs.wire.VolumeList
-	(*NamedSnapshot)(nil),      // 56: eggs.wire.NamedSnapshot
-	(*SnapshotSchedule)(nil),   // 57: eggs.wire.SnapshotSchedule
-	(*RegistrationState)(nil),  // 58: eggs.wire.RegistrationState
+	(*MirrorSummary)(nil),      // 10: eggs.wire.MirrorSummary
+	(*MirrorStatus)(nil),       // 11: eggs.wire.MirrorStatus
+	(*SnapshotSummary)(nil),    // 12: eggs.wire.SnapshotSummary
+	(*OldClients)(nil),         // 13: eggs.wire.OldClients
+	(*RebalanceStatus)(nil),    // 14: eggs.wire.RebalanceStatus
+	(*BackupStatus)(nil),       // 15: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 16: eggs.wire.Minute
+	(*Work)(nil),               // 17: eggs.wire.Work
+	(*Durations)(nil),          // 18: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 19: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 20: eggs.wire.DiskStatus
+	(*ScrubStatus)(nil),        // 21: eggs.wire.ScrubStatus
+	(*DiskWork)(nil),           // 22: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 23: eggs.wire.MemberStatus
+	(*Event)(nil),              // 24: eggs.wire.Event
+	(*Problem)(nil),            // 25: eggs.wire.Problem
+	(*HostGroup)(nil),          // 26: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 27: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 28: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 29: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 30: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 31: eggs.wire.AddDiskReply
+	(*ReplaceBlocks)(nil),      // 32: eggs.wire.ReplaceBlocks
+	(*ReplaceBlocksReply)(nil), // 33: eggs.wire.ReplaceBlocksReply
+	(*ChangeKey)(nil),          // 34: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 35: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 36: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 37: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 38: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 39: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 40: eggs.wire.ClientConnection
+	(*Ping)(nil),               // 41: eggs.wire.Ping
+	(*Pong)(nil),               // 42: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 43: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 44: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 45: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 46: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 47: eggs.wire.KeptLease
+	(*Error)(nil),              // 48: eggs.wire.Error
+	(*Process)(nil),            // 49: eggs.wire.Process
+	(*SpanPolicy)(nil),         // 50: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 51: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 52: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 53: eggs.wire.Facts
+	(*Safety)(nil),             // 54: eggs.wire.Safety
+	(*Lineage)(nil),            // 55: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 56: eggs.wire.FactsDelta
+	(*VolumeList)(nil),         // 57: eggs.wire.VolumeList
+	(*NamedSnapshot)(nil),      // 58: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 59: eggs.wire.SnapshotSchedule
+	(*RegistrationState)(nil),  // 60: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	46, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	47, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	48, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	49, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
 	6,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	48, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	50, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	49, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
-	17, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	18, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	22, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	23, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	21, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	50, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	51, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	14, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	15, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	52, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	53, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	13, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	54, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
-	12, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
-	11, // 21: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	55, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
-	10, // 23: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
-	56, // 24: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
-	57, // 25: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
-	38, // 26: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
-	0,  // 27: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	16, // 28: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	16, // 29: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	16, // 30: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	20, // 31: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	19, // 32: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	46, // 33: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 34: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	46, // 35: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	46, // 36: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	18, // 37: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	46, // 38: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	46, // 39: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	46, // 40: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	38, // 41: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	47, // 42: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	58, // 43: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	42, // 44: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	45, // 45: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	42, // 46: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	51, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	19, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	20, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	24, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	25, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	23, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	52, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	53, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	16, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	17, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	54, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	55, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	15, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	56, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	14, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
+	13, // 21: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
+	57, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	12, // 23: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
+	10, // 24: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
+	11, // 25: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
+	58, // 26: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
+	58, // 27: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	59, // 28: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	40, // 29: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
+	0,  // 30: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	18, // 31: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	18, // 32: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	18, // 33: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	22, // 34: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	21, // 35: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	48, // 36: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 37: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	48, // 38: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	48, // 39: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	20, // 40: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	48, // 41: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	48, // 42: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	48, // 43: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	40, // 44: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	49, // 45: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	60, // 46: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	44, // 47: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	47, // 48: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	44, // 49: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -3981,7 +4180,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   44,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -140,10 +140,11 @@ type ShardRequest struct {
 	Holder   uint64 `protobuf:"fixed64,8,opt,name=holder,proto3" json:"holder,omitempty"`
 	Answered bool   `protobuf:"varint,9,opt,name=answered,proto3" json:"answered,omitempty"` // the holder has already acknowledged it to its caller. Not logged
 	// Since version 8.
-	Client        uint64            `protobuf:"fixed64,10,opt,name=client,proto3" json:"client,omitempty"`             // as in RegistrationId: its own delegation and reservations are not in its way
-	Registrations []*RegistrationId `protobuf:"bytes,11,rep,name=registrations,proto3" json:"registrations,omitempty"` // the request fails with Evicted unless all of them exist
-	Confinement   *Confinement      `protobuf:"bytes,12,opt,name=confinement,proto3" json:"confinement,omitempty"`     // since version 15
-	Epoch         *EpochStep        `protobuf:"bytes,13,opt,name=epoch,proto3" json:"epoch,omitempty"`                 // beside it only shard is set. Since version 16
+	Client        uint64            `protobuf:"fixed64,10,opt,name=client,proto3" json:"client,omitempty"`                              // as in RegistrationId: its own delegation and reservations are not in its way
+	Registrations []*RegistrationId `protobuf:"bytes,11,rep,name=registrations,proto3" json:"registrations,omitempty"`                  // the request fails with Evicted unless all of them exist
+	Confinement   *Confinement      `protobuf:"bytes,12,opt,name=confinement,proto3" json:"confinement,omitempty"`                      // since version 15
+	Epoch         *EpochStep        `protobuf:"bytes,13,opt,name=epoch,proto3" json:"epoch,omitempty"`                                  // beside it only shard is set. Since version 16
+	MirrorToken   uint64            `protobuf:"fixed64,14,opt,name=mirror_token,json=mirrorToken,proto3" json:"mirror_token,omitempty"` // see GuardVolume. Since version 17
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -267,6 +268,13 @@ func (x *ShardRequest) GetEpoch() *EpochStep {
 		return x.Epoch
 	}
 	return nil
+}
+
+func (x *ShardRequest) GetMirrorToken() uint64 {
+	if x != nil {
+		return x.MirrorToken
+	}
+	return 0
 }
 
 // Fence orders the steps of the CDC's transactions. A repeated (transaction, step) gets the original response, and an
@@ -603,6 +611,7 @@ type Verb struct {
 	//	*Verb_RecordSearch
 	//	*Verb_RelocateSpan
 	//	*Verb_ReportStored
+	//	*Verb_GuardVolume
 	Verb          isVerb_Verb `protobuf_oneof:"verb"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1293,6 +1302,15 @@ func (x *Verb) GetReportStored() *ReportStored {
 	return nil
 }
 
+func (x *Verb) GetGuardVolume() *GuardVolume {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_GuardVolume); ok {
+			return x.GuardVolume
+		}
+	}
+	return nil
+}
+
 type isVerb_Verb interface {
 	isVerb_Verb()
 }
@@ -1590,6 +1608,10 @@ type Verb_ReportStored struct {
 	ReportStored *ReportStored `protobuf:"bytes,82,opt,name=report_stored,json=reportStored,proto3,oneof"` // since version 15
 }
 
+type Verb_GuardVolume struct {
+	GuardVolume *GuardVolume `protobuf:"bytes,83,opt,name=guard_volume,json=guardVolume,proto3,oneof"` // since version 17
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1733,6 +1755,8 @@ func (*Verb_RecordSearch) isVerb_Verb() {}
 func (*Verb_RelocateSpan) isVerb_Verb() {}
 
 func (*Verb_ReportStored) isVerb_Verb() {}
+
+func (*Verb_GuardVolume) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8120,6 +8144,7 @@ type ShardQuery struct {
 	//	*ShardQuery_GetExtents
 	//	*ShardQuery_ListStored
 	//	*ShardQuery_StatVolumes
+	//	*ShardQuery_ListChanges
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
 	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
@@ -8387,6 +8412,15 @@ func (x *ShardQuery) GetStatVolumes() *StatVolumes {
 	return nil
 }
 
+func (x *ShardQuery) GetListChanges() *ListChanges {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_ListChanges); ok {
+			return x.ListChanges
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -8501,6 +8535,10 @@ type ShardQuery_StatVolumes struct {
 	StatVolumes *StatVolumes `protobuf:"bytes,27,opt,name=stat_volumes,json=statVolumes,proto3,oneof"` // since version 15
 }
 
+type ShardQuery_ListChanges struct {
+	ListChanges *ListChanges `protobuf:"bytes,29,opt,name=list_changes,json=listChanges,proto3,oneof"` // since version 17
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -8549,6 +8587,8 @@ func (*ShardQuery_ListStored) isShardQuery_Query() {}
 
 func (*ShardQuery_StatVolumes) isShardQuery_Query() {}
 
+func (*ShardQuery_ListChanges) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -8577,6 +8617,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_GetExtents
 	//	*ShardAnswer_ListStored
 	//	*ShardAnswer_StatVolumes
+	//	*ShardAnswer_ListChanges
 	Answer isShardAnswer_Answer `protobuf_oneof:"answer"`
 	// For a query of an epoch, and a Stat with presences: the highest SnapshotCatalog.removals by which the shard has
 	// freed something. The answer may lack what only snapshots retained that were removed by then. Since version 16.
@@ -8836,6 +8877,15 @@ func (x *ShardAnswer) GetStatVolumes() *VolumeList {
 	return nil
 }
 
+func (x *ShardAnswer) GetListChanges() *InodeChanges {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_ListChanges); ok {
+			return x.ListChanges
+		}
+	}
+	return nil
+}
+
 func (x *ShardAnswer) GetRemovals() uint64 {
 	if x != nil {
 		return x.Removals
@@ -8939,6 +8989,10 @@ type ShardAnswer_StatVolumes struct {
 	StatVolumes *VolumeList `protobuf:"bytes,27,opt,name=stat_volumes,json=statVolumes,proto3,oneof"`
 }
 
+type ShardAnswer_ListChanges struct {
+	ListChanges *InodeChanges `protobuf:"bytes,29,opt,name=list_changes,json=listChanges,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -8984,6 +9038,8 @@ func (*ShardAnswer_GetExtents) isShardAnswer_Answer() {}
 func (*ShardAnswer_ListStored) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_StatVolumes) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_ListChanges) isShardAnswer_Answer() {}
 
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
@@ -12643,7 +12699,7 @@ var File_wire_shard_proto protoreflect.FileDescriptor
 
 const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
-	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x13wire/snapshot.proto\"\xe3\x03\n" +
+	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x13wire/snapshot.proto\"\x86\x04\n" +
 	"\fShardRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x1a\n" +
@@ -12658,7 +12714,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	" \x01(\x06R\x06client\x12?\n" +
 	"\rregistrations\x18\v \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\x128\n" +
 	"\vconfinement\x18\f \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12*\n" +
-	"\x05epoch\x18\r \x01(\v2\x14.eggs.wire.EpochStepR\x05epoch\"U\n" +
+	"\x05epoch\x18\r \x01(\v2\x14.eggs.wire.EpochStepR\x05epoch\x12!\n" +
+	"\fmirror_token\x18\x0e \x01(\x06R\vmirrorToken\"U\n" +
 	"\x05Fence\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\rR\x04step\x12\x16\n" +
@@ -12683,7 +12740,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\x96!\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xd3!\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -12775,7 +12832,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"settleStub\x12>\n" +
 	"\rrecord_search\x18P \x01(\v2\x17.eggs.wire.RecordSearchH\x00R\frecordSearch\x12>\n" +
 	"\rrelocate_span\x18Q \x01(\v2\x17.eggs.wire.RelocateSpanH\x00R\frelocateSpan\x12>\n" +
-	"\rreport_stored\x18R \x01(\v2\x17.eggs.wire.ReportStoredH\x00R\freportStoredB\x06\n" +
+	"\rreport_stored\x18R \x01(\v2\x17.eggs.wire.ReportStoredH\x00R\freportStored\x12;\n" +
+	"\fguard_volume\x18S \x01(\v2\x16.eggs.wire.GuardVolumeH\x00R\vguardVolumeB\x06\n" +
 	"\x04verb\"\xcd\a\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
@@ -13270,7 +13328,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xda\v\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\x97\f\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -13307,11 +13365,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"getExtents\x128\n" +
 	"\vlist_stored\x18\x19 \x01(\v2\x15.eggs.wire.ListStoredH\x00R\n" +
 	"listStored\x12;\n" +
-	"\fstat_volumes\x18\x1b \x01(\v2\x16.eggs.wire.StatVolumesH\x00R\vstatVolumes\x12\x16\n" +
+	"\fstat_volumes\x18\x1b \x01(\v2\x16.eggs.wire.StatVolumesH\x00R\vstatVolumes\x12;\n" +
+	"\flist_changes\x18\x1d \x01(\v2\x16.eggs.wire.ListChangesH\x00R\vlistChanges\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
 	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
-	"\x05query\"\xed\n" +
-	"\n" +
+	"\x05query\"\xab\v\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -13345,7 +13403,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"getExtents\x129\n" +
 	"\vlist_stored\x18\x19 \x01(\v2\x16.eggs.wire.StoredBytesH\x00R\n" +
 	"listStored\x12:\n" +
-	"\fstat_volumes\x18\x1b \x01(\v2\x15.eggs.wire.VolumeListH\x00R\vstatVolumes\x12\x1a\n" +
+	"\fstat_volumes\x18\x1b \x01(\v2\x15.eggs.wire.VolumeListH\x00R\vstatVolumes\x12<\n" +
+	"\flist_changes\x18\x1d \x01(\v2\x17.eggs.wire.InodeChangesH\x00R\vlistChanges\x12\x1a\n" +
 	"\bremovals\x18\x1c \x01(\x04R\bremovalsB\b\n" +
 	"\x06answer\"T\n" +
 	"\x06Lookup\x12\x10\n" +
@@ -13828,25 +13887,28 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Unregister)(nil),         // 151: eggs.wire.Unregister
 	(*SetLocks)(nil),           // 152: eggs.wire.SetLocks
 	(*Evict)(nil),              // 153: eggs.wire.Evict
-	(*Registered)(nil),         // 154: eggs.wire.Registered
-	(*LocksSet)(nil),           // 155: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 156: eggs.wire.Evicted
-	(*Certificate)(nil),        // 157: eggs.wire.Certificate
-	(*Proof)(nil),              // 158: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 159: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 160: eggs.wire.Policies
-	(*Clearance)(nil),          // 161: eggs.wire.Clearance
-	(*Location)(nil),           // 162: eggs.wire.Location
-	(*Usage)(nil),              // 163: eggs.wire.Usage
-	(*Delegate)(nil),           // 164: eggs.wire.Delegate
-	(*Presence)(nil),           // 165: eggs.wire.Presence
-	(*TestLock)(nil),           // 166: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 167: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 168: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 169: eggs.wire.VolumeList
-	(*SpanClass)(nil),          // 170: eggs.wire.SpanClass
-	(*Span)(nil),               // 171: eggs.wire.Span
-	(*Safety)(nil),             // 172: eggs.wire.Safety
+	(*GuardVolume)(nil),        // 154: eggs.wire.GuardVolume
+	(*Registered)(nil),         // 155: eggs.wire.Registered
+	(*LocksSet)(nil),           // 156: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 157: eggs.wire.Evicted
+	(*Certificate)(nil),        // 158: eggs.wire.Certificate
+	(*Proof)(nil),              // 159: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 160: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 161: eggs.wire.Policies
+	(*Clearance)(nil),          // 162: eggs.wire.Clearance
+	(*Location)(nil),           // 163: eggs.wire.Location
+	(*Usage)(nil),              // 164: eggs.wire.Usage
+	(*Delegate)(nil),           // 165: eggs.wire.Delegate
+	(*Presence)(nil),           // 166: eggs.wire.Presence
+	(*TestLock)(nil),           // 167: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 168: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 169: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 170: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 171: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 172: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 173: eggs.wire.SpanClass
+	(*Span)(nil),               // 174: eggs.wire.Span
+	(*Safety)(nil),             // 175: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
@@ -13934,146 +13996,149 @@ var file_wire_shard_proto_depIdxs = []int32{
 	73,  // 82: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
 	74,  // 83: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
 	78,  // 84: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	10,  // 85: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 86: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 87: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 88: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	32,  // 89: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	52,  // 90: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	50,  // 91: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 92: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	154, // 93: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	155, // 94: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	156, // 95: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 96: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	61,  // 97: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	83,  // 98: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	87,  // 99: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 100: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	35,  // 101: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	157, // 102: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	158, // 103: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	157, // 104: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 105: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	158, // 106: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	159, // 107: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	160, // 108: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	160, // 109: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	33,  // 110: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	35,  // 111: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	160, // 112: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	159, // 113: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	56,  // 114: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	56,  // 115: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	161, // 116: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	56,  // 117: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	159, // 118: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	159, // 119: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	161, // 120: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	157, // 121: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	158, // 122: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	161, // 123: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 124: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	162, // 125: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	163, // 126: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	164, // 127: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	160, // 128: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	80,  // 129: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	163, // 130: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	159, // 131: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	165, // 132: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	163, // 133: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	165, // 134: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	163, // 135: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	161, // 136: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	96,  // 137: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	98,  // 138: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	100, // 139: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	104, // 140: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	109, // 141: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	112, // 142: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	115, // 143: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	117, // 144: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	138, // 145: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	140, // 146: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	121, // 147: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	124, // 148: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	125, // 149: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	131, // 150: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	102, // 151: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	135, // 152: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	137, // 153: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	166, // 154: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	167, // 155: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	133, // 156: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	119, // 157: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	105, // 158: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	128, // 159: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	130, // 160: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	146, // 161: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	148, // 162: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	97,  // 163: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	99,  // 164: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	101, // 165: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	108, // 166: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	111, // 167: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	114, // 168: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	116, // 169: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	118, // 170: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	139, // 171: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	142, // 172: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	122, // 173: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	127, // 174: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	132, // 175: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	103, // 176: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	136, // 177: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	122, // 178: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	155, // 179: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	168, // 180: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	134, // 181: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	120, // 182: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	107, // 183: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	129, // 184: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	169, // 185: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	149, // 186: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	108, // 187: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	159, // 188: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	149, // 189: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	97,  // 190: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	149, // 191: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	97,  // 192: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 193: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	170, // 194: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	106, // 195: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	149, // 196: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	171, // 197: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	157, // 198: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	108, // 199: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	110, // 200: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 201: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	159, // 202: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	165, // 203: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	113, // 204: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	149, // 205: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	149, // 206: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	123, // 207: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	123, // 208: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	163, // 209: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	126, // 210: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	132, // 211: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	172, // 212: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 213: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	72,  // 214: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	141, // 215: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 216: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	144, // 217: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	145, // 218: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	148, // 219: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	220, // [220:220] is the sub-list for method output_type
-	220, // [220:220] is the sub-list for method input_type
-	220, // [220:220] is the sub-list for extension type_name
-	220, // [220:220] is the sub-list for extension extendee
-	0,   // [0:220] is the sub-list for field type_name
+	154, // 85: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	10,  // 86: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 87: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 88: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 89: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	32,  // 90: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	52,  // 91: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	50,  // 92: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 93: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	155, // 94: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	156, // 95: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	157, // 96: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 97: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	61,  // 98: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	83,  // 99: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	87,  // 100: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 101: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	35,  // 102: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	158, // 103: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	159, // 104: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	158, // 105: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 106: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	159, // 107: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	160, // 108: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	161, // 109: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	161, // 110: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	33,  // 111: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	35,  // 112: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	161, // 113: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	160, // 114: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	56,  // 115: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	56,  // 116: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	162, // 117: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	56,  // 118: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	160, // 119: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	160, // 120: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	162, // 121: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	158, // 122: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	159, // 123: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	162, // 124: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 125: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	163, // 126: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	164, // 127: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	165, // 128: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	161, // 129: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	80,  // 130: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	164, // 131: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	160, // 132: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	166, // 133: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	164, // 134: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	166, // 135: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	164, // 136: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	162, // 137: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	96,  // 138: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	98,  // 139: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	100, // 140: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	104, // 141: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	109, // 142: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	112, // 143: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	115, // 144: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	117, // 145: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	138, // 146: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	140, // 147: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	121, // 148: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	124, // 149: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	125, // 150: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	131, // 151: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	102, // 152: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	135, // 153: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	137, // 154: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	167, // 155: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	168, // 156: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	133, // 157: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	119, // 158: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	105, // 159: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	128, // 160: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	130, // 161: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	169, // 162: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	146, // 163: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	148, // 164: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	97,  // 165: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	99,  // 166: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	101, // 167: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	108, // 168: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	111, // 169: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	114, // 170: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	116, // 171: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	118, // 172: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	139, // 173: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	142, // 174: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	122, // 175: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	127, // 176: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	132, // 177: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	103, // 178: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	136, // 179: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	122, // 180: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	156, // 181: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	170, // 182: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	134, // 183: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	120, // 184: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	107, // 185: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	129, // 186: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	171, // 187: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	172, // 188: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	149, // 189: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	108, // 190: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	160, // 191: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	149, // 192: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	97,  // 193: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	149, // 194: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	97,  // 195: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 196: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	173, // 197: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	106, // 198: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	149, // 199: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	174, // 200: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	158, // 201: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	108, // 202: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	110, // 203: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	36,  // 204: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	160, // 205: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	166, // 206: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	113, // 207: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	149, // 208: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	149, // 209: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	123, // 210: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	123, // 211: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	164, // 212: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	126, // 213: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	132, // 214: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	175, // 215: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 216: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	72,  // 217: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	141, // 218: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 219: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	144, // 220: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	145, // 221: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	148, // 222: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	223, // [223:223] is the sub-list for method output_type
+	223, // [223:223] is the sub-list for method input_type
+	223, // [223:223] is the sub-list for extension type_name
+	223, // [223:223] is the sub-list for extension extendee
+	0,   // [0:223] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -14082,6 +14147,7 @@ func file_wire_shard_proto_init() {
 		return
 	}
 	file_wire_common_proto_init()
+	file_wire_mirror_proto_init()
 	file_wire_registration_proto_init()
 	file_wire_snapshot_proto_init()
 	file_wire_shard_proto_msgTypes[4].OneofWrappers = []any{
@@ -14157,6 +14223,7 @@ func file_wire_shard_proto_init() {
 		(*Verb_RecordSearch)(nil),
 		(*Verb_RelocateSpan)(nil),
 		(*Verb_ReportStored)(nil),
+		(*Verb_GuardVolume)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -14202,6 +14269,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_GetExtents)(nil),
 		(*ShardQuery_ListStored)(nil),
 		(*ShardQuery_StatVolumes)(nil),
+		(*ShardQuery_ListChanges)(nil),
 	}
 	file_wire_shard_proto_msgTypes[93].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
@@ -14227,6 +14295,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_GetExtents)(nil),
 		(*ShardAnswer_ListStored)(nil),
 		(*ShardAnswer_StatVolumes)(nil),
+		(*ShardAnswer_ListChanges)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -448,6 +448,7 @@ type RemoveSnapshot struct {
 	Root          uint64                 `protobuf:"fixed64,1,opt,name=root,proto3" json:"root,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Routine       bool                   `protobuf:"varint,4,opt,name=routine,proto3" json:"routine,omitempty"` // it is one of many, so the collectors need not look before their daily visits. Since version 17
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -501,6 +502,13 @@ func (x *RemoveSnapshot) GetEpoch() uint64 {
 		return x.Epoch
 	}
 	return 0
+}
+
+func (x *RemoveSnapshot) GetRoutine() bool {
+	if x != nil {
+		return x.Routine
+	}
+	return false
 }
 
 type HoldSnapshot struct {
@@ -887,11 +895,12 @@ const file_wire_snapshot_proto_rawDesc = "" +
 	"\fMakeSnapshot\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\x06R\x04root\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
-	"\x0fexpire_after_ns\x18\x03 \x01(\x03R\rexpireAfterNs\"N\n" +
+	"\x0fexpire_after_ns\x18\x03 \x01(\x03R\rexpireAfterNs\"h\n" +
 	"\x0eRemoveSnapshot\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\x06R\x04root\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"f\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x18\n" +
+	"\aroutine\x18\x04 \x01(\bR\aroutine\"f\n" +
 	"\fHoldSnapshot\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\x06R\x04root\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +

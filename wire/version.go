@@ -60,6 +60,9 @@ import (
 //	16 2026-12-30  named snapshots (since 3ca32da1). Shards pin epochs, save the attributes that inodes had at
 //	               them, and refuse to remove what is present at one without clearance. The coordinator keeps
 //	               snapshots and schedules: see packages raftshard, cdc and retention
+//	17 2026-12-30  mirrors (since FIRSTCOMMIT). A volume can be read-only for all but the holder of a token. Shards
+//	               list the inodes that differ between two epochs, and files name their first directory: see
+//	               packages raftshard, cdc and mirror
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -73,7 +76,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 16
+const newest = 17
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -117,6 +120,8 @@ const (
 	VolumesVersion = 15 // volumes, and keys that are confined to one
 
 	SnapshotsVersion = 16 // named snapshots
+
+	MirrorsVersion = 17 // mirrors, and the list of changes between two epochs
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -12,11 +12,11 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodShard: {minRole: auth.Reader, fields: fields(&wire.ShardRequest{}, map[auth.Role]string{
 		auth.Reader:   "shard session sequence lowest verbs holder answered client",
 		auth.Client:   "registrations",
-		auth.Operator: "fence steps epoch confinement", // used by the coordinator
+		auth.Operator: "fence steps epoch confinement mirror_token", // used by the coordinator
 	}, nested{field: "verbs", fields: shardVerbs})},
 	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
 		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
-			"shard_stat files_on_disk", // the last two are for `eggs status`
+			"list_changes shard_stat files_on_disk", // the last two are for `eggs status`
 		auth.Client: "test_lock list_registrations get_extents",
 		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe " +
 			"list_colocated blocks_on_disk list_stored stat_volumes confinement",
@@ -30,7 +30,7 @@ var permissions = map[wire.Method]*rule{
 			"rename_directory resurrect_directory registrations delete_version set_object_lock " +
 			"make_snapshot remove_snapshot hold_snapshot",
 		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key confinement " +
-			"schedule_snapshots key",
+			"schedule_snapshots key put_mirror mirror_token",
 	}, nested{field: "mkdir", fields: fields(&wire.Mkdir{}, map[auth.Role]string{
 		auth.Client:   "dir name mode uid gid delegate xattrs",
 		auth.Operator: "volume new_volume",
@@ -40,7 +40,7 @@ var permissions = map[wire.Method]*rule{
 	})})},
 	wire.MethodCdcQuery: {minRole: auth.Reader, fields: fields(&wire.CdcQuery{}, map[auth.Role]string{
 		auth.Reader:   "get_facts get_parent cdc_stat list_volumes list_named_snapshots",
-		auth.Operator: "check list_keys confinement",
+		auth.Operator: "check list_keys confinement list_mirrors",
 	})},
 	wire.MethodWatchRoutes:   {minRole: auth.Reader},
 	wire.MethodNodeStatus:    {minRole: auth.Reader},
@@ -73,7 +73,8 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
-		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub report_stored",
+		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub " +
+		"report_stored guard_volume",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.
