@@ -60,7 +60,7 @@ import (
 //	16 2026-12-30  named snapshots (since 3ca32da1). Shards pin epochs, save the attributes that inodes had at
 //	               them, and refuse to remove what is present at one without clearance. The coordinator keeps
 //	               snapshots and schedules: see packages raftshard, cdc and retention
-//	17 2026-12-30  mirrors (since FIRSTCOMMIT). A volume can be read-only for all but the holder of a token. Shards
+//	17 2026-12-30  mirrors (since 373a462b). A volume can be read-only for all but the holder of a token. Shards
 //	               list the inodes that differ between two epochs, and files name their first directory: see
 //	               packages raftshard, cdc and mirror
 //
