@@ -185,8 +185,8 @@ type Mirror struct {
 	SourceAddresses []string               `protobuf:"bytes,6,rep,name=source_addresses,json=sourceAddresses,proto3" json:"source_addresses,omitempty"`
 	SourcePath      string                 `protobuf:"bytes,7,opt,name=source_path,json=sourcePath,proto3" json:"source_path,omitempty"`
 	MaxLagNs        int64                  `protobuf:"varint,8,opt,name=max_lag_ns,json=maxLagNs,proto3" json:"max_lag_ns,omitempty"`
-	// The live tree may differ from its snapshots while this is not empty: the name of an unfinished round, or of a
-	// snapshot that is being restored. Schedules in the volume wait until it is empty, or names a snapshot of the root.
+	// The live tree may differ from its snapshots while this is not empty: the name of an unfinished round, or
+	// "(restore)". Schedules in the volume wait until it is empty, or names the cluster key's snapshot of the root.
 	Round         string   `protobuf:"bytes,9,opt,name=round,proto3" json:"round,omitempty"`
 	Base          string   `protobuf:"bytes,10,opt,name=base,proto3" json:"base,omitempty"`                                          // the name of the last finished round; "": there has been none since it was created
 	Synced        int64    `protobuf:"varint,11,opt,name=synced,proto3" json:"synced,omitempty"`                                     // the time of the source's snapshot in the last round without failures; 0: none
@@ -195,6 +195,11 @@ type Mirror struct {
 	Error         string   `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`                                        // why the last attempt has stopped; "": it has not
 	SourceCluster uint64   `protobuf:"fixed64,15,opt,name=source_cluster,json=sourceCluster,proto3" json:"source_cluster,omitempty"` // as the first round found them
 	SourceRoot    uint64   `protobuf:"fixed64,16,opt,name=source_root,json=sourceRoot,proto3" json:"source_root,omitempty"`
+	// These tell a snapshot from a later one of the same name.
+	RoundTime     int64  `protobuf:"varint,17,opt,name=round_time,json=roundTime,proto3" json:"round_time,omitempty"` // of the source's snapshot round
+	BaseTime      int64  `protobuf:"varint,18,opt,name=base_time,json=baseTime,proto3" json:"base_time,omitempty"`    // of the source's snapshot base
+	BaseEpoch     uint64 `protobuf:"varint,19,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"` // of the replica's snapshot base
+	Resync        bool   `protobuf:"varint,20,opt,name=resync,proto3" json:"resync,omitempty"`                        // round compares the source with the replica's tree, not with base
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,6 +344,34 @@ func (x *Mirror) GetSourceRoot() uint64 {
 		return x.SourceRoot
 	}
 	return 0
+}
+
+func (x *Mirror) GetRoundTime() int64 {
+	if x != nil {
+		return x.RoundTime
+	}
+	return 0
+}
+
+func (x *Mirror) GetBaseTime() int64 {
+	if x != nil {
+		return x.BaseTime
+	}
+	return 0
+}
+
+func (x *Mirror) GetBaseEpoch() uint64 {
+	if x != nil {
+		return x.BaseEpoch
+	}
+	return 0
+}
+
+func (x *Mirror) GetResync() bool {
+	if x != nil {
+		return x.Resync
+	}
+	return false
 }
 
 // PutMirror changes the mirror of a volume, and returns it. Like a transaction, it invalidates an epoch that is open.
@@ -668,7 +701,7 @@ var File_wire_mirror_proto protoreflect.FileDescriptor
 
 const file_wire_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/mirror.proto\x12\teggs.wire\"\x88\x04\n" +
+	"\x11wire/mirror.proto\x12\teggs.wire\"\xfb\x04\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.eggs.wire.Mirror.StateR\x05state\x12\x14\n" +
@@ -689,7 +722,13 @@ const file_wire_mirror_proto_rawDesc = "" +
 	"\x05error\x18\x0e \x01(\tR\x05error\x12%\n" +
 	"\x0esource_cluster\x18\x0f \x01(\x06R\rsourceCluster\x12\x1f\n" +
 	"\vsource_root\x18\x10 \x01(\x06R\n" +
-	"sourceRoot\"3\n" +
+	"sourceRoot\x12\x1d\n" +
+	"\n" +
+	"round_time\x18\x11 \x01(\x03R\troundTime\x12\x1b\n" +
+	"\tbase_time\x18\x12 \x01(\x03R\bbaseTime\x12\x1d\n" +
+	"\n" +
+	"base_epoch\x18\x13 \x01(\x04R\tbaseEpoch\x12\x16\n" +
+	"\x06resync\x18\x14 \x01(\bR\x06resync\"3\n" +
 	"\x05State\x12\f\n" +
 	"\bSTARTING\x10\x00\x12\r\n" +
 	"\tFOLLOWING\x10\x01\x12\r\n" +
