@@ -106,7 +106,11 @@ func (a *applier) checkReplica(r *wire.CdcRequest, volume uint64) *wire.Error {
 // awaitsRound reports whether the schedules in a volume have to wait, because a mirror has changed it only in part.
 func awaitsRound(state statestore.Reader, c *wire.SnapshotCatalog, volume uint64) bool {
 	round := mirrorOf(state, volume).GetRound()
-	return round != "" && findSnapshot(c, volume, round) == nil
+	if round == "" {
+		return false
+	}
+	s := findSnapshot(c, volume, round)
+	return s == nil || s.Key != 0 // any client key can take the name
 }
 
 // checkMirrorsVersion is checkRegistrationVersion for mirrors.
