@@ -56,8 +56,18 @@ func (c *Client) MakeSnapshot(ctx context.Context, dir eggs.InodeID, name string
 // RemoveSnapshot removes the snapshot that has the Root, the Name and, unless that is 0, the Epoch of s. The collector
 // then frees what only it has retained. Kinds: NotExist, and Permission if it is held or another key's.
 func (c *Client) RemoveSnapshot(ctx context.Context, s NamedSnapshot) error {
+	return c.removeSnapshot(ctx, s, false)
+}
+
+// RemoveRoutineSnapshot is RemoveSnapshot for programs that remove one every few minutes. The collector frees its space
+// within a day, instead of revisiting all retained files at once.
+func (c *Client) RemoveRoutineSnapshot(ctx context.Context, s NamedSnapshot) error {
+	return c.removeSnapshot(ctx, s, c.protocol() >= wire.MirrorsVersion)
+}
+
+func (c *Client) removeSnapshot(ctx context.Context, s NamedSnapshot, routine bool) error {
 	_, err := c.changeSnapshots(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_RemoveSnapshot{
-		RemoveSnapshot: &wire.RemoveSnapshot{Root: uint64(s.Root), Name: s.Name, Epoch: s.Epoch},
+		RemoveSnapshot: &wire.RemoveSnapshot{Root: uint64(s.Root), Name: s.Name, Epoch: s.Epoch, Routine: routine},
 	}})
 	return fail("RemoveSnapshot", s.Root, s.Name, err)
 }
