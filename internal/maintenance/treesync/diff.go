@@ -33,6 +33,11 @@ type DiffOptions struct {
 	// Descend reports whether anything may differ below a directory that both trees have at the same path. nil: always.
 	// It is called concurrently.
 	Descend func(dir eggs.InodeID) bool
+	// Foreign says that the trees are in different clusters, where equal ids mean nothing. Every path that both have is
+	// Modified, and none is Renamed.
+	Foreign bool
+	// Force lists files that are Modified even if both trees have the same inode there.
+	Force []string
 }
 
 // Diff compares two trees of one cluster. It ignores access and change times, the modification times of directories,
@@ -42,6 +47,7 @@ func Diff(ctx context.Context, from, to Tree, o DiffOptions) (*Changes, error) {
 	d := &differ{
 		from: from, to: to, descend: o.Descend, temp: temp,
 		result: temp.Strings(), left: temp.Strings(), arrived: temp.Strings(), dirs: temp.Strings(),
+		foreign: o.Foreign, forced: withAncestors(o.Force),
 	}
 	defer func() { d.left.Close(); d.arrived.Close(); d.dirs.Close() }()
 	err := d.walk(ctx)
@@ -61,6 +67,8 @@ type differ struct {
 	from, to Tree
 	descend  func(eggs.InodeID) bool
 	temp     *spill.Dir
+	foreign  bool
+	forced   map[string]bool // the paths of DiffOptions.Force, and the directories above them
 
 	mu            sync.Mutex
 	result        *spill.Strings
@@ -168,7 +176,7 @@ func (d *differ) compare(dir *Change, name string, was, is *client.Attr) {
 	case was.ID.IsDir() != is.ID.IsDir():
 		d.record(Change{Kind: Removed, Path: join(dir.Path, name), Old: c.Old, displaced: true})
 		c.Kind, c.Old = Added, Node{}
-	case was.ID != is.ID:
+	case was.ID != is.ID || d.foreign || len(d.forced) > 0 && !is.ID.IsDir() && d.forced[join(dir.Path, name)]:
 		c.Kind = Modified
 	case !sameAttrs(was, is):
 		c.Kind = Attributes
@@ -195,7 +203,7 @@ func (d *differ) record(c Change) {
 	if descend {
 		d.dirs.Add(record)
 	}
-	if c.Old.ID == c.New.ID || d.from.Root == 0 || d.to.Root == 0 || c.Path == "" {
+	if c.Old.ID == c.New.ID || d.foreign || d.from.Root == 0 || d.to.Root == 0 || c.Path == "" {
 		d.result.Add(record)
 		return
 	}
@@ -209,7 +217,18 @@ func (d *differ) record(c Change) {
 
 // mustDescend decides whether the directories of a change are listed.
 func (d *differ) mustDescend(c *Change) bool {
-	return c.Old.ID != c.New.ID || d.descend == nil || d.descend(c.New.ID)
+	return c.Old.ID != c.New.ID || d.foreign || d.forced[c.Path] || d.descend == nil || d.descend(c.New.ID)
+}
+
+// withAncestors returns the set of some paths and of all directories above them.
+func withAncestors(paths []string) map[string]bool {
+	set := map[string]bool{}
+	for _, p := range paths {
+		for ; !set[p]; p = p[:max(strings.LastIndexByte(p, '/'), 0)] {
+			set[p] = true
+		}
+	}
+	return set
 }
 
 // pairRenames moves the changes of left and arrived to the result. Names of one file are paired in path order.
