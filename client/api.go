@@ -132,6 +132,8 @@ type CreateOptions struct {
 	Origin     eggs.Time
 	// Beside is a file whose spans this one will share, so it is created in that file's shard. 0: none.
 	Beside eggs.InodeID
+	// MaxSpan shortens the file's spans to this many bytes. A writer holds about four spans in memory. 0: no limit.
+	MaxSpan int
 	// Special is stored as in Attr. A special file must stay empty.
 	Special eggs.Special
 	// Deprecated: mounts ignore it. Use Client.Link.

@@ -46,6 +46,14 @@ func (w *writer) initContent(f effective) {
 	w.spans = spanStream{fileContent: &w.content, w: w, spanMax: spanMax, limit: spanMax}
 }
 
+// shorten applies CreateOptions.MaxSpan to an empty file.
+func (s *spanStream) shorten(maxSpan int) {
+	if maxSpan > 0 {
+		s.spanMax = min(s.spanMax, max(maxSpan, eggs.PageSize))
+		s.limit = s.spanMax
+	}
+}
+
 // reserveBuffer waits until the first span may grow to n bytes, if the client has write-behind. w.wmu is held.
 func (s *spanStream) reserveBuffer(n int) {
 	switch c := s.w.c; {

@@ -109,6 +109,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 		return nil, err
 	}
 	w.initContent(f)
+	w.spans.shorten(o.MaxSpan)
 	w.attrs = newPendingAttrs(o, permissions)
 	w.attrs.Volume = f.volume
 	w.shareClaim(o.Continues)
@@ -117,7 +118,8 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 		w.endCharge()
 		return nil, err
 	}
-	if o.Exclusive && !w.hasReservedName() || w.claim == nil && !o.Unregistered && !dir.IsAnchor() {
+	token := mirrorToken(ctx) // with one, nobody else can remove the directory
+	if o.Exclusive && !w.hasReservedName() || w.claim == nil && !o.Unregistered && !dir.IsAnchor() && token == 0 {
 		if err := w.register(ctx, registration.Target{Dir: dir, Name: name, Exclusive: o.Exclusive}); err != nil {
 			w.leaveClaim()
 			returnID(w.sess, w.id)
@@ -126,6 +128,9 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 		}
 	}
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
+	if token != 0 { // for the requests in the background
+		w.ctx = context.WithValue(w.ctx, mirrorTokenKey{}, token)
+	}
 	c.files.addWriter(w)
 	return w, nil
 }
