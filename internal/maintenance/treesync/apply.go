@@ -50,6 +50,10 @@ type ApplyOptions struct {
 	DryRun  bool // report the actions, and change nothing
 	// FlattenVolumes copies volumes of the source as plain directories. Otherwise a missing volume is a failure.
 	FlattenVolumes bool
+	// Mirror is for a destination that only Apply changes, and that was equal to the old tree. Of the policies only the
+	// tag files is copied, and volumes are flattened. A fenced writer, an outage or a removed snapshot ends Apply
+	// without a call of Failed.
+	Mirror bool
 
 	// Planned gets the number of files that will be examined, and their bytes, before the first action.
 	Planned func(files, bytes int64)
@@ -149,7 +153,7 @@ func (a *applier) report(ctx context.Context, op Op, c *Change, err error) {
 			a.Done(Action{op, c.Path, c.IsDir(), c.New.Size})
 		}
 	case ctx.Err() != nil || c.IsDir() && a.failed[c.Path]:
-	case a.Failed == nil:
+	case a.Failed == nil || a.Mirror && affectsAll(err):
 		a.stop(&eggs.Error{Op: "treesync.Apply", Name: c.Path, Err: err})
 	default:
 		if c.IsDir() {
@@ -162,6 +166,16 @@ func (a *applier) report(ctx context.Context, op Op, c *Change, err error) {
 			a.stop(err)
 		}
 	}
+}
+
+// affectsAll reports whether the cause of a failure would make the remaining paths fail too.
+func affectsAll(err error) bool {
+	switch eggs.KindOf(err) {
+	case eggs.Unavailable, eggs.NotLeader, eggs.Timeout, eggs.Indeterminate, eggs.Canceled, eggs.Stale,
+		eggs.WrongCluster, eggs.Version:
+		return true
+	}
+	return client.IsFenced(err)
 }
 
 // lookup returns the attributes of an entry of the destination, or nil. The name "" is the directory itself.

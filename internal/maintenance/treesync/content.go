@@ -17,6 +17,7 @@ import (
 type File struct {
 	Change                // its path, its old version, and its old path if it was renamed
 	Source   *client.Attr // in the new tree
+	View     client.API   // of the new tree
 	Dir      eggs.InodeID // in the destination, as are the next two
 	Name     string
 	Replaces *client.Attr // nil: the name is free
@@ -27,6 +28,13 @@ type Content interface {
 	// Create starts f in the destination with these options, and writes all its content. Apply sets the remaining
 	// attributes, and closes the writer. It is called concurrently.
 	Create(ctx context.Context, f *File, o client.CreateOptions) (client.Writer, error)
+}
+
+// Recognizer is a Content that can tell without reading the source whether a file needs to be written.
+type Recognizer interface {
+	// HasContent reports whether f.Replaces, a file of the right type and size, has the content of f.Source. It is
+	// called concurrently.
+	HasContent(ctx context.Context, f *File) (bool, error)
 }
 
 // SharedSpans is the Content of a destination in the source's cluster. It shares spans, as Client.CreateCopy does.
@@ -82,8 +90,10 @@ func (a *applier) isOriginal(have, want *client.Attr) bool {
 	return a.Source == a.Client && have.ID == want.ID
 }
 
-// hasContent reports whether a file of the destination has the type and the content of one of the source.
-func (a *applier) hasContent(ctx context.Context, have, want *client.Attr) (bool, error) {
+// hasContent reports whether f.Replaces has the type and the content of f.Source.
+func (a *applier) hasContent(ctx context.Context, f *File) (bool, error) {
+	have, want := f.Replaces, f.Source
+	recognizer, _ := a.Content.(Recognizer)
 	switch {
 	case a.isOriginal(have, want):
 		return true, nil
@@ -91,6 +101,8 @@ func (a *applier) hasContent(ctx context.Context, have, want *client.Attr) (bool
 		return false, nil
 	case want.ID.Kind() == eggs.KindSymlink:
 		return have.Symlink == want.Symlink, nil
+	case recognizer != nil:
+		return recognizer.HasContent(ctx, f)
 	case have.Mtime != want.Mtime: // writing it again is cheaper than reading both
 		return false, nil
 	}

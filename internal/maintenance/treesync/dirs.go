@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/wire"
 )
 
 // find looks up a directory of the destination. It returns nil if there is none, or if it is skipped.
@@ -42,7 +43,7 @@ func (a *applier) checkVolume(d *directory, have *client.Attr) error {
 	case have != nil && d.source != nil && (d.Path == "" || a.isOriginal(have, d.source)):
 	case have != nil && have.IsVolume():
 		return refusal(eggs.Permission, "it is a volume that the source does not have here, and is left as it is")
-	case d.source != nil && d.source.IsVolume() && !a.FlattenVolumes:
+	case d.source != nil && d.source.IsVolume() && !a.FlattenVolumes && !a.Mirror:
 		return errWasVolume
 	}
 	return nil
@@ -62,7 +63,7 @@ func (a *applier) findOrCreate(ctx context.Context, d *directory) {
 		return
 	}
 	if !a.DryRun {
-		made, err := mkdir(ctx, a.Client, d.parent.id, d.name, d.source)
+		made, err := mkdir(ctx, a.Client, d.parent.id, d.name, d.source, a.copiedTags(d.source))
 		if err != nil {
 			a.skip(ctx, d, err)
 			return
@@ -72,13 +73,13 @@ func (a *applier) findOrCreate(ctx context.Context, d *directory) {
 	a.report(ctx, Create, &d.Change, nil)
 }
 
-// mkdir creates a directory with those policies of another one that any client key may set.
-func mkdir(ctx context.Context, c *client.Client, dir eggs.InodeID, name string, like *client.Attr) (
+// mkdir creates a directory like another one, with those of some tags that any client key may set.
+func mkdir(ctx context.Context, c *client.Client, dir eggs.InodeID, name string, like *client.Attr, p *wire.Policies) (
 	client.Attr, error,
 ) {
 	made, err := c.Mkdir(ctx, dir, name, createOptions(like))
 	if err == nil {
-		common, _ := policyChanges(nil, like.Policies, true)
+		common, _ := policyChanges(nil, p, true)
 		err = common.send(ctx, c, made.ID)
 	}
 	return made, err
@@ -92,7 +93,7 @@ func MakeDir(ctx context.Context, c *client.Client, dir eggs.InodeID, name strin
 	if like.IsVolume() {
 		return 0, errWasVolume
 	}
-	made, err := mkdir(ctx, c, dir, name, like)
+	made, err := mkdir(ctx, c, dir, name, like, like.Policies)
 	if _, reserved := policyChanges(nil, like.Policies, true); err == nil {
 		err = reserved.send(ctx, c, made.ID)
 	}

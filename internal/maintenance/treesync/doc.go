@@ -23,7 +23,8 @@
 // have. Any other file is replaced by a new one. So a file with a name outside the tree never changes, and a mount that
 // has the old file open for writing does not merge its changes into the new one.
 //
-// A directory that is not the source's own gets the policies and the quota of the source's.
+// A directory that is not the source's own gets the policies and the quota of the source's; in a mirror, only the
+// tag files.
 // Object locks are not copied. Apply creates no volume, and
 // enters none but the one that the source has at that path. It leaves the S3 gateway's own entries alone.
 package treesync

@@ -19,7 +19,7 @@ func (a *applier) writeEntries(ctx context.Context) {
 		wants: func(c *Change) bool { return c.Kind != Removed },
 		enter: a.findOrCreate,
 		file: func(ctx context.Context, e *entry) {
-			f := &File{Change: e.Change, Source: e.source, Dir: e.parent.id, Name: e.name}
+			f := &File{Change: e.Change, Source: e.source, View: a.changes.source.View, Dir: e.parent.id, Name: e.name}
 			if e.New.Linked {
 				a.deferLinked(f)
 				return
@@ -37,7 +37,7 @@ func (a *applier) writeSingle(ctx context.Context, f *File, free bool) (Op, erro
 		}
 	}
 	if f.Replaces != nil && namesOf(f.Replaces) == 1 {
-		switch same, err := a.hasContent(ctx, f.Replaces, f.Source); {
+		switch same, err := a.hasContent(ctx, f); {
 		case err != nil:
 			return Keep, err
 		case same:

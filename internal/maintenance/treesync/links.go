@@ -2,6 +2,7 @@ package treesync
 
 import (
 	"context"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -54,7 +55,7 @@ func (a *applier) writeGroup(ctx context.Context, all []*File) {
 	}
 	var names []*File
 	for _, f := range all {
-		f.Source = &source
+		f.Source, f.View = &source, a.changes.source.View
 		if err := a.findReplaced(ctx, f); err != nil {
 			a.report(ctx, Keep, &f.Change, err)
 		} else {
@@ -72,7 +73,7 @@ func (a *applier) writeGroup(ctx context.Context, all []*File) {
 		reused = first.Replaces.ID
 		op, err = a.update(ctx, first)
 	default:
-		first = names[0]
+		first = bestKnown(names)
 		op, err = first.op(), a.write(ctx, first)
 	}
 	for _, f := range names {
@@ -85,8 +86,14 @@ func (a *applier) writeGroup(ctx context.Context, all []*File) {
 }
 
 // findReusable returns a name whose present file can become that of all names, or nil. A file that has further names
-// must not change, so it qualifies only if it is the original, and everything is right already.
+// must not change, so it qualifies only if it is the original, and everything is right already. In a mirror the further
+// names of an unchanged inode are its own, in directories that Diff has skipped, or they are about to be removed.
 func (a *applier) findReusable(ctx context.Context, names []*File) (*File, error) {
+	if i := slices.IndexFunc(names, (*File).keepsInode); a.Mirror && i >= 0 {
+		if same, err := a.hasContent(ctx, names[i]); same || err != nil {
+			return names[i], err
+		}
+	}
 	count := map[eggs.InodeID]uint64{}
 	for _, f := range names {
 		if f.Replaces != nil {
@@ -97,7 +104,7 @@ func (a *applier) findReusable(ctx context.Context, names []*File) (*File, error
 		switch have := f.Replaces; {
 		case have == nil || count[have.ID] == 0:
 		case count[have.ID] == namesOf(have):
-			if same, err := a.hasContent(ctx, have, f.Source); same || err != nil {
+			if same, err := a.hasContent(ctx, f); same || err != nil {
 				return f, err
 			}
 			delete(count, have.ID)
@@ -106,6 +113,24 @@ func (a *applier) findReusable(ctx context.Context, names []*File) (*File, error
 		}
 	}
 	return nil, nil
+}
+
+// keepsInode reports whether the name exists in the destination, and leads to the same inode in both trees.
+func (f *File) keepsInode() bool { return f.Replaces != nil && f.Old.ID == f.New.ID }
+
+// bestKnown returns the name by which Content is most likely to find the file, or its previous version, in the old
+// tree.
+func bestKnown(names []*File) *File {
+	best := names[0]
+	for _, f := range names {
+		if f.Kind == Renamed || f.Old.ID == f.New.ID {
+			return f
+		}
+		if best.Old.ID == 0 && f.Old.ID != 0 {
+			best = f
+		}
+	}
+	return best
 }
 
 func (a *applier) isIntactOriginal(have, want *client.Attr) bool {

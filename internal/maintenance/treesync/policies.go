@@ -63,5 +63,14 @@ func (a *applier) policiesFor(d *directory, have *client.Attr) (common, reserved
 	if a.isOriginal(have, d.source) {
 		return &policyChange{}, &policyChange{}
 	}
-	return policyChanges(have.Policies, d.source.Policies, d.Path == "" && (a.Name == "" || have.IsVolume()))
+	onlyAdd := !a.Mirror && d.Path == "" && (a.Name == "" || have.IsVolume())
+	return policyChanges(a.copiedTags(have), a.copiedTags(d.source), onlyAdd)
+}
+
+// copiedTags returns the tags of a directory that Apply copies. It leaves all others alone.
+func (a *applier) copiedTags(dir *client.Attr) *wire.Policies {
+	if a.Mirror {
+		return &wire.Policies{Files: dir.Policies.GetFiles()}
+	}
+	return dir.Policies
 }
