@@ -1,0 +1,221 @@
+package transfer
+
+import (
+	"context"
+	"hash/crc32"
+	"io"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/share"
+	"eggsfs/wire"
+)
+
+// assembly writes one file, in order, from the spans and the bytes of the base, holes, and the bytes of the source.
+type assembly struct {
+	file *treesync.File
+	want uint32       // the source's CRC
+	base *client.Attr // the replica's copy of the previous version, or nil
+
+	c   *Content
+	w   client.FileWriter
+	at  int64  // bytes written
+	crc uint32 // of these
+
+	// What is left of these lists, which are in order.
+	unchanged, holes []share.Range
+	cuts             []int64
+	baseSpans        []*wire.Span // of the last page
+
+	shared int64
+}
+
+// assemble runs an assembly. It fails with errMismatch unless the result has the source's CRC.
+func (c *Content) assemble(ctx context.Context, a *assembly, o client.CreateOptions) (client.Writer, error) {
+	return c.withMemory(ctx, a.file.Source.Room(), func() (client.Writer, error) {
+		w, err := c.cfg.Replica.CreateFile(ctx, a.file.Dir, a.file.Name, o)
+		if err != nil {
+			return nil, err
+		}
+		defer context.AfterFunc(ctx, w.Abort)()
+		a.c, a.w = c, w
+		if err = a.run(ctx); err == nil && a.crc != a.want {
+			err = errMismatch
+		}
+		if err != nil {
+			w.Abort()
+			return nil, err
+		}
+		c.shared.Add(a.shared)
+		return w, nil
+	})
+}
+
+func (a *assembly) run(ctx context.Context) error {
+	size := a.file.Source.Size
+	for _, h := range a.file.Source.Holes {
+		a.holes = append(a.holes, share.Range(h))
+	}
+	if a.base == nil {
+		return a.writeUpTo(ctx, size)
+	}
+	base := &share.Source{ID: a.base.ID}
+	plan, err := share.PlanVersion(a.w, base, a.unchanged, size)
+	if err != nil {
+		return err
+	}
+	a.cuts = plan.Cuts
+	for _, x := range plan.Extents {
+		if err := a.writeUpTo(ctx, x.Offset); err != nil {
+			return err
+		}
+		if err := a.w.Share(base, x); err != nil {
+			return err
+		}
+		if err := a.passBaseSpans(ctx, x.End()); err != nil {
+			return err
+		}
+		a.shared += x.Size
+		for _, h := range base.HolesIn(x.Range) {
+			a.shared -= h.Size
+		}
+	}
+	return a.writeUpTo(ctx, size)
+}
+
+// passBaseSpans advances over spans that are shared, and adds their CRCs.
+func (a *assembly) passBaseSpans(ctx context.Context, end int64) error {
+	for a.at < end {
+		for len(a.baseSpans) > 0 && int64(a.baseSpans[0].Offset) < a.at {
+			a.baseSpans = a.baseSpans[1:]
+		}
+		if len(a.baseSpans) == 0 {
+			q := &wire.GetSpans{File: uint64(a.base.ID), Offset: uint64(a.at)}
+			ans, err := a.c.cfg.Replica.Query(ctx, &wire.ShardQuery{
+				Shard: uint32(a.base.ID.Shard()), Query: &wire.ShardQuery_GetSpans{GetSpans: q},
+			})
+			if err != nil {
+				return err
+			}
+			a.baseSpans = ans.GetGetSpans().GetSpans()
+		}
+		if len(a.baseSpans) == 0 || int64(a.baseSpans[0].Offset) != a.at || a.at+int64(a.baseSpans[0].Size) > end {
+			return eggs.E("transfer.Create", eggs.Corrupt, "the spans of the base do not match its extents")
+		}
+		s := a.baseSpans[0]
+		a.crc, a.at = erasure.CombineCRC(a.crc, s.Crc, int64(s.Size)), a.at+int64(s.Size)
+	}
+	return nil
+}
+
+// writeUpTo writes bytes that are not shared.
+func (a *assembly) writeUpTo(ctx context.Context, end int64) (err error) {
+	for a.at < end && err == nil {
+		inHole, to := advance(&a.holes, a.at, end)
+		if inHole {
+			err = a.w.WriteZeros(to - a.at)
+			a.crc, a.at = erasure.ZerosCRC(a.crc, to-a.at), to
+			continue
+		}
+		if inBase, to := advance(&a.unchanged, a.at, to); inBase {
+			err = a.writeFromBase(ctx, to)
+		} else {
+			err = a.writeFromSource(ctx, to)
+		}
+	}
+	return err
+}
+
+// advance drops the ranges before an offset. It returns whether that is in a range, and up to where, at most end, the
+// answer stays the same.
+func advance(ranges *[]share.Range, at, end int64) (inside bool, to int64) {
+	for len(*ranges) > 0 && (*ranges)[0].End() <= at {
+		*ranges = (*ranges)[1:]
+	}
+	if len(*ranges) == 0 {
+		return false, end
+	}
+	next := (*ranges)[0]
+	if next.Offset > at {
+		return false, min(end, next.Offset)
+	}
+	return true, min(end, next.End())
+}
+
+func (a *assembly) writeFromBase(ctx context.Context, end int64) error {
+	a.shared += end - a.at
+	return a.copyFrom(ctx, a.c.cfg.ReplicaBase.View, a.base.ID, end, func(_ int, err error) error { return err })
+}
+
+// writeFromSource writes as much up to end as the rate admits at once.
+func (a *assembly) writeFromSource(ctx context.Context, end int64) error {
+	end, err := a.c.limit.admit(ctx, a.at, end)
+	if err != nil {
+		return err
+	}
+	return a.copyFrom(ctx, a.file.View, a.file.Source.ID, end, func(n int, err error) error {
+		if a.c.transferred.Add(int64(n)); err != nil {
+			return a.c.sourceError(ctx, a.file, err)
+		}
+		return nil
+	})
+}
+
+// copyFrom writes the bytes up to end of a file, and fetches no others. onRead gets the outcome of each read, and
+// returns the error to fail with. The reader's read-ahead and the writer's uploads run meanwhile.
+func (a *assembly) copyFrom(ctx context.Context, view client.API, id eggs.InodeID, end int64,
+	onRead func(int, error) error,
+) error {
+	r, err := view.Open(ctx, id)
+	if err != nil {
+		return onRead(0, err)
+	}
+	defer r.Close()
+	defer context.AfterFunc(ctx, func() { r.Close() })()
+	if r, ok := r.(interface{ Expect(from, to int64) }); ok {
+		r.Expect(a.at, end)
+	}
+	buf := erasure.NewBuffer(int(min(end-a.at, minWindow)))
+	defer buf.Release()
+	for a.at < end {
+		p := buf.Bytes[:min(end-a.at, minWindow-a.at%minWindow)]
+		n, err := r.ReadAt(p, a.at)
+		if n == len(p) {
+			err = nil
+		} else if err == io.EOF {
+			err = &eggs.Error{Op: "transfer.Create", Inode: id, Kind: eggs.IO, Err: io.ErrUnexpectedEOF}
+		}
+		if err := onRead(n, err); err != nil {
+			return err
+		}
+		if err := a.write(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write appends bytes, and ends a span at each cut among them.
+func (a *assembly) write(p []byte) error {
+	a.crc = crc32.Update(a.crc, erasure.Castagnoli, p)
+	for len(p) > 0 {
+		for ; len(a.cuts) > 0 && a.cuts[0] <= a.at; a.cuts = a.cuts[1:] {
+			if a.cuts[0] == a.at {
+				if err := a.w.EndSpan(); err != nil {
+					return err
+				}
+			}
+		}
+		n := int64(len(p))
+		if len(a.cuts) > 0 {
+			n = min(n, a.cuts[0]-a.at)
+		}
+		if _, err := a.w.Write(p[:n]); err != nil {
+			return err
+		}
+		p, a.at = p[n:], a.at+n
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package transfer
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sync/semaphore"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treesync"
+)
+
+// Limits of memory, in bytes. The garbage collector may double the sum.
+const (
+	// maxSpan is half of what a client writes by default, so that two large files fit.
+	maxSpan = 16 << 20
+	// streamMemory is what a large file holds: its spans with their parity, and the read-ahead.
+	streamMemory = maxSpan*9/2 + 16<<20
+	// copiesHeld is how often a smaller file is in memory: fetched, in the copy buffer, as a span, and as parity.
+	copiesHeld = 4
+	// totalMemory leaves room for small files beside two large ones.
+	totalMemory = 2*streamMemory + 16<<20
+)
+
+// Config describes one round.
+type Config struct {
+	Source, Replica *client.Client
+	// SourceBase and ReplicaBase are the snapshots of the last round. They are zero in a first round and in a resync.
+	SourceBase, ReplicaBase treesync.Tree
+	// Outdated lists the files of SourceBase that the last round could not read, so that ReplicaBase lacks them.
+	Outdated []eggs.InodeID
+	Rate     int64 // bytes per second from the source; 0: no limit
+}
+
+// Content is the treesync.Content of a round. It is safe for concurrent use.
+type Content struct {
+	cfg    Config
+	limit  limiter
+	memory *semaphore.Weighted
+	dirs   *lru.Cache[string, eggs.InodeID] // of ReplicaBase, by path
+
+	transferred, shared atomic.Int64
+}
+
+var _ treesync.Recognizer = (*Content)(nil)
+
+// New returns the Content of a round.
+func New(cfg Config) *Content {
+	dirs, _ := lru.New[string, eggs.InodeID](cachedDirs) // it fails only for a size of 0
+	return &Content{cfg: cfg, limit: newLimiter(cfg.Rate), memory: semaphore.NewWeighted(totalMemory), dirs: dirs}
+}
+
+// Transferred returns the bytes of content that have been read from the source.
+func (c *Content) Transferred() int64 { return c.transferred.Load() }
+
+// Shared returns the bytes of content that have been taken from the replica's base instead.
+func (c *Content) Shared() int64 { return c.shared.Load() }
+
+// Create implements treesync.Content.
+func (c *Content) Create(ctx context.Context, f *treesync.File, o client.CreateOptions) (client.Writer, error) {
+	crc, err := treesync.Checksum(ctx, c.cfg.Source, f.Source)
+	if err != nil {
+		return nil, c.sourceError(ctx, f, err)
+	}
+	o.MaxSpan = int(min(f.Source.Size+1, maxSpan)) // a span that is full would be uploaded before Close
+	w, err := c.fromBase(ctx, f, o, crc)
+	if w != nil || err != nil && !isBadBase(err) {
+		return w, err
+	}
+	w, err = c.assemble(ctx, &assembly{file: f, want: crc}, o)
+	if err == errMismatch {
+		err = unreadable{err}
+	}
+	return w, err
+}
+
+// fromBase writes a file with the help of the base. It returns nil if that has nothing of it.
+func (c *Content) fromBase(ctx context.Context, f *treesync.File, o client.CreateOptions, crc uint32) (
+	client.Writer, error,
+) {
+	switch {
+	case c.cfg.ReplicaBase.Root == 0 || c.cfg.SourceBase.Root == 0 || f.Source.Size == 0:
+		return nil, nil
+	case f.Kind == treesync.Renamed:
+		return c.copyFromBase(ctx, f, f.OldPath, o, crc)
+	case f.Old.ID == f.Source.ID:
+		return c.copyFromBase(ctx, f, f.Path, o, crc)
+	}
+	return c.writeVersion(ctx, f, o, crc)
+}
+
+// withMemory calls create once there is memory for writing n bytes. The result keeps it until it is closed or aborted.
+func (c *Content) withMemory(ctx context.Context, n int64, create func() (client.Writer, error)) (
+	client.Writer, error,
+) {
+	weight := min(copiesHeld*min(n, streamMemory), streamMemory)
+	if err := c.memory.Acquire(ctx, weight); err != nil {
+		return nil, err
+	}
+	release := sync.OnceFunc(func() { c.memory.Release(weight) })
+	w, err := create()
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return countedWriter{w, release}, nil
+}
+
+// countedWriter is a writer whose buffers count towards totalMemory.
+type countedWriter struct {
+	client.Writer
+	release func()
+}
+
+func (w countedWriter) Close(ctx context.Context) (eggs.InodeID, error) {
+	defer w.release()
+	return w.Writer.Close(ctx)
+}
+
+func (w countedWriter) Abort() {
+	defer w.release()
+	w.Writer.Abort()
+}
