@@ -31,7 +31,8 @@ but with reduced fault tolerance) or unavailable (some operations fail). It list
 and what is being done about it. It also counts the files that are lost, unavailable,
 degraded, below their policy, or that would not survive the loss of a node. If there are
 volumes, it shows the usage and limits of the 20 fullest. It counts the named snapshots and
-their schedules, and lists the newest snapshots and the schedules that create none.
+their schedules, and lists the newest snapshots and the schedules that create none. It shows
+the lag and state of up to 20 mirrors, and the snapshots that mirrors have abandoned.
 
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
 Otherwise: ` + exitCodes,
@@ -40,10 +41,10 @@ Otherwise: ` + exitCodes,
 			if err != nil {
 				return err
 			}
-			var paths map[uint64]string // of the roots of snapshots and schedules
+			var paths map[uint64]string // of the roots of snapshots, schedules and replicas
 			if !st.NoMajority() {
 				addLeavingDisks(ctx, c, st)
-				paths = usage.DisplayPaths(ctx, c, health.SnapshotRoots(health.Snapshots(st.Nodes)))
+				paths = usage.DisplayPaths(ctx, c, health.Directories(st.Nodes))
 			}
 			if o.json() {
 				err = printJSON(statusJSON(st, paths))
@@ -83,6 +84,7 @@ type statusReport struct {
 	Free     uint64          `json:"free_bytes"`
 
 	Snapshots *statusSnapshots `json:"snapshots"` // null without snapshots and schedules, or without that leader
+	Mirrors   *statusMirrors   `json:"mirrors"`   // likewise without mirrors and abandoned snapshots
 }
 
 type statusProblem struct {
@@ -112,7 +114,7 @@ func statusJSON(st *client.ClusterStatus, paths map[uint64]string) statusReport 
 		Problems: []statusProblem{}, Nodes: statusNodes(st), Safety: safetyOf(st),
 		Notes:   append([]string{}, st.Notes...),
 		Backups: statusBackups(st), Scrub: scrubOf(st), Volumes: statusVolumesOf(st),
-		Snapshots: statusSnapshotsOf(st, paths),
+		Snapshots: statusSnapshotsOf(st, paths), Mirrors: statusMirrorsOf(st, paths),
 	}
 	for _, p := range st.Problems {
 		r.Problems = append(r.Problems, statusProblem{What: p.What, Doing: p.Doing, Unavailable: p.Unavailable})
@@ -200,6 +202,9 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 		return err
 	}
 	if err := printStatusSnapshots(out, st, paths); err != nil {
+		return err
+	}
+	if err := printStatusMirrors(out, st, paths); err != nil {
 		return err
 	}
 	return printEvents(out, st)

@@ -24,10 +24,14 @@ type statusSnapshots struct {
 	Error     string           `json:"last_error,omitempty"`
 }
 
-// statusRoot is the directory of a snapshot or a schedule. Its path is empty if it is removed or unknown.
+// statusRoot is the directory of a snapshot, a schedule or a replica. Its path is empty if it is removed or unknown.
 type statusRoot struct {
 	ID string `json:"id"`
 	pathField
+}
+
+func statusRootOf(id uint64, paths map[uint64]string) statusRoot {
+	return statusRoot{eggs.InodeID(id).String(), fieldOf(paths[id])}
 }
 
 type statusSnapshot struct {
@@ -48,7 +52,6 @@ func statusSnapshotsOf(st *client.ClusterStatus, paths map[uint64]string) *statu
 	if s == nil {
 		return nil
 	}
-	root := func(id uint64) statusRoot { return statusRoot{eggs.InodeID(id).String(), fieldOf(paths[id])} }
 	at := func(t int64) time.Time {
 		if t == 0 {
 			return time.Time{}
@@ -61,10 +64,11 @@ func statusSnapshotsOf(st *client.ClusterStatus, paths map[uint64]string) *statu
 		Newest: []statusSnapshot{}, Failing: []statusSchedule{},
 	}
 	for _, x := range s.Newest {
-		r.Newest = append(r.Newest, statusSnapshot{x.Name, root(x.Root), at(x.Time)})
+		r.Newest = append(r.Newest, statusSnapshot{x.Name, statusRootOf(x.Root, paths), at(x.Time)})
 	}
 	for _, x := range s.Failing {
-		r.Failing = append(r.Failing, statusSchedule{root(x.Root), x.Suspended, at(health.LastScheduled(x))})
+		r.Failing = append(r.Failing,
+			statusSchedule{statusRootOf(x.Root, paths), x.Suspended, at(health.LastScheduled(x))})
 	}
 	return r
 }
@@ -86,11 +90,15 @@ func printStatusSnapshots(out io.Writer, st *client.ClusterStatus, paths map[uin
 			return err
 		}
 	}
-	if len(newest) == 0 {
+	return printStatusSnapshotRows(out, "NEWEST SNAPSHOTS", newest)
+}
+
+func printStatusSnapshotRows(out io.Writer, title string, rows []health.SnapshotRow) error {
+	if len(rows) == 0 {
 		return nil
 	}
-	w := newTable(out, "NEWEST SNAPSHOTS\tDIRECTORY\tCREATED")
-	for _, r := range newest {
+	w := newTable(out, title+"\tDIRECTORY\tCREATED")
+	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%s\n", r.Name, r.Directory, r.Created)
 	}
 	return w.Flush()

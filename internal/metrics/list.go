@@ -155,6 +155,18 @@ var (
 		"the longest time for which a schedule that is not suspended has been due")
 )
 
+// Mirrors. Only the coordinator's leader exports them.
+var (
+	MirrorLag = ofNode.gauge("mirror_lag_seconds",
+		"age of the source's snapshot in the replica's last complete round, or of the mirror", "volume", "path")
+	MirrorLagLimit = ofNode.gauge("mirror_max_lag_seconds",
+		"the limit of the mirror's lag; absent without one", "volume", "path")
+	MirrorFailedFiles = ofNode.gauge("mirror_failed_files",
+		"files that the mirror's last round could not copy", "volume", "path")
+	MirrorAbandoned = ofNode.gauge("mirror_abandoned_snapshots",
+		"snapshots of mirrors that are older than seven days, not held, and not in a replica")
+)
+
 // Repair and scrubbing.
 var (
 	RepairedBlocks = ofNode.counter("upkeep_repaired_blocks_total", "blocks repaired, by copying or from parity")

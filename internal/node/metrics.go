@@ -15,6 +15,7 @@ func (n *Node) Measure(to metrics.Sink) {
 	n.measureDisks(to)
 	n.measureVolumes(to)
 	n.measureSnapshots(to)
+	n.measureMirrors(to)
 }
 
 func (n *Node) measureSelf(to metrics.Sink) {

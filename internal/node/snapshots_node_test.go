@@ -50,6 +50,7 @@ func TestSnapshotsOnNode(t *testing.T) {
 			x.checkFullDataFolder()
 		}
 		x.checkSchedule()
+		x.checkMirror()
 		x.checkWrongClock()
 	})
 }

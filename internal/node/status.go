@@ -94,6 +94,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 		st.Cdc, st.Volumes = n.cdcStat(c), n.tasks.volumes.Load().Summary()
 	}
 	st.Lineage, st.Backup, st.Snapshots = id.Lineage.Message(), n.backupStatus(), n.snapshotSummary()
+	st.Mirrors = abridgeMirrors(n.mirrorSummary())
 	st.Problems = n.problems(st)
 	return st
 }
@@ -163,6 +164,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	all = append(all, inodeProblems(me, st.Disks)...)
 	all = append(all, scrubProblems(me, st, n.cfg.ScrubRate)...)
 	all = append(all, scheduleProblems(st.Snapshots)...)
+	all = append(all, mirrorProblems(st.Mirrors)...)
 	all = append(all, placer.DownProblems(n.router.Facts(), n.gossip.View())...)
 	all = append(all, placer.Problems(n.router.Facts(), n.aliveNodes())...)
 	return all

@@ -2,11 +2,9 @@ package health
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
@@ -21,18 +19,6 @@ func Snapshots(nodes []*wire.NodeStatus) *wire.SnapshotSummary {
 	return nil
 }
 
-// SnapshotRoots returns the directories that a summary names, each once. s may be nil.
-func SnapshotRoots(s *wire.SnapshotSummary) (roots []uint64) {
-	for _, x := range s.GetNewest() {
-		roots = append(roots, x.Root)
-	}
-	for _, x := range s.GetFailing() {
-		roots = append(roots, x.Root)
-	}
-	slices.Sort(roots)
-	return slices.Compact(roots)
-}
-
 // SnapshotsText returns the sentence that introduces the tables of a summary.
 func SnapshotsText(s *wire.SnapshotSummary) string {
 	text := display.Count(int(s.Count), "named snapshot")
@@ -40,7 +26,7 @@ func SnapshotsText(s *wire.SnapshotSummary) string {
 		text += fmt.Sprintf(", %d held", s.Held)
 	}
 	if s.Count > 0 {
-		text += ", the oldest created " + ago(s, s.Oldest)
+		text += ", the oldest created " + ago(s.Time, s.Oldest)
 	}
 	text += "; " + display.Count(int(s.Schedules), "schedule")
 	if s.Overdue > 0 {
@@ -55,31 +41,24 @@ func SnapshotsText(s *wire.SnapshotSummary) string {
 	return text
 }
 
-// SnapshotRow describes one of the newest snapshots. Its texts have no control characters.
+// SnapshotRow describes a named snapshot. Its texts have no control characters.
 type SnapshotRow struct{ Name, Directory, Created string }
 
 // ScheduleRow describes a schedule that creates no snapshots. Its texts have no control characters.
 type ScheduleRow struct{ Directory, Periods, State, Last string }
 
-// SnapshotRows returns the tables of a summary. A directory that is not in paths is named by its id, in the form
-// that 'eggs snapshot' accepts.
+// SnapshotRows returns the tables of a summary. paths has those of Directories that are known.
 func SnapshotRows(s *wire.SnapshotSummary, paths map[uint64]string) (newest []SnapshotRow, failing []ScheduleRow) {
-	directory := func(id uint64) string {
-		if path, ok := paths[id]; ok {
-			return display.Quote(path)
-		}
-		return "/@" + eggs.InodeID(id).String()
-	}
 	for _, x := range s.Newest {
-		newest = append(newest, SnapshotRow{display.Quote(x.Name), directory(x.Root), ago(s, x.Time)})
+		newest = append(newest, snapshotRow(x, paths, s.Time))
 	}
 	for _, x := range s.Failing {
-		row := ScheduleRow{Directory: directory(x.Root), State: "overdue", Last: "never"}
+		row := ScheduleRow{Directory: directory(paths, x.Root), State: "overdue", Last: "never"}
 		if x.Suspended {
 			row.State = "suspended"
 		}
 		if last := LastScheduled(x); last != 0 {
-			row.Last = ago(s, last)
+			row.Last = ago(s.Time, last)
 		}
 		var periods []string
 		for _, p := range x.Periods {
@@ -99,6 +78,8 @@ func LastScheduled(s *wire.SnapshotSchedule) (last int64) {
 	return last
 }
 
-func ago(s *wire.SnapshotSummary, t int64) string {
-	return display.Age(time.Duration(s.Time-t)) + " ago"
+func snapshotRow(x *wire.NamedSnapshot, paths map[uint64]string, now int64) SnapshotRow {
+	return SnapshotRow{display.Quote(x.Name), directory(paths, x.Root), ago(now, x.Time)}
 }
+
+func ago(now, t int64) string { return display.Age(time.Duration(now-t)) + " ago" }

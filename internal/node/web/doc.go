@@ -5,7 +5,7 @@
 // cluster through package client, and its own node through Reporter. It shows no
 // secrets and changes nothing: every request is a GET. No route takes a query parameter.
 //
-//	/             the status page: problems, the last hour, space, nodes, disks, volumes, named snapshots
+//	/             the status page: problems, the last hour, space, nodes, disks, volumes, named snapshots, mirrors
 //	/node/ID      a node; the beginning of its id will do
 //	/disk/ID      a disk
 //	/groups       who leads each group, and how far its replicas are behind

@@ -92,6 +92,7 @@ type page struct {
 
 	Volumes   *volumesPanel
 	Snapshots *snapshotsPanel
+	Mirrors   *mirrorsPanel
 
 	Nodes, Others []nodeRow // shown, and folded
 	OthersAre     string
@@ -133,7 +134,8 @@ type eventRow struct {
 }
 
 func (l *model) page() page {
-	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety(), Volumes: l.volumes(), Snapshots: l.snapshots()}
+	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety()}
+	p.Volumes, p.Snapshots, p.Mirrors = l.volumes(), l.snapshots(), l.mirrors()
 	l.problems(&p)
 	h := hourOf(l.st.Nodes, l.now)
 	p.Charts, p.Metrics = h.charts(), h.table()

@@ -61,8 +61,7 @@ func (s *Server) model(w http.ResponseWriter, name, top string) *model {
 		return nil
 	}
 	l := newModel(st, now, top)
-	roots := health.SnapshotRoots(health.Snapshots(st.Nodes))
-	l.survey(s.shards.get(s.report, l.retired(), roots), &s.estimator)
+	l.survey(s.shards.get(s.report, l.retired(), health.Directories(st.Nodes)), &s.estimator)
 	return l
 }
 

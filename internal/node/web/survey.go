@@ -47,7 +47,7 @@ type survey struct {
 type surveyed struct {
 	usage *eggs.Usage
 	left  map[eggs.DiskID]Left
-	paths map[uint64]string // of the roots of snapshots and schedules
+	paths map[uint64]string // of the roots of snapshots, schedules and replicas
 }
 
 // get returns the cached result, and refreshes it when it is stale.
