@@ -200,6 +200,25 @@ groups:
         annotations:
           summary: "Missing or corrupt blocks were found during the last six hours: a disk may be failing."
           runbook_url: docs/runbook/bad-blocks.md
+      - alert: EggsMirrorLagging
+        expr: |-
+          max by (job, volume, path) (eggsfs_mirror_lag_seconds > eggsfs_mirror_max_lag_seconds)
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsNoMajority"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Replica {{ $labels.path }} is {{ $value | humanizeDuration }} behind its source."
+          runbook_url: docs/runbook/mirror-lagging.md
+      - alert: EggsMirrorAbandoned
+        expr: |-
+          max by (job) (eggsfs_mirror_abandoned_snapshots) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Snapshots of mirrors are older than seven days, and retain space: {{ $value }}."
+          runbook_url: docs/runbook/mirror-abandoned.md
       - alert: EggsSnapshotOverdue
         expr: |-
           max by (job) (eggsfs_snapshot_schedules_overdue + eggsfs_snapshot_schedules_suspended) > 0
@@ -232,7 +251,7 @@ groups:
       - alert: EggsDegraded
         expr: |-
           min by (job) (eggsfs_cluster_health) == 1
-          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs.+", alertname!~"Eggs(Degraded|VolumeNearLimit)"}
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs.+", alertname!~"Eggs(Degraded|VolumeNearLimit|MirrorAbandoned)"}
         for: 1h
         labels:
           severity: warning

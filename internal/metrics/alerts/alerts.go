@@ -78,7 +78,8 @@ func verdictAlerts() []Alert {
 		},
 		{
 			"EggsDegraded", "warning", "1h",
-			health + " == 1" + unlessFiring(`alertname=~"Eggs.+", alertname!~"Eggs(Degraded|VolumeNearLimit)"`),
+			health + " == 1" +
+				unlessFiring(`alertname=~"Eggs.+", alertname!~"Eggs(Degraded|VolumeNearLimit|MirrorAbandoned)"`),
 			"The cluster has been degraded for an hour: 'eggs status' says why.", "status-not-healthy",
 		},
 	}
@@ -86,7 +87,26 @@ func verdictAlerts() []Alert {
 
 // All returns the alerts, the worst first. What follows from a cause that has an alert of its own raises no other.
 func All() []Alert {
-	return slices.Concat(causeAlerts(), redundancyAlerts(), []Alert{snapshotAlert(), volumeAlert()}, verdictAlerts())
+	return slices.Concat(causeAlerts(), redundancyAlerts(), mirrorAlerts(), []Alert{snapshotAlert(), volumeAlert()},
+		verdictAlerts())
+}
+
+// mirrorAlerts are about the second site, whichever node leads the coordinator. An abandoned snapshot does not make the
+// cluster degraded, so it suppresses no other alert.
+func mirrorAlerts() []Alert {
+	return []Alert{
+		{
+			"EggsMirrorLagging", "warning", "5m",
+			fmt.Sprintf("max by (job, volume, path) (%s > %s)", metrics.MirrorLag, metrics.MirrorLagLimit) +
+				unlessFiring(`alertname="EggsNoMajority"`),
+			"Replica {{ $labels.path }} is {{ $value | humanizeDuration }} behind its source.", "mirror-lagging",
+		},
+		{
+			"EggsMirrorAbandoned", "warning", "15m",
+			fmt.Sprintf("max by (job) (%s) > 0", metrics.MirrorAbandoned),
+			"Snapshots of mirrors are older than seven days, and retain space: {{ $value }}.", "mirror-abandoned",
+		},
+	}
 }
 
 // snapshotAlert is about schedules that create no snapshots, whichever node leads the coordinator.

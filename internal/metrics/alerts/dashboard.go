@@ -95,6 +95,13 @@ func rows() []row {
 			one("Pause of changes in the last attempt", "s", "max("+of(metrics.SnapshotPause)+")", "pause"),
 			one("Failed attempts", "ops", total(rate(metrics.SnapshotFailures)), "failed"),
 		}},
+		{"Mirrors", []chart{
+			one("Lag of the ten oldest replicas", "s", "topk(10, "+of(metrics.MirrorLag)+")", "{{path}}"),
+			one("The ten mirrors nearest to their limit", "percentunit",
+				"topk(10, "+of(metrics.MirrorLag)+" / "+of(metrics.MirrorLagLimit)+")", "{{path}}"),
+			one("Failed files", "none", of(metrics.MirrorFailedFiles)+" > 0", "{{path}}"),
+			one("Abandoned snapshots", "none", "max("+of(metrics.MirrorAbandoned)+")", "snapshots"),
+		}},
 		{"Mounts", []chart{
 			one("FUSE requests", "reqps", perSecond(metrics.MountTime, "operation"), "{{operation}}"),
 			one("FUSE latency p99", "s", p99(metrics.MountTime, "operation"), "{{operation}}"),

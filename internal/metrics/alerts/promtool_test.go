@@ -184,6 +184,21 @@ func lastingScenarios() []scenario {
 				volume(metrics.VolumeStored, "90"), volume(metrics.VolumeStoredLimit, "100"))...),
 			fire("EggsVolumeNearLimit", "EggsDegraded"),
 		},
+		{
+			"one mirror is at its limit, and a much older one has none",
+			node("0", slices.Concat(volume(metrics.MirrorLag, "3600"), volume(metrics.MirrorLagLimit, "3600"))...).
+				with(at(metrics.MirrorLag, "a", "8", "/bob"), "1e6"+steady, at(metrics.MirrorAbandoned, "a"), zero),
+			nil,
+		},
+		{
+			"a mirror has stopped",
+			node("1", volume(metrics.MirrorLagLimit, "3600")...).with(at(metrics.MirrorLag, "a", "7", "/ann"), each(60)),
+			fire("EggsMirrorLagging"),
+		},
+		{
+			"a mirror has abandoned a snapshot, which does not explain why the cluster is degraded",
+			node("1", at(metrics.MirrorAbandoned, "a"), one), fire("EggsMirrorAbandoned", "EggsDegraded"),
+		},
 		{"degraded for another reason", node("1"), fire("EggsDegraded")},
 		{"unavailable for another reason", node("2"), fire("EggsUnavailable")},
 	}
