@@ -162,6 +162,21 @@ var alertFaults = []alertFault{
 		},
 	},
 	{
+		"mirror-stops", "a volume follows a source, and nothing runs its mirror",
+		[]string{"EggsMirrorLagging"},
+		func(ctx context.Context, c *brokenCluster) error {
+			for _, command := range [][]string{
+				{"volume", "make", "/replica"},
+				{"mirror", "follow", "--max-lag", "1s", "/replica", c.Node(0).Addr + "/load"},
+			} {
+				if out, err := c.Eggs(ctx, command...); err != nil {
+					return fmt.Errorf("%v: %s: %w", command, out, err)
+				}
+			}
+			return c.await(ctx, "eggsfs_mirror_lag_seconds", 15) // by then the series has its path
+		},
+	},
+	{
 		"drain-stuck", "a disk is drained, and no other can take its blocks",
 		[]string{"EggsRepairStuck"},
 		func(ctx context.Context, c *brokenCluster) (err error) {
