@@ -23,6 +23,9 @@ type File struct {
 	Replaces *client.Attr // nil: the name is free
 }
 
+// KeepsInode reports whether the old tree has the same file at the path, and Diff was not told to doubt that.
+func (f *File) KeepsInode() bool { return f.Kind == Attributes || f.Kind == unchanged }
+
 // Content produces the content of files.
 type Content interface {
 	// Create starts f in the destination with these options, and writes all its content. Apply sets the remaining

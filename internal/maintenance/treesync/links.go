@@ -87,9 +87,10 @@ func (a *applier) writeGroup(ctx context.Context, all []*File) {
 
 // findReusable returns a name whose present file can become that of all names, or nil. A file that has further names
 // must not change, so it qualifies only if it is the original, and everything is right already. In a mirror the further
-// names of an unchanged inode are its own, in directories that Diff has skipped, or they are about to be removed.
+// names of an unchanged inode are about to be removed or replaced.
 func (a *applier) findReusable(ctx context.Context, names []*File) (*File, error) {
-	if i := slices.IndexFunc(names, (*File).keepsInode); a.Mirror && i >= 0 {
+	kept := func(f *File) bool { return f.Replaces != nil && f.KeepsInode() }
+	if i := slices.IndexFunc(names, kept); a.Mirror && i >= 0 {
 		if same, err := a.hasContent(ctx, names[i]); same || err != nil {
 			return names[i], err
 		}
@@ -115,15 +116,12 @@ func (a *applier) findReusable(ctx context.Context, names []*File) (*File, error
 	return nil, nil
 }
 
-// keepsInode reports whether the name exists in the destination, and leads to the same inode in both trees.
-func (f *File) keepsInode() bool { return f.Replaces != nil && f.Old.ID == f.New.ID }
-
 // bestKnown returns the name by which Content is most likely to find the file, or its previous version, in the old
 // tree.
 func bestKnown(names []*File) *File {
 	best := names[0]
 	for _, f := range names {
-		if f.Kind == Renamed || f.Old.ID == f.New.ID {
+		if f.Kind == Renamed || f.KeepsInode() {
 			return f
 		}
 		if best.Old.ID == 0 && f.Old.ID != 0 {

@@ -96,7 +96,7 @@ func (c *Content) HasContent(ctx context.Context, f *treesync.File) (bool, error
 		return true, nil
 	}
 	var sameInode bool
-	if c.cfg.SourceBase.Root != 0 && f.Old.ID == want.ID {
+	if c.cfg.SourceBase.Root != 0 && f.KeepsInode() {
 		base, err := c.findCopy(ctx, f.Path, want.ID)
 		if err != nil {
 			return false, err
@@ -110,7 +110,7 @@ func (c *Content) HasContent(ctx context.Context, f *treesync.File) (bool, error
 	if err != nil {
 		return false, c.sourceError(ctx, f, err)
 	}
-	if same, err := c.hasChecksum(ctx, have, crc); !same || sameInode {
+	if same, err := c.hasChecksum(ctx, have, crc); !same || sameInode || c.cfg.SourceBase.Root == 0 {
 		return same, err
 	}
 	// If the base's file looks the same, this may be that one, or a copy that a restore has made of it.

@@ -86,7 +86,7 @@ func (c *Content) fromBase(ctx context.Context, f *treesync.File, o client.Creat
 		return nil, nil
 	case f.Kind == treesync.Renamed:
 		return c.copyFromBase(ctx, f, f.OldPath, o, crc)
-	case f.Old.ID == f.Source.ID:
+	case f.KeepsInode():
 		return c.copyFromBase(ctx, f, f.Path, o, crc)
 	}
 	return c.writeVersion(ctx, f, o, crc)

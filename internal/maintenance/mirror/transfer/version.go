@@ -16,7 +16,8 @@ func (c *Content) writeVersion(ctx context.Context, f *treesync.File, o client.C
 	if f.Old.ID.Kind() != eggs.KindFile || min(f.Old.Size, f.Source.Size) <= share.MinVersion {
 		return nil, nil
 	}
-	if f.Old.ID.Shard() != f.Source.ID.Shard() { // only files of one shard share spans
+	// Only files of one shard share spans. The same inode is Modified if the base lacks its copy.
+	if f.Old.ID.Shard() != f.Source.ID.Shard() || f.Old.ID == f.Source.ID {
 		return nil, nil
 	}
 	var extents [2][]share.Extent
