@@ -63,8 +63,8 @@ func BelongsToGateway(path string) bool {
 	return strings.HasPrefix(path, gatewayPrefix) || strings.Contains(path, "/"+gatewayPrefix)
 }
 
-// xattrsFor returns the extended attributes that a copy of an inode should have.
-func xattrsFor(a *client.Attr, id eggs.InodeID) map[string][]byte {
+// XattrsOfCopy returns the extended attributes that a copy of an inode should have.
+func XattrsOfCopy(a *client.Attr, id eggs.InodeID) map[string][]byte {
 	all := maps.Clone(a.Xattrs)
 	for name, value := range a.Xattrs {
 		switch {
@@ -84,12 +84,12 @@ func xattrsFor(a *client.Attr, id eggs.InodeID) map[string][]byte {
 // hasAttrs reports whether an inode has the attributes of a copy of want. Access times do not count.
 func hasAttrs(have, want *client.Attr) bool {
 	return have.Mode == want.Mode && have.UID == want.UID && have.GID == want.GID && have.Mtime == want.Mtime &&
-		maps.EqualFunc(xattrsFor(have, have.ID), xattrsFor(want, have.ID), bytes.Equal)
+		maps.EqualFunc(XattrsOfCopy(have, have.ID), XattrsOfCopy(want, have.ID), bytes.Equal)
 }
 
 // setAttrs gives an inode the attributes of a copy of want. No step grants more access than have or want does.
 func setAttrs(ctx context.Context, c *client.Client, have, want *client.Attr) error {
-	old, xattrs := xattrsFor(have, have.ID), xattrsFor(want, have.ID)
+	old, xattrs := XattrsOfCopy(have, have.ID), XattrsOfCopy(want, have.ID)
 	set := client.SetAttr{UID: &want.UID, GID: &want.GID, Mtime: &want.Mtime, Atime: &want.Atime}
 	if !bytes.Equal(old[client.AccessACL], xattrs[client.AccessACL]) {
 		private := client.SetAttr{UID: &want.UID, GID: &want.GID, Mode: new(want.Mode & 0o700)}

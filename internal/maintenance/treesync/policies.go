@@ -57,10 +57,10 @@ func changedTag[T any, P interface {
 	return want
 }
 
-// policiesFor is policyChanges for a directory that the destination has. The source's own keeps its present ones.
-// So does a root that the caller has chosen.
+// policiesFor is policyChanges for a directory that the destination has. Except in a mirror, the source's own keeps
+// its present ones, and so does a root that the caller has chosen.
 func (a *applier) policiesFor(d *directory, have *client.Attr) (common, reserved *policyChange) {
-	if a.isOriginal(have, d.source) {
+	if a.isOriginal(have, d.source) && !a.Mirror {
 		return &policyChange{}, &policyChange{}
 	}
 	onlyAdd := !a.Mirror && d.Path == "" && (a.Name == "" || have.IsVolume())
