@@ -30,6 +30,13 @@ func (w *World) Refuse(m wire.Method, n int, err error) {
 	w.fault(&fault{method: m, left: n, before: err})
 }
 
+// AfterRequest has f called, concurrently, when a request is done and not yet answered. nil removes the function.
+func (w *World) AfterRequest(f func(wire.Method)) {
+	for _, n := range w.Nodes {
+		n.after.Store(&f)
+	}
+}
+
 func (w *World) fault(f *fault) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

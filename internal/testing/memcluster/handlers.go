@@ -123,6 +123,9 @@ func (n *Node) handle(s *wire.Server, m wire.Method,
 			return nil, f.before
 		}
 		msg, err := h(ctx, body)
+		if after := n.after.Load(); after != nil && *after != nil {
+			(*after)(m)
+		}
 		switch {
 		case f == nil:
 			return msg, err

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -29,6 +30,8 @@ type Node struct {
 	starting bool // closes connections that ask for blocks
 
 	exceeded sync.Map // Limits by volume; set by World.Exceed
+
+	after atomic.Pointer[func(wire.Method)] // set by World.AfterRequest
 }
 
 // start opens the node's port and serves it.
