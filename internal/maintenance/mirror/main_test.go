@@ -1,0 +1,266 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
+	"eggsfs/wire"
+)
+
+// site is a cluster with the volume /v.
+type site struct {
+	*testing.T
+	w      *memcluster.World
+	c      *client.Client // has the cluster key
+	tenant *client.Client // is confined to the volume. The other site's mirror uses it
+	root   eggs.InodeID
+}
+
+func newSite(t *testing.T, cluster eggs.ClusterID) *site {
+	cfg := memcluster.Config{Network: memnet.New(1).Host("127.0.0.1"), Cluster: cluster}
+	w, c := memcluster.NewWithPolicy(t, cfg, memcluster.Policy(0, 0))
+	root := memcluster.MakeVolume(t, c, eggs.Root, "v", nil)
+	return &site{T: t, w: w, c: c, tenant: w.ConfinedClient(root, client.Options{}), root: root}
+}
+
+// onSites runs a test on the fake clock, where b follows a.
+func onSites(t *testing.T, f func(a, b *site)) {
+	bubble.Run(t, func(t *testing.T) {
+		a, b := newSite(t, 0xa), newSite(t, 0xb)
+		b.follow("/")
+		f(a, b)
+	})
+}
+
+// onSitesInFull is onSites for the tests that make test leaves to the suite sim-mirror.
+func onSitesInFull(t *testing.T, f func(a, b *site)) {
+	if seed.Sample(true, false) {
+		t.Skip("not in the sample")
+	}
+	onSites(t, f)
+}
+
+func (s *site) follow(path string) {
+	s.Helper()
+	require.NoError(s, Follow(s.Context(), s.c, s.root, []string{"other:3447"}, path, time.Hour))
+}
+
+func (s *site) config(source *site) Config {
+	return Config{Source: source.tenant, Replica: s.c, Volume: s.root}
+}
+
+func (s *site) start(cfg Config) *Mirror {
+	s.Helper()
+	m, err := Start(s.Context(), cfg)
+	require.NoError(s, err)
+	return m
+}
+
+func (s *site) record() *wire.Mirror {
+	s.Helper()
+	m, err := s.c.Mirror(s.Context(), s.root)
+	require.NoError(s, err)
+	return m
+}
+
+func (s *site) promote() PromoteReport {
+	s.Helper()
+	report, err := Promote(s.Context(), s.c, s.root)
+	require.NoError(s, err)
+	return report
+}
+
+// round runs a complete round, and checks invariants 63 to 65 without Verify.
+func (s *site) round(m *Mirror) Report {
+	s.Helper()
+	report, err := m.Round(s.Context())
+	require.NoError(s, err)
+	record := s.record()
+	if len(report.Failed) > 0 || record.Base != report.Name || record.Round != "" || record.Error != "" ||
+		record.Synced != int64(report.Time) {
+		s.Fatalf("the round %+v leaves the record %v", report, record)
+	}
+	want := s.checkBase(m.cfg.Source)
+	s.expect("the replica's tree", describe(s.T, s.live()), want...)
+	return report
+}
+
+// checkBase compares the snapshots that the record names as its base, and returns their description.
+func (s *site) checkBase(source *client.Client) []string {
+	s.Helper()
+	m := s.record()
+	want := describe(s.T, named(s.T, source, eggs.InodeID(m.SourceRoot), m.Base))
+	s.expect("the replica's snapshot", describe(s.T, named(s.T, s.c, s.root, m.Base)), want...)
+	return want
+}
+
+// expectFatal runs a round that has to stop, record why, and leave the tree alone.
+func (s *site) expectFatal(m *Mirror, words ...string) {
+	s.Helper()
+	tree, snapshots := describe(s.T, s.live()), s.snapshots("")
+	_, err := m.Round(s.Context())
+	s.expectError(err, words...)
+	if !IsFatal(err) || !strings.Contains(s.record().Error, words[0]) {
+		s.Fatalf("%v is not fatal, or the record has %q", err, s.record().Error)
+	}
+	s.expect("the tree after a refusal", describe(s.T, s.live()), tree...)
+	s.expect("the snapshots after a refusal", s.snapshots(""), snapshots...)
+}
+
+func (s *site) expectError(err error, words ...string) {
+	s.Helper()
+	for _, word := range words {
+		if err == nil || !strings.Contains(err.Error(), word) {
+			s.Fatalf("got %v, want an error with %q", err, word)
+		}
+	}
+}
+
+func (s *site) expect(what string, got []string, want ...string) {
+	s.Helper()
+	if !slices.Equal(got, want) {
+		only := func(a, b []string) string {
+			inBoth := func(line string) bool { return slices.Contains(b, line) }
+			return strings.Join(slices.DeleteFunc(slices.Clone(a), inBoth), "\n")
+		}
+		s.Fatalf("%s: has\n%s\ninstead of\n%s", what, only(got, want), only(want, got))
+	}
+}
+
+// snapshots returns the names of the cluster's snapshots that have a prefix, from the oldest.
+func (s *site) snapshots(prefix string) (names []string) {
+	s.Helper()
+	all, err := s.c.NamedSnapshots(s.Context())
+	require.NoError(s, err)
+	for _, x := range all {
+		if strings.HasPrefix(x.Name, prefix) {
+			names = append(names, x.Name)
+		}
+	}
+	return names
+}
+
+func (s *site) makeSnapshot(c *client.Client, name string) client.NamedSnapshot {
+	s.Helper()
+	made, err := c.MakeSnapshot(s.Context(), s.root, name, client.SnapshotOptions{})
+	require.NoError(s, err)
+	return made
+}
+
+func (s *site) removeSnapshot(name string) {
+	s.Helper()
+	require.NoError(s, s.c.RemoveSnapshot(s.Context(), client.NamedSnapshot{Root: s.root, Name: name}))
+}
+
+func named(t *testing.T, c *client.Client, root eggs.InodeID, name string) treesync.Tree {
+	t.Helper()
+	s, err := c.SnapshotContaining(t.Context(), root, name)
+	require.NoError(t, err)
+	return treeOf(c, s)
+}
+
+func (s *site) live() treesync.Tree { return treesync.Tree{View: s.c, Root: s.root} }
+
+func (s *site) id(p string) eggs.InodeID {
+	s.Helper()
+	a, err := s.c.Walk(s.Context(), "/v/"+p)
+	require.NoError(s, err)
+	return a.ID
+}
+
+func (s *site) mkdir(p string) eggs.InodeID {
+	s.Helper()
+	return memcluster.Mkdir(s, s.c, s.id(path.Dir(p)), path.Base(p))
+}
+
+func (s *site) put(p, content string) {
+	s.Helper()
+	s.write(s.Context(), s.id(path.Dir(p)), path.Base(p), content, client.CreateOptions{Mode: 0o644})
+}
+
+func (s *site) write(ctx context.Context, dir eggs.InodeID, name, content string, o client.CreateOptions) {
+	s.Helper()
+	w, err := s.c.Create(ctx, dir, name, o)
+	require.NoError(s, err)
+	_, err = io.WriteString(w, content)
+	require.NoError(s, err)
+	_, err = w.Close(ctx)
+	require.NoError(s, err)
+}
+
+// large returns content that is stored in blocks.
+func large(word string) string { return strings.Repeat(word, 2000) }
+
+func read(t *testing.T, view client.API, a *client.Attr) []byte {
+	t.Helper()
+	if a.ID.Kind() != eggs.KindFile || a.Size == 0 {
+		return nil
+	}
+	r, err := view.Open(t.Context(), a.ID)
+	require.NoError(t, err)
+	defer r.Close()
+	content, err := io.ReadAll(io.NewSectionReader(r, 0, a.Size))
+	require.NoError(t, err)
+	return content
+}
+
+func (s *site) expectContent(tree treesync.Tree, p, want string) {
+	s.Helper()
+	if a := list(s.T, tree)[p]; a == nil || string(read(s.T, tree.View, a)) != want {
+		s.Fatalf("%s is missing, or does not have %.20q", p, want)
+	}
+}
+
+// list returns everything in a tree by its path.
+func list(t *testing.T, tree treesync.Tree) map[string]*client.Attr {
+	root, err := tree.View.Stat(t.Context(), tree.Root)
+	require.NoError(t, err)
+	all := map[string]*client.Attr{}
+	var visit func(p string, a *client.Attr)
+	visit = func(p string, a *client.Attr) {
+		if all[p] = a; a.ID.IsDir() {
+			for page, err := range client.EntryPages(t.Context(), tree.View, a.ID, 100, true) {
+				require.NoError(t, err)
+				for _, e := range page {
+					visit(path.Join(p, e.Name), e.Attr)
+				}
+			}
+		}
+	}
+	visit("", &root)
+	return all
+}
+
+// describe returns a line for each mirrored path of a tree, with all mirrored properties. It reads the content.
+func describe(t *testing.T, tree treesync.Tree) (lines []string) {
+	all, first := list(t, tree), map[eggs.InodeID]string{}
+	for _, p := range slices.Sorted(maps.Keys(all)) {
+		a := all[p]
+		if strings.Contains(p, ".eggss3") {
+			continue
+		}
+		if _, seen := first[a.ID]; !seen {
+			first[a.ID] = p
+		}
+		lines = append(lines, fmt.Sprintf("%q is %q %v %o %d:%d %d size %d %x %q %v %v %q %s", p, first[a.ID],
+			a.ID.Kind(), a.Mode, a.UID, a.GID, a.Mtime, a.Size, crc32.ChecksumIEEE(read(t, tree.View, a)), a.Symlink,
+			a.Special, a.Holes, a.Xattrs, filesTag(a)))
+	}
+	return lines
+}

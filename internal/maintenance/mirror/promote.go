@@ -1,0 +1,103 @@
+package mirror
+
+import (
+	"context"
+	"strings"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// PromoteReport describes the tree of a promoted volume.
+type PromoteReport struct {
+	Base     string    // the last finished round; "": there was none
+	Time     eggs.Time // of the source's snapshot in that round. Later changes are only at the source
+	Failed   []string  // files that this round could not read, so that they are outdated or missing
+	Restored bool      // an unfinished round was undone
+	// Incomplete is set by ForcePromote if the tree is that of an unfinished round.
+	Incomplete bool
+}
+
+// Promote makes a replica writable, with the tree of its last finished round. It needs no source, and fences the
+// process that runs the mirror. After an error it can be repeated. Kinds: NotExist if the volume follows no source, and
+// Conflict if a round has changed the tree and there is no base to restore.
+func Promote(ctx context.Context, replica *client.Client, volume eggs.InodeID) (PromoteReport, error) {
+	report, err := promote(ctx, replica, volume, false)
+	return report, fail("Promote", err)
+}
+
+// ForcePromote is Promote, but leaves the tree as it is if there is no base to restore.
+func ForcePromote(ctx context.Context, replica *client.Client, volume eggs.InodeID) (PromoteReport, error) {
+	report, err := promote(ctx, replica, volume, true)
+	return report, fail("Promote", err)
+}
+
+func promote(ctx context.Context, c *client.Client, volume eggs.InodeID, force bool) (PromoteReport, error) {
+	r := &replica{c: c, volume: volume}
+	m, err := c.Mirror(ctx, volume)
+	if err == nil && !force { // a refusal should not stop the round that would lift it
+		_, err = r.snapshotToRestore(ctx, m)
+	}
+	if err == nil {
+		r.w, err = c.TakeOverMirror(ctx, volume)
+	}
+	if err != nil {
+		return PromoteReport{}, err
+	}
+	m = r.w.Record()
+	report := PromoteReport{Base: m.Base, Time: eggs.Time(m.BaseTime), Failed: m.Failed}
+	switch last, err := r.snapshotToRestore(ctx, m); {
+	case force && IsFatal(err):
+		report.Incomplete = true
+	case err != nil:
+		return PromoteReport{}, err
+	case last.Root != 0:
+		if err := r.restore(ctx, last); err != nil {
+			return PromoteReport{}, err
+		}
+		report.Restored = true
+	}
+	if err := r.removeOtherRounds(ctx); err != nil {
+		return PromoteReport{}, err
+	}
+	return report, r.w.Promote(ctx)
+}
+
+// snapshotToRestore returns the zero value if the tree can be promoted as it is.
+func (r *replica) snapshotToRestore(ctx context.Context, m *wire.Mirror) (none client.NamedSnapshot, _ error) {
+	if m.Round == "" || m.State == wire.Mirror_PROMOTING {
+		return none, nil
+	}
+	all, err := r.c.NamedSnapshots(ctx, r.volume)
+	if last, ok := findReplicaBase(all, m); ok || err != nil {
+		return last, err
+	}
+	why := "the snapshot " + m.Base + " of the last finished round has been removed"
+	if m.Base == "" {
+		why = "it is the first one"
+		if before, ok := findSaved(all, m, beforeFollow); ok {
+			if changed, err := listChanges(ctx, treeOf(r.c, before), r.live()); err != nil || changed.count == 0 {
+				return none, err
+			}
+		}
+	}
+	return none, fatal(eggs.Conflict, "the replica has only part of a round, and %s. Let `eggs mirror run` finish "+
+		"it, or run `eggs mirror promote --force` to accept an incomplete tree", why)
+}
+
+// removeOtherRounds leaves of the pair's snapshots only the base, which a failback needs.
+func (r *replica) removeOtherRounds(ctx context.Context) error {
+	m := r.w.Record()
+	if m.SourceRoot == 0 || m.State == wire.Mirror_PROMOTING {
+		return nil
+	}
+	prefix := pairPrefix(location{m.SourceCluster, eggs.InodeID(m.SourceRoot)}, r.location())
+	all, err := r.c.NamedSnapshots(ctx, r.volume)
+	for _, s := range all {
+		if err == nil && strings.HasPrefix(s.Name, prefix) && s.Name != m.Base && s.Key == "" && !s.Held {
+			err = remove(r.w.Context(ctx), r.c, s)
+		}
+	}
+	return err
+}

@@ -1,0 +1,83 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treesync"
+)
+
+// Limits of the snapshots before-removal-TIME.
+const (
+	// keepRemoved is long enough for a mistake to be noticed after a holiday.
+	keepRemoved = 30 * 24 * time.Hour
+	// maxRemovalSnapshots keeps a tree that is often emptied from using up the volume's snapshots. A further one
+	// replaces the newest, since the older ones have the tree from before a series of removals.
+	maxRemovalSnapshots = 16
+)
+
+// saveBeforeRemoval keeps the base for a while if the changes remove more than half of its entries. A source that was
+// emptied by mistake would otherwise leave nothing on a replica that has no schedule.
+func (r *round) saveBeforeRemoval(ctx context.Context, changes *treesync.Changes) error {
+	if r.base.replica.Root == 0 {
+		return nil
+	}
+	var removed int
+	for c, err := range changes.All() {
+		if err != nil {
+			return err
+		}
+		if c.Kind == treesync.Removed && c.NewPath == "" && !treesync.BelongsToGateway(c.Path) {
+			removed++
+		}
+	}
+	left, err := countDown(ctx, r.cfg.Replica.InSnapshot(r.base.replica), r.cfg.Volume, 2*removed)
+	if err != nil || left == 0 {
+		return err
+	}
+	earlier := slices.DeleteFunc(slices.Clone(r.replicas), func(s client.NamedSnapshot) bool {
+		return !strings.HasPrefix(s.Name, beforeRemoval) || s.Key != "" || s.Held || s.Epoch > r.base.replica.Epoch
+	})
+	if len(earlier) >= maxRemovalSnapshots {
+		if err := remove(r.replica.w.Context(ctx), r.cfg.Replica, earlier[len(earlier)-1]); err != nil {
+			return err
+		}
+	}
+	saved, err := r.replica.save(ctx, beforeRemoval, keepRemoved)
+	if err == nil {
+		r.reportSaved(saved, fmt.Sprintf("the source has removed %d of %d entries. A snapshot of the replica keeps "+
+			"them until it expires: if that was a mistake, run `eggs snapshot hold`, and copy them back", removed,
+			2*removed-left))
+	}
+	return err
+}
+
+// countDown subtracts the number of entries below a directory from n. It stops reading at 0.
+func countDown(ctx context.Context, view client.API, dir eggs.InodeID, n int) (int, error) {
+	if n == 0 {
+		return 0, nil
+	}
+	for page, err := range client.EntryPages(ctx, view, dir, min(n, pageEntries), false) {
+		if err != nil {
+			return 0, err
+		}
+		page = slices.DeleteFunc(page, func(e client.Entry) bool { return treesync.BelongsToGateway(e.Name) })
+		n = max(n-len(page), 0)
+		for _, e := range page {
+			if e.Target.IsDir() {
+				if n, err = countDown(ctx, view, e.Target, n); err != nil {
+					return 0, err
+				}
+			}
+		}
+		if n == 0 {
+			break
+		}
+	}
+	return n, nil
+}
