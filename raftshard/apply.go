@@ -99,7 +99,7 @@ func (m *Machine) Restored(r statestore.Reader) {
 	m.placesChanged.Store(int64(st.time))
 	m.changed.Store(int64(st.time))
 	m.epochs = readEpochs(r)
-	m.guards.Store(hasGuards(r))
+	m.guards.Store(len(Guards(r)) > 0)
 	m.hasBlocks.Store(st.blocks > 0)
 	version := uint32(0)
 	if v, ok := r.Get([]byte{tableVersion}); ok {

@@ -198,6 +198,9 @@ func (g registrar) mayDelegate(r *registration) bool {
 	if slices.Contains(a.entry.Contended, uint64(r.dir)) || delegateOf(a.tx, r.dir) != 0 {
 		return false
 	}
+	if d := a.dirs.get(a.tx, r.dir); a.m.guards.Load() && guardOf(a.tx, d.GetVolume()).Stage != wire.GuardVolume_OPEN {
+		return false // a delegate would grant names that it cannot link
+	}
 	free := a.state.reserved == 0 || !sessionsReserve(a.tx, r.dir, a.now)
 	scanRegistrations(a.tx, key1(tableRegistration, r.dir), func(other *registration) bool {
 		free = free && (other.client == r.client || other.rec.Names == 0)

@@ -119,6 +119,12 @@
 // An edge or a removed directory that is present at a pinned epoch can be removed only with a Clearance that reaches
 // that epoch (presence.go). A file that JoinFile would consume stays instead.
 //
+// # Mirrors
+//
+// Since version 17 every shard has a guard for each volume that is or was a replica (guard.go, docs/adr/0054). It
+// refuses changes of names and attributes without the mirror's token, and grants neither write-behind nor delegations.
+// Files under construction, locks, the collector, repair, usage reports and all policies but files are not affected.
+//
 // # Names in order
 //
 // Names are kept by their hash, which spreads them and is what listings page by. Whoever needs them in byte order, page

@@ -84,6 +84,9 @@ func (a *apply) purgeSteps() {
 
 // doStep runs a verb of the CDC.
 func (a *apply) doStep(v *wire.Verb) (*wire.Result, string, error) {
+	if err := a.checkGuardOfRemoved(v); err != nil {
+		return nil, "Apply", err
+	}
 	switch x := v.Verb.(type) {
 	case *wire.Verb_CreateDirectory:
 		return verb("CreateDirectory", x.CreateDirectory, a.createDirectory)

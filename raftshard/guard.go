@@ -37,25 +37,40 @@ func (m *Machine) isGuarded(r statestore.Reader, dir eggs.InodeID) bool {
 	return guardOf(r, d.GetVolume()).Stage != wire.GuardVolume_OPEN
 }
 
-func hasGuards(r statestore.Reader) (found bool) {
-	r.Scan([]byte{tableGuard}, []byte{tableGuard + 1}, false, func(_, _ []byte) bool {
-		found = true
-		return false
+// Guards returns the guards of a shard, by volume.
+func Guards(r statestore.Reader) (all []*wire.GuardVolume) {
+	r.Scan([]byte{tableGuard}, []byte{tableGuard + 1}, false, func(_, v []byte) bool {
+		if g := (&wire.GuardVolume{}); g.UnmarshalVT(v) == nil {
+			all = append(all, g)
+		}
+		return true
 	})
-	return found
+	return all
 }
 
 func (a *apply) guardVolume(v *wire.GuardVolume) (*wire.Result, error) {
-	if id := eggs.InodeID(v.Volume); !id.Valid() || !id.IsDir() || v.Version <= 0 {
-		return nil, fail(eggs.Invalid, id, "", "a guard needs a volume and a version")
+	id := eggs.InodeID(v.Volume)
+	if !id.Valid() || !id.IsDir() || v.Version <= 0 || v.Stage < 0 || v.Stage > wire.GuardVolume_OPEN {
+		return nil, fail(eggs.Invalid, id, "", "a guard needs a volume, a version and a known stage")
 	}
-	old := guardOf(a.tx, v.Volume)
-	if cmp.Or(cmp.Compare(v.Version, old.Version), cmp.Compare(v.Stage, old.Stage)) > 0 {
-		a.tx.Set(key1(tableGuard, v.Volume), encode(v))
-		a.m.guards.Store(true)
+	switch old := guardOf(a.tx, v.Volume); {
+	case v.Version < old.Version:
+		return nil, fail(eggs.Permission, id, "", wire.MirrorFenced)
+	case v.Version == old.Version && v.Stage <= old.Stage:
+		return nil, nil
+	}
+	a.tx.Set(key1(tableGuard, v.Volume), encode(v))
+	a.m.guards.Store(true)
+	replica := v.Stage == wire.GuardVolume_READ_ONLY
+	if d := a.dirs.get(a.tx, id); d != nil && d.Replica != replica {
+		d.Replica = replica
+		a.dirs.touch(a.tx, id)
 	}
 	return nil, nil
 }
+
+// errReplica names no directory, since clients would take that for a removed one.
+func errReplica() error { return fail(eggs.ReadOnly, 0, "", wire.IsReplica) }
 
 // checkGuards refuses a client's verb that changes a volume against its guard. The coordinator checks its transactions
 // when they begin.
@@ -73,18 +88,37 @@ func (a *apply) checkGuards(v *wire.Verb) error {
 		case token != 0 && token != g.Token:
 			return fail(eggs.Permission, 0, "", wire.MirrorFenced)
 		case token == 0 && g.Stage == wire.GuardVolume_READ_ONLY:
-			return fail(eggs.ReadOnly, 0, "", wire.IsReplica) // with a directory, clients would take it for removed
+			return errReplica()
 		}
 	}
 	return nil
 }
 
-// guardedInodes returns the inodes that a verb changes, or announces to change. Policies are the replica's own, and the
-// collector goes on.
+// checkGuardOfRemoved refuses a step on the versions in a removed directory of a replica. The coordinator cannot, since
+// it has forgotten the volume of that directory.
+func (a *apply) checkGuardOfRemoved(v *wire.Verb) error {
+	id := eggs.InodeID(cmp.Or(v.GetDeleteVersion().GetDir(), v.GetSetObjectLock().GetDir()))
+	if !id.IsDir() || !a.m.guards.Load() {
+		return nil
+	}
+	d := a.dirs.get(a.tx, id)
+	if d != nil && removed(id, d) && guardOf(a.tx, d.Volume).Stage == wire.GuardVolume_READ_ONLY {
+		return errReplica()
+	}
+	return nil
+}
+
+// guardedInodes returns the inodes that a verb changes, or announces to change. The collector goes on, and all policies
+// but files are the replica's own.
 func (a *apply) guardedInodes(v *wire.Verb) []uint64 {
 	switch x := v.Verb.(type) {
-	case *wire.Verb_SetPolicy, *wire.Verb_RemoveDirectory:
+	case *wire.Verb_GuardVolume, *wire.Verb_RemoveDirectory:
 		return nil
+	case *wire.Verb_SetPolicy:
+		mirrored := x.SetPolicy.GetPolicies().GetFiles() != nil || x.SetPolicy.GetClear()&tagFiles != 0
+		if !mirrored && a.req.MirrorToken == 0 {
+			return nil
+		}
 	case *wire.Verb_DropLink:
 		if !a.listed(a.entry.Denied) {
 			return nil
@@ -92,11 +126,21 @@ func (a *apply) guardedInodes(v *wire.Verb) []uint64 {
 	case *wire.Verb_ResizeLink:
 		return []uint64{x.ResizeLink.GetDir()}
 	case *wire.Verb_Register:
-		if r := x.Register; len(r.GetWriting())+len(r.GetReserve()) > 0 || r.GetDelegation() == wire.Register_WANT {
-			return []uint64{r.Id.GetDir()}
+		if announcesFile(x.Register, len(a.req.Verbs)) {
+			return []uint64{x.Register.GetId().GetDir()}
 		}
 	}
 	return lease.Inodes(lease.Touched([]*wire.Verb{v}))
+}
+
+// announcesFile reports whether a Register, one of so many verbs, is for a file that will be written. Its refusal is
+// how open(2) fails in mounts that know no replicas. A registration for locks comes with SetLocks. The return of a
+// delegation must not be refused, since its client would lose its locks.
+func announcesFile(r *wire.Register, verbs int) bool {
+	if r.GetDelegation() == wire.Register_RETURN {
+		return false
+	}
+	return len(r.GetWriting())+len(r.GetReserve()) > 0 || r.GetCreate() && verbs == 1 && len(r.Release) == 0
 }
 
 // volumeOfLinked returns the volume of a directory or a linked file, if it exists for the request.

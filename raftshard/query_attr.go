@@ -152,7 +152,7 @@ func dirAttr(id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
 		Mtime: d.Mtime, Atime: d.Atime, Ctime: d.visibleCtime(),
 		Owner: d.Owner, Xattrs: xattrMap(d.Xattrs), Removed: removed(id, d),
 		LastOwner: d.LastOwner, LastTime: d.LastTime, Released: d.Released, Links: 2 + d.Directories,
-		Volume: d.Volume, Stored: d.Stored,
+		Volume: d.Volume, Stored: d.Stored, Replica: d.Replica,
 	}
 	if id.IsAnchor() { // clients of all versions then find the policies that it does not set itself
 		at.LastOwner = cmp.Or(d.Volume, uint64(eggs.Root))

@@ -72,6 +72,7 @@ type DirectoryRecord struct {
 	// As in FileRecord. Since protocol version 16.
 	Epoch         uint64 `protobuf:"varint,37,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Saved         bool   `protobuf:"varint,38,opt,name=saved,proto3" json:"saved,omitempty"`
+	Replica       bool   `protobuf:"varint,39,opt,name=replica,proto3" json:"replica,omitempty"` // as in wire.Attr. Since protocol version 17
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -361,6 +362,13 @@ func (x *DirectoryRecord) GetEpoch() uint64 {
 func (x *DirectoryRecord) GetSaved() bool {
 	if x != nil {
 		return x.Saved
+	}
+	return false
+}
+
+func (x *DirectoryRecord) GetReplica() bool {
+	if x != nil {
+		return x.Replica
 	}
 	return false
 }
@@ -1794,7 +1802,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\x8a\b\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xa4\b\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1837,7 +1845,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
 	"max_stored\x18$ \x01(\x04R\tmaxStored\x12\x14\n" +
 	"\x05epoch\x18% \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05saved\x18& \x01(\bR\x05savedJ\x04\b\n" +
+	"\x05saved\x18& \x01(\bR\x05saved\x12\x18\n" +
+	"\areplica\x18' \x01(\bR\areplicaJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +

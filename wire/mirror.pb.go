@@ -480,8 +480,9 @@ func (x *ListMirrors) GetLimit() uint32 {
 	return 0
 }
 
-// GuardVolume tells a shard who may change a volume. It is a no-op if the shard has a later guard, by version and then
-// by stage. A request with a token fails with Permission in a volume whose guard has another one, or that has none.
+// GuardVolume tells a shard who may change a volume. It fails with Permission if the shard has a guard of a later
+// version, and is a no-op if it has a later stage of this version. A request with a token fails with Permission in a
+// volume whose guard has another one, or that has none.
 type GuardVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"fixed64,1,opt,name=volume,proto3" json:"volume,omitempty"`

@@ -64,6 +64,8 @@ func Touched(verbs []*wire.Verb) []Touch {
 			names(x.DropLink.GetAnchor(), eggs.AnchorName)
 		case *wire.Verb_SetPolicy:
 			inode(x.SetPolicy.GetDir())
+		case *wire.Verb_GuardVolume:
+			inode(x.GuardVolume.GetVolume())
 		case *wire.Verb_SetAttr:
 			inode(x.SetAttr.GetId())
 		case *wire.Verb_SetXattr:
