@@ -52,6 +52,10 @@ func (m *Machine) Apply(tx statestore.Tx, e statestore.Entry) any {
 	results := make([]applied, len(entry.Begin))
 	a.abandon(entry.Spoilt)
 	outcome := a.epochChange(entry)
+	schedules := a.committed != 0 && !entry.SkipSchedules
+	if schedules && a.state.Version < wire.MirrorsVersion {
+		a.runSchedules()
+	}
 	for i, r := range entry.Begin {
 		a.preallocated = 0
 		if i < len(entry.Taken) {
@@ -63,7 +67,7 @@ func (m *Machine) Apply(tx statestore.Tx, e statestore.Entry) any {
 			a.facts = nil
 		}
 	}
-	if a.committed != 0 && !entry.SkipSchedules { // after the requests, which may finish a mirror's round
+	if schedules && a.state.Version >= wire.MirrorsVersion { // after the requests, which may finish a mirror's round
 		a.runSchedules()
 	}
 	a.preallocate(entry.Spares)

@@ -205,6 +205,11 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 		return c.Reject(ctx, r, no.AsError())
 	}
 	a, err := e.begin(ctx, r)
+	if mirror := a.reply.GetMirror(); mirror != nil {
+		if err := e.awaitFenced(ctx, mirror); err != nil {
+			return nil, err
+		}
+	}
 	if err != nil || a.txn == nil {
 		return a.reply, err
 	}

@@ -23,6 +23,7 @@ func Check(r statestore.Reader) []*wire.Fault {
 	c.transactions()
 	c.factRecords()
 	c.catalog()
+	c.mirrors()
 	return c.faults
 }
 

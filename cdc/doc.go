@@ -260,6 +260,13 @@
 // every listed snapshot is pinned in all shards (62). Opening, committing and removing use up a transaction's number,
 // so that a backup does not mix states from before and after.
 //
+// # Mirrors
+//
+// Since version 17 the CDC keeps a record of each volume that is a replica (mirrors.go, docs/adr/0054). A transaction
+// there needs the record's token when it begins (63). A change of the record is answered when the transactions of
+// earlier writers are decided. It uses up a transaction's number too, so the guards in a backup are never ahead of the
+// record. Schedules in the volume wait while a round is unfinished, and run in the entry that creates its snapshot.
+//
 // # Facts
 //
 // The facts are the nodes, the disks with their flags, the replicas of each group, the cluster's name and its

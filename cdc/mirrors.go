@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"context"
 	"fmt"
 
 	"eggsfs/eggs"
@@ -55,6 +56,8 @@ func (a *applier) putMirror(op *wire.PutMirror) *wire.CdcReply {
 	switch creates := op.Change == wire.PutMirror_CREATE; {
 	case creates && a.volumeOf(m.Volume) != m.Volume:
 		return refused(verb, eggs.Invalid, m.Volume, "", "the directory is not the root of a volume")
+	case creates && a.m.removesVolume(m.Volume):
+		return refused(verb, eggs.Conflict, m.Volume, "", "the volume is being removed")
 	case creates && old != nil:
 		return refused(verb, eggs.Exist, m.Volume, "", "the volume already follows a source")
 	case creates:
@@ -79,6 +82,26 @@ func (a *applier) putMirror(op *wire.PutMirror) *wire.CdcReply {
 	}
 	notify(a.m.catalogChanged) // a schedule may have waited for it
 	return &wire.CdcReply{Mirror: m}
+}
+
+// awaitFenced waits for the transactions that began in a mirror's volume before it had its present token. They were
+// checked only then, and would otherwise change the volume after the new writer has examined it.
+func (e *engine) awaitFenced(ctx context.Context, mirror *wire.Mirror) error {
+	var earlier []*transaction
+	m := e.c.machine
+	m.mu.Lock()
+	for _, t := range m.live {
+		if t.rec.Volume == mirror.Volume && t.rec.Request != nil && t.rec.Request.MirrorToken != mirror.Token {
+			earlier = append(earlier, t)
+		}
+	}
+	m.mu.Unlock()
+	for _, t := range earlier {
+		if _, err := t.wait(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkMirrorToken refuses a request with a token that is not that of the volume's mirror.

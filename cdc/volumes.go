@@ -172,11 +172,16 @@ func (a *applier) checkKeyVolume(k *wire.KeyFact) *wire.Error {
 	if a.volumeOf(k.Volume) != k.Volume {
 		return refusal("cdc.PutKey", eggs.NotExist, k.Volume, k.Name, "there is no such volume")
 	}
-	removes := func(r *wire.CdcRequest) bool { return r.GetRmdir().GetVolume() && r.GetRmdir().Target == k.Volume }
-	if a.m.anyUnfinished(removes) {
+	if a.m.removesVolume(k.Volume) {
 		return refusal("cdc.PutKey", eggs.Conflict, k.Volume, k.Name, "the volume is being removed")
 	}
 	return nil
+}
+
+func (m *Machine) removesVolume(volume uint64) bool {
+	return m.anyUnfinished(func(r *wire.CdcRequest) bool {
+		return r.GetRmdir().GetVolume() && r.GetRmdir().Target == volume
+	})
 }
 
 // anyUnfinished reports whether the request of an unfinished transaction matches. It is nil for a preallocated inode.

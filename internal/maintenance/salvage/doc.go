@@ -11,6 +11,7 @@
 //  4. Hard links are reconciled, so that each anchor counts the names that are left (ReconcileLinks).
 //  5. The coordinator's parent map and counters are rebuilt from the shards.
 //  6. Named snapshots that a shard lacks, or may have begun to free, are dropped and reported (cdc.RealignSnapshots).
+//  7. A mirror that disagrees with the shards' guards becomes an unfinished promotion (cdc.RealignMirrors).
 //
 // What the node never received is lost. If that is one half of a transaction that the coordinator no longer has, or
 // never had, two shards disagree: a name points to nothing, an inode has no name or two, or a name stays locked. These

@@ -46,6 +46,7 @@ func Open(replay Replay) (*State, error) {
 	s.Facts, s.Keys = machine.Facts(), machine.Keys()
 	var oldest, last uint64
 	var epochs [eggs.Shards]cdc.ShardEpochs
+	var guards []*wire.GuardVolume
 	for i := range eggs.Shards {
 		shard := eggs.ShardID(i)
 		s.machines[i].Machine = raftshard.NewMachine(shard, nil)
@@ -54,6 +55,7 @@ func Open(replay Replay) (*State, error) {
 		}
 		view := s.groups[i].View()
 		p := raftshard.ProgressOf(view)
+		guards = append(guards, raftshard.Guards(view)...)
 		view.Close()
 		s.Time, oldest, last = max(s.Time, p.Time), max(oldest, p.OldestTransaction), max(last, p.LastTransaction)
 		epochs[i] = cdc.ShardEpochs{Current: p.Epochs.Current, Pinned: p.Epochs.Pinned, Removals: p.Epochs.Removals}
@@ -75,6 +77,7 @@ func Open(replay Replay) (*State, error) {
 	s.Edit(eggs.CDCGroup, func(tx statestore.Tx) {
 		cdc.Realign(tx, owners, volumesOf(shards), last)
 		s.Dropped = cdc.RealignSnapshots(tx, epochs[:], owners)
+		cdc.RealignMirrors(tx, guards)
 	})
 	var parents []*wire.Survey
 	view := s.groups[eggs.CDCGroup].View()
