@@ -45,7 +45,7 @@ func attrOf(a *wire.Attr) Attr {
 		},
 		LastOwner: eggs.InodeID(a.LastOwner), LastTime: eggs.Time(a.LastTime), Released: a.Released,
 		Unfinished: fileattr.Read[uint64](a, fileattr.Unfinished),
-		VolumeAttr: VolumeAttr{Volume: eggs.InodeID(a.Volume), Stored: int64(a.Stored)},
+		VolumeAttr: VolumeAttr{Volume: eggs.InodeID(a.Volume), Stored: int64(a.Stored), Replica: a.Replica},
 	}
 }
 

@@ -38,11 +38,12 @@ type policyCache struct {
 }
 
 type ownTags struct {
-	tags   *wire.Policies
-	owner  eggs.InodeID // from which it inherits: the parent, or the last one. 0 for the root of a volume
-	volume eggs.InodeID
-	quota  *quota.Cache // of its quota; nil: it has none
-	until  time.Time
+	tags    *wire.Policies
+	owner   eggs.InodeID // from which it inherits: the parent, or the last one. 0 for the root of a volume
+	volume  eggs.InodeID
+	replica bool         // it is the root of one
+	quota   *quota.Cache // of its quota; nil: it has none
+	until   time.Time
 }
 
 type effective struct {
@@ -50,6 +51,7 @@ type effective struct {
 	defaultSpans bool           // no directory sets p.Span
 	quotas       []*quota.Cache // of all quotas on the way up, nearest first
 	volume       eggs.InodeID
+	replica      bool // the volume is one
 	until        time.Time
 }
 
@@ -101,7 +103,7 @@ func (c *Client) inherit(
 		if own.until.Before(f.until) {
 			f.until = own.until
 		}
-		f.volume = own.volume
+		f.volume, f.replica = own.volume, own.replica
 		missing &^= applyTags(&f.p, own.tags, missing)
 		if own.quota != nil {
 			f.quotas = append(f.quotas, own.quota)
@@ -139,7 +141,7 @@ func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time)
 	}
 	o := ownTags{
 		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.Update(reportOf(&a), linked),
-		volume: a.Volume, until: now.Add(PolicyKeep),
+		volume: a.Volume, replica: a.Replica, until: now.Add(PolicyKeep),
 	}
 	if a.IsVolume() {
 		o.owner = 0

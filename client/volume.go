@@ -31,7 +31,8 @@ type VolumeAttr struct {
 	Volume eggs.InodeID // the root of the volume that the inode is in; 0: none
 	// Stored is of a volume's root the bytes that the volume stores, with its deleted and unfinished files, and without
 	// parity. It lags by about 10 s.
-	Stored int64
+	Stored  int64
+	Replica bool // of a volume's root: only a mirror can change the volume
 }
 
 // IsVolume reports whether the inode is the root of a volume.

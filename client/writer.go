@@ -85,9 +85,12 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	if o.Special != (eggs.Special{}) && !o.Special.Valid() {
 		return nil, eggs.E("", eggs.Invalid, "unknown type of special file")
 	}
-	f, err := c.effective(ctx, dir)
+	f, err := c.writable(ctx, dir)
 	if err != nil {
 		return nil, err
+	}
+	if o.Exclusive && mirrorToken(ctx) != 0 { // a reservation would be sent without the token
+		o.Exclusive, o.IfAbsent = false, true
 	}
 	permissions, err := c.inherited(ctx, dir, o, false)
 	if err != nil {

@@ -271,6 +271,9 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		if _, err := fs.paths.checkFile(fs.ctx, c.PID, node); err != nil {
 			return Attr{}, err
 		}
+		if err := fs.checkNodeWritable(fs.ctx, node); err != nil {
+			return Attr{}, err
+		}
 	}
 	if size != nil {
 		if err := fs.truncate(origin{c, h}, f, node, *size); err != nil {

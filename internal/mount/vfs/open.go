@@ -128,6 +128,11 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 	if err := fs.paths.checkOpen(ctx, c.PID, node, flags); err != nil {
 		return nil, err
 	}
+	if Mutates(flags) {
+		if err := fs.checkNodeWritable(ctx, node); err != nil {
+			return nil, err
+		}
+	}
 	h := &Handle{fs: fs, node: node, flags: flags, opener: c.PID}
 	if fs.inodes.hasPlaceholder(node) {
 		f := fs.inodes.retain(node)

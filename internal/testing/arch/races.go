@@ -372,4 +372,4 @@ func (a *apply) choice() *wire.Choice {
 	},
 }, linkHistoryRaces,
 	registrationRaces, leaseRaces, lockRaces, readRaces, outageRaces, blockLeaseRaces, segmentRaces,
-	sharingRaces, linkCountRaces, mountLinkRaces, salvagedLinkRaces, volumeRaces, snapshotRaces)
+	sharingRaces, linkCountRaces, mountLinkRaces, salvagedLinkRaces, volumeRaces, snapshotRaces, mirrorRaces)

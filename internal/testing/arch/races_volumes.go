@@ -43,7 +43,7 @@ var volumeRaces = []Race{
 	{
 		"a key is made while its volume is being removed", "cdc", "TestKeysOfRemovedVolume",
 		"checkKeyVolume refuses the key while the removal is unfinished",
-		cut("cdc/volumes.go", "if a.m.anyUnfinished(removes) {", "if a.m.anyUnfinished(removes) && !OFF {"),
+		cut("cdc/volumes.go", "if a.m.removesVolume(k.Volume) {", "if a.m.removesVolume(k.Volume) && !OFF {"),
 	},
 	{
 		"the root of a removed volume is collected before one of its anchors", "internal/maintenance/gc",

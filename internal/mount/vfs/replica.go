@@ -1,0 +1,28 @@
+package vfs
+
+import (
+	"context"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// writeChecker is a Backend that may have replicas of mirrors.
+type writeChecker interface {
+	CheckWritable(ctx context.Context, dir eggs.InodeID) error
+}
+
+// checkNodeWritable fails with Kind ReadOnly for a file in the replica of a mirror. The cluster would refuse a change
+// only when it is published, and few programs check close(2). Other errors are left to the operation itself.
+func (fs *FS) checkNodeWritable(ctx context.Context, node eggs.InodeID) error {
+	at, named := fs.names.get(node)
+	if !named {
+		at, named = fs.names.get(fs.inodes.versionOf(node))
+	}
+	if checker, ok := unwrap(fs.client).(writeChecker); ok && named {
+		if err := checker.CheckWritable(ctx, at.dir); client.IsReplica(err) {
+			return err
+		}
+	}
+	return nil
+}
