@@ -7,6 +7,7 @@ import (
 
 	"github.com/versity/versitygw/s3err"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -46,6 +47,12 @@ func (g *Gateway) fail(err error) error {
 	}
 	if errors.Is(err, eggs.Invalid) && strings.Contains(err.Error(), eggs.RetentionEnded) {
 		return invalidRequest("The retention period has already ended by the clock of the cluster.")
+	}
+	if client.IsReplica(err) {
+		return s3err.APIError{
+			Code: "AccessDenied", HTTPStatusCode: http.StatusForbidden,
+			Description: "The bucket is in the replica of a mirror, which is read-only.",
+		}
 	}
 	code, ok := codes[eggs.KindOf(err)]
 	if !ok {

@@ -43,6 +43,9 @@ func (l Lifecycles) apply(ctx context.Context, bucket client.Entry, local time.T
 	}
 	// One wrong clock must not delete objects: they have to be due by the cluster's clock, too.
 	touched, err := l.g.c.SetAttr(ctx, e.Target, client.SetAttr{MtimeNow: true})
+	if client.IsReplica(err) { // the rules are from before it became one
+		return nil
+	}
 	if err != nil {
 		return unlessGone(err)
 	}

@@ -268,7 +268,9 @@ func (g *Gateway) dropHidden(ctx context.Context, bucket, base eggs.InodeID) err
 }
 
 // isGone reports whether a step failed since something is not there, or its directory was removed.
-func isGone(err error) bool { return errors.Is(err, eggs.NotExist) || errors.Is(err, eggs.ReadOnly) }
+func isGone(err error) bool {
+	return errors.Is(err, eggs.NotExist) || errors.Is(err, eggs.ReadOnly) && !client.IsReplica(err)
+}
 
 func unlessGone(err error) error {
 	if isGone(err) {

@@ -161,7 +161,7 @@ func (g *Gateway) put(ctx context.Context, o *newObject) (a *client.Attr, err er
 		default:
 			a, err = g.write(ctx, o, o.body)
 		}
-		removed := errors.Is(err, eggs.NotExist) || errors.Is(err, eggs.ReadOnly)
+		removed := isGone(err)
 		if !removed && !errors.Is(err, errPutting) || held == nil && o.read || try == putTries {
 			if removed { // the client sends it again
 				err = eggs.Busy
