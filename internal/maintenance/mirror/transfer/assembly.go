@@ -34,40 +34,48 @@ type assembly struct {
 
 // assemble runs an assembly. It fails with errMismatch unless the result has the source's CRC.
 func (c *Content) assemble(ctx context.Context, a *assembly, o client.CreateOptions) (client.Writer, error) {
-	return c.withMemory(ctx, a.file.Source.Room(), func() (client.Writer, error) {
-		w, err := c.cfg.Replica.CreateFile(ctx, a.file.Dir, a.file.Name, o)
-		if err != nil {
-			return nil, err
-		}
-		defer context.AfterFunc(ctx, w.Abort)()
-		a.c, a.w = c, w
-		if err = a.run(ctx); err == nil && a.crc != a.want {
-			err = errMismatch
-		}
-		if err != nil {
-			w.Abort()
-			return nil, err
-		}
-		c.shared.Add(a.shared)
-		return w, nil
-	})
+	w, err := c.cfg.Replica.CreateFile(ctx, a.file.Dir, a.file.Name, o)
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, w.Abort)()
+	a.c, a.w = c, w
+	result, err := a.run(ctx)
+	if err != nil {
+		w.Abort()
+		return nil, err
+	}
+	c.shared.Add(a.shared)
+	return result, nil
 }
 
-func (a *assembly) run(ctx context.Context) error {
-	size := a.file.Source.Size
+// run plans first, so that a small change of a large file reserves little memory.
+func (a *assembly) run(ctx context.Context) (client.Writer, error) {
 	for _, h := range a.file.Source.Holes {
 		a.holes = append(a.holes, share.Range(h))
 	}
-	if a.base == nil {
-		return a.writeUpTo(ctx, size)
+	var base share.Source
+	var plan share.Plan
+	if a.base != nil {
+		base.ID = a.base.ID
+		var err error
+		if plan, err = share.PlanVersion(a.w, &base, a.unchanged, a.file.Source.Size); err != nil {
+			return nil, err
+		}
 	}
-	base := &share.Source{ID: a.base.ID}
-	plan, err := share.PlanVersion(a.w, base, a.unchanged, size)
-	if err != nil {
-		return err
-	}
-	a.cuts = plan.Cuts
+	a.cuts, a.shared = plan.Cuts, sizeOf(plan.Extents)
 	for _, x := range plan.Extents {
+		for _, h := range base.HolesIn(x.Range) {
+			a.shared -= h.Size
+		}
+	}
+	return a.c.withMemory(ctx, max(a.file.Source.Room()-a.shared, 0), func() (client.Writer, error) {
+		return a.w, a.writeAll(ctx, &base, plan.Extents)
+	})
+}
+
+func (a *assembly) writeAll(ctx context.Context, base *share.Source, extents []share.Extent) error {
+	for _, x := range extents {
 		if err := a.writeUpTo(ctx, x.Offset); err != nil {
 			return err
 		}
@@ -77,12 +85,12 @@ func (a *assembly) run(ctx context.Context) error {
 		if err := a.passBaseSpans(ctx, x.End()); err != nil {
 			return err
 		}
-		a.shared += x.Size
-		for _, h := range base.HolesIn(x.Range) {
-			a.shared -= h.Size
-		}
 	}
-	return a.writeUpTo(ctx, size)
+	err := a.writeUpTo(ctx, a.file.Source.Size)
+	if err == nil && a.crc != a.want {
+		return errMismatch
+	}
+	return err
 }
 
 // passBaseSpans advances over spans that are shared, and adds their CRCs.

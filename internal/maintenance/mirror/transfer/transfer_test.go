@@ -299,3 +299,23 @@ func TestMemory(t *testing.T) {
 		}
 	})
 }
+
+// TestSmallFiles: the files of a directory are written concurrently, so that they do not wait for each other's commits.
+func TestSmallFiles(t *testing.T) {
+	skipInSample(t)
+	const files, commit = 600, 10 * time.Millisecond
+	onPairWith(t, spans(32<<20, 1, 0), spans(32<<20, 1, 0), func(p *pair) {
+		for i := range files {
+			p.put(p.source.root, fmt.Sprint(i), p.random(110_000), plain)
+		}
+		next := p.begin()
+		p.replica.w.SlowCommits(commit)
+		start := time.Now()
+		c, err := p.apply(p.Context(), next, treesync.ApplyOptions{})
+		require.NoError(p, err)
+		p.expectTransferred(c, files*110_000)
+		if commits := time.Since(start) / commit; commits > files/10 {
+			p.Fatalf("Apply has waited for %d commits in a row", commits)
+		}
+	})
+}
