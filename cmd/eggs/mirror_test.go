@@ -1,0 +1,165 @@
+package main
+
+import (
+	"context"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
+	"eggsfs/wire"
+)
+
+// site is a cluster with the volume /v.
+type site struct {
+	commandScript
+	source string // the volume, as 'mirror follow' takes it
+	key    string // the flag for a mirror that reads it
+}
+
+func newSite(t *testing.T, id eggs.ClusterID) site {
+	w := memcluster.New(t, memcluster.Config{Cluster: id})
+	s := commandScript{t, w.Client(), []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
+	s.run(exitOK, "volume make /v")
+	key := s.withNewKey("mirror", "--role client --volume /v").flags[3]
+	return site{s, w.Nodes[0].Addr + "/", " --source-key-file " + key}
+}
+
+func (s site) put(name, text string) { write(s.T, s.c, s.attr("/v").ID, name, text) }
+
+func (s site) record() *wire.Mirror {
+	m, err := s.c.Mirror(s.Context(), s.attr("/v").ID)
+	require.NoError(s, err)
+	return m
+}
+
+// runDuring runs a command line until it exits after do, which may interrupt it. do must not run commands.
+func (s site) runDuring(code int, line, want string, do func(interrupt func())) {
+	s.Helper()
+	ctx, interrupt := context.WithCancel(s.Context())
+	defer interrupt()
+	got := make(chan int, 1)
+	out := captureOutput(s.T, func() {
+		go func() { got <- report(execute(ctx, append(strings.Fields(line), s.flags...))) }()
+		do(interrupt)
+		if c := <-got; c != code {
+			s.Errorf("eggs %s: exit code %d, want %d", line, c, code)
+		}
+	})
+	if !strings.Contains(out, want) {
+		s.Errorf("eggs %s printed\n%s\nwant %q", line, out, want)
+	}
+}
+
+// TestMirrorCommands sets up a mirror, and follows the runbook through a failover, a failback and a switchover.
+func TestMirrorCommands(t *testing.T) {
+	a, b := newSite(t, 0xa), newSite(t, 0xb)
+	once := "mirror run /v --once"
+	b.run(exitOK, "mirror list -o json", "[]")
+	b.run(exitUsage, "mirror follow /v host", "must be ADDR[,ADDR…]/PATH")
+	b.run(exitUsage, "mirror follow /v /d", "must be ADDR[,ADDR…]/PATH")
+	b.run(exitUsage, "mirror follow /v host:port/", "must be HOST or HOST:PORT")
+	b.run(exitUsage, "mirror follow --max-lag 0 /v "+a.source, "must be a positive duration")
+	b.run(exitUsage, once, "--source-key-file is required")
+	b.run(exitUsage, once+a.key+" --every 1m", "exclude each other")
+	b.run(exitNotFound, "mirror follow /no "+a.source, "there is no such volume")
+	b.run(exitFailure, "mirror follow /v "+b.source+"v/d", "/v: invalid: a volume cannot follow itself")
+	b.run(exitNotFound, "mirror run /v"+a.key, "/v: the volume follows no source")
+	b.run(exitNotFound, "mirror promote /v", "/v: the volume follows no source")
+
+	b.run(exitOK, "mirror follow --max-lag 2h /v "+a.source+"typo", "is read-only")
+	b.run(exitOK, "mirror follow /v "+a.source, "start 'eggs mirror run' again")
+	b.run(exitOK, "mirror list", "2h new "+a.source+" /v")
+	b.run(exitFailure, "mkdir /v/d", "read-only")
+	b.run(exitPermission, "mirror run /v"+b.key, "connecting to the source at")
+	a.put("f", "one")
+	b.run(exitOK, once+a.key, "/v: up to date as of", "1 written")
+	b.run(exitOK, "mirror verify /v"+a.key, "equal")
+	b.run(exitOK, "mirror list -o json", `"state": "following"`, `"lagging": false`, `"failed": []`)
+
+	a.put("lost", "only at A")
+	b.run(exitOK, "mirror promote /v", "its data is as of", "is still writable")
+	b.put("f", "two")
+	a.run(exitOK, "mirror follow /v "+b.source)
+	a.run(exitFatal, once+b.key, "lost", "--rollback")
+	a.run(exitOK, "mirror list", "failing", "/v: the last attempt failed")
+	a.run(exitOK, once+b.key+" --rollback -o json", `"snapshot":"mirror-`)
+	a.run(exitNotFound, "cat /v/lost")
+
+	b.put("last", "three")
+	b.run(exitOK, "mirror follow /v "+a.source)
+	a.run(exitOK, once+b.key)
+	a.run(exitOK, "mirror promote /v -o json", `"as_of"`)
+	a.run(exitOK, "cat /v/f /v/last", "twothree")
+	b.run(exitOK, once+a.key)
+
+	// The service keeps running until it is interrupted or fenced.
+	nextRound := func() {
+		base := b.record().Base
+		wait.Until(t, "a round", func() bool { return b.record().Base != base })
+	}
+	b.runDuring(exitFenced, "mirror run /v --every 1ms"+a.key, wire.MirrorFenced, func(func()) {
+		nextRound()
+		_, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
+		require.NoError(t, err)
+	})
+	b.runDuring(exitOK, "mirror run /v --every 1ms"+a.key, "/v: stopped", func(interrupt func()) {
+		nextRound()
+		interrupt()
+	})
+
+	// The source loses its base, so only --resync goes on.
+	a.put("newest", "four")
+	b.run(exitOK, once+a.key)
+	a.run(exitOK, "snapshot remove /v "+b.record().Base)
+	b.run(exitFatal, "mirror run /v"+a.key, "no longer has the snapshot", "--resync")
+	b.run(exitOK, once+a.key+" --resync", "before-resync-")
+	b.run(exitOK, "cat /v/newest", "four")
+
+	// The replica is changed with the token, and that tree is recorded as the last round's.
+	w, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
+	require.NoError(t, err)
+	ctx, volume, base := w.Context(t.Context()), b.attr("/v").ID, b.record().Base
+	require.NoError(t, b.c.Unlink(ctx, volume, "newest", b.attr("/v/newest").ID))
+	b.run(exitOK, "snapshot remove /v "+base)
+	s, err := b.c.MakeSnapshot(ctx, volume, base, client.SnapshotOptions{})
+	require.NoError(t, err)
+	require.NoError(t, w.Update(ctx, func(m *wire.Mirror) { m.BaseEpoch, m.Failed = s.Epoch, []string{"a\x1bb"} }))
+	b.run(exitFailure, "mirror verify /v"+a.key, "/v/newest: type: file at the source, missing at the replica")
+	b.run(exitFailure, "mirror verify /v -o json"+a.key, `"path":"/v/newest"`, `"differences":`)
+	b.run(exitOK, "mirror list", "partial", quoted("/v/a\x1bb")+": old or missing")
+	b.run(exitOK, "mirror promote /v", quoted("/v/a\x1bb")+": old or missing")
+}
+
+// TestMirrorRunWaitsForSource: a service that starts while its source is down keeps trying, says why in the mirror,
+// and gives way to a process that takes over. A command that gives up fences nobody.
+func TestMirrorRunWaitsForSource(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close()
+	go func() {
+		for conn, err := silent.Accept(); err == nil; conn, err = silent.Accept() {
+			conn.Close()
+		}
+	}()
+	b := newSite(t, 0xb)
+	b.run(exitOK, "mirror follow /v "+silent.Addr().String()+"/")
+	defer func(was time.Duration) { sourceTimeout = was }(sourceTimeout)
+	sourceTimeout = time.Millisecond
+
+	token := b.record().Token
+	b.run(exitUnreachable, "mirror run /v --once"+b.key, "/v: no node of the source answers")
+	if b.record().Token != token {
+		t.Error("a run that gave up has replaced the token")
+	}
+	b.runDuring(exitFenced, "mirror run /v"+b.key, wire.MirrorFenced, func(func()) {
+		wait.Until(t, "the reason", func() bool { return strings.Contains(b.record().Error, "no node of the source") })
+		_, err := b.c.TakeOverMirror(t.Context(), b.attr("/v").ID)
+		require.NoError(t, err)
+	})
+}
