@@ -19,7 +19,7 @@ dpkg -i /eggsfs.deb
 [ "$(systemctl is-enabled eggsnode)" = disabled ]
 not systemctl start eggsnode
 [ "$(systemctl is-active eggsnode)" = failed ]
-systemd-analyze --man=no verify eggsnode.service eggss3.service eggsfuse@mnt-eggs.service
+systemd-analyze --man=no verify eggsnode.service eggss3.service eggsfuse@mnt-eggs.service eggs-mirror@ann.service
 man -w eggs-status mount.eggs || [ -e /usr/share/man/man1/eggs-status.1.gz ]
 for page in $(awk '$1 == "runbook_url:" { print $2 }' /usr/share/eggsfs/prometheus/eggsfs.rules.yml); do
   [ -s "/usr/share/doc/eggsfs/$page" ]
@@ -110,6 +110,30 @@ eggs key rotate --finish
 systemctl restart eggss3
 systemctl stop eggss3
 rm /etc/eggsfs/eggss3.key
+
+say "a mirror: the unit copies, comes back when killed, and stays stopped when fenced"
+eggs volume make /ann
+eggs volume make /replica
+eggs put /usr/share/eggsfs/mirror.conf /ann/file
+eggs key make --role client --volume /ann ann -o /etc/eggsfs/ann.key
+chown eggsfs: /etc/eggsfs/ann.key
+eggs mirror follow /replica 127.0.0.1:3447/
+not systemctl start eggs-mirror@ann
+sed 's|^VOLUME=.*|VOLUME=/replica|; s|^#OPTIONS=.*|OPTIONS=--every 1s|' /usr/share/eggsfs/mirror.conf >/etc/eggsfs/mirror-ann.conf
+systemctl enable --now eggs-mirror@ann
+until eggs cat /replica/file 2>/dev/null | cmp -s - /usr/share/eggsfs/mirror.conf; do sleep 0.2; done
+kill -9 "$(systemctl show -P MainPID eggs-mirror@ann)"
+eggs mkdir /ann/later
+until eggs stat /replica/later >/dev/null 2>&1 && [ "$(systemctl show -P NRestarts eggs-mirror@ann)" = 1 ]; do sleep 0.2; done
+systemctl stop eggs-mirror@ann
+[ "$(systemctl show -P Result eggs-mirror@ann)" = success ]
+eggs mkdir /ann/last
+systemctl start eggs-mirror@ann
+until eggs stat /replica/last >/dev/null 2>&1; do sleep 0.2; done
+eggs mirror run /replica --source-key-file /etc/eggsfs/ann.key --once
+until [ "$(systemctl is-active eggs-mirror@ann)" = failed ]; do sleep 0.2; done
+[ "$(systemctl show -P ExecMainStatus eggs-mirror@ann)" = 7 ]
+rm /etc/eggsfs/mirror-ann.conf /etc/eggsfs/ann.key
 
 say "a node that can't become ready blocks neither logins nor the end of the boot"
 systemctl stop eggsnode

@@ -19,10 +19,10 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 	dir, etc := t.TempDir(), t.TempDir()
 	self, err := os.Executable()
 	bin := t.TempDir()
-	for _, program := range []string{"eggsnode", "eggsfuse", "eggss3"} {
+	for _, program := range []string{"eggs", "eggsnode", "eggsfuse", "eggss3"} {
 		err = errors.Join(err, os.Symlink(self, filepath.Join(bin, program)))
 	}
-	for _, unit := range []string{"eggsnode.service", "eggsfuse@.service", "eggss3.service"} {
+	for _, unit := range []string{"eggsnode.service", "eggsfuse@.service", "eggss3.service", "eggs-mirror@.service"} {
 		b, readErr := os.ReadFile("../../packaging/" + unit)
 		text := strings.ReplaceAll(string(b), "@BIN@", bin)
 		_, target, _ := strings.Cut(text, "\nWantedBy=")
@@ -47,7 +47,7 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 // values of a unit's property.
 func loadUnits(t *testing.T, dir string) func(unit, property string) []string {
 	verify := exec.Command("systemd-analyze", "--man=no", "verify", "multi-user.target", "remote-fs.target",
-		"eggsnode.service", "eggss3.service", "eggsfuse@mnt-eggs.service")
+		"eggsnode.service", "eggss3.service", "eggsfuse@mnt-eggs.service", "eggs-mirror@mnt-eggs.service")
 	verify.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL=debug") // debug dumps the units
 	var log bytes.Buffer
 	verify.Stderr = &log
@@ -93,6 +93,8 @@ func TestUnitOrder(t *testing.T) {
 		{"eggsnode.service", "Requires", "mnt-d2.mount", false}, // a failed disk must not keep the node down
 		{"eggsnode.service", "After", "other.mount", false},
 		{"eggsfuse@mnt-eggs.service", "After", "eggsnode.service", true}, // so it stops first
+		{"eggs-mirror@mnt-eggs.service", "After", "eggsnode.service", true},
+		{"eggs-mirror@mnt-eggs.service", "Type", "exec", true}, // so the boot does not wait for a cluster
 		{"eggss3.service", "ReadWritePaths", "-/etc/eggsfs -/srv/s3", true},
 	} {
 		if got := get(c.unit, c.property); slices.Contains(got, c.value) != c.want {
