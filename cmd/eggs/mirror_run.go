@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
+	"runtime/debug"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,6 +27,10 @@ const (
 
 // The pauses between failed attempts double from the first to the longest.
 const firstMirrorPause, longestMirrorPause = time.Second, time.Minute
+
+// mirrorMemory is the soft limit in bytes of the Go runtime, which keeps the process below 512 MiB. The transfers and
+// the pool of their buffers hold up to 320 MiB, and garbage could otherwise double that.
+const mirrorMemory = 448 << 20
 
 // mirrorRun is the state of `eggs mirror run`.
 type mirrorRun struct {
@@ -68,6 +74,9 @@ Also: 7 another run, follow or promote has taken over, 8 stopped until an operat
 				return usageError{errors.New("run: --once and --every exclude each other")}
 			}
 			r.path, r.every, r.config.Rate = a[0], time.Duration(every), max(r.config.Rate, 0)
+			if debug.SetMemoryLimit(-1) == math.MaxInt64 { // GOMEMLIMIT is not set
+				defer debug.SetMemoryLimit(debug.SetMemoryLimit(mirrorMemory))
+			}
 			defer r.close()
 			return r.run(cmd.Context())
 		},
