@@ -17,6 +17,10 @@ depends:
   - libc6 (>= ${GLIBC})
   - fuse3
   - systemd | systemd-standalone-sysusers | systemd-sysusers
+suggests:
+  - rclone
+  - jq
+  - attr
 contents:
   - src: ${STAGE}/usr
     dst: /usr
@@ -28,6 +32,10 @@ contents:
     expand: true
   - src: ${STAGE}/etc/eggsfs/eggss3.yaml
     dst: /etc/eggsfs/eggss3.yaml
+    type: config
+    expand: true
+  - src: ${STAGE}/etc/eggsfs/rclone-example.conf
+    dst: /etc/eggsfs/rclone-example.conf
     type: config
     expand: true
 scripts:
