@@ -47,17 +47,19 @@ for p in eggs eggsnode eggsfuse eggss3; do
   put 644 "$tmp/fish" "$prefix/share/fish/vendor_completions.d/$p.fish"
 done
 
-for u in eggsnode.service eggsfuse@.service eggss3.service eggs-mirror@.service; do
+for u in eggsnode.service eggsfuse@.service eggss3.service eggs-mirror@.service eggs-rclone@.{service,timer}; do
   sed "s|@BIN@|$prefix/bin|; s|/etc/eggsfs|$etc/eggsfs|" "packaging/$u" >"$tmp/unit"
   put 644 "$tmp/unit" "$units/$u"
 done
 sed "s|@BIN@|$prefix/bin|; s|/etc/eggsfs|$etc/eggsfs|" packaging/eggsfs-generator >"$tmp/generator"
 put 755 "$tmp/generator" "$prefix/lib/systemd/system-generators/eggsfs-generator"
 put 644 packaging/mirror.conf "$prefix/share/eggsfs/mirror.conf"
+sed "s|/etc/eggsfs|$etc/eggsfs|" packaging/eggs-rclone >"$tmp/script"
+put 755 "$tmp/script" "$prefix/bin/eggs-rclone"
 for f in packaging/prometheus/*; do put 644 "$f" "$prefix/share/eggsfs/prometheus/$(basename "$f")"; done
 # All of docs, since the runbook links to the guides. The alerts' runbook_url is relative to this folder.
 while IFS= read -r f; do put 644 "$f" "$prefix/share/doc/eggsfs/$f"; done < <(find docs -name '*.md' | sort)
 put 644 packaging/sysusers.conf "$prefix/lib/sysusers.d/eggsfs.conf"
-for f in eggsnode.yaml eggss3.yaml; do
+for f in eggsnode.yaml eggss3.yaml rclone-example.conf; do
   [ -e "$dest$etc/eggsfs/$f" ] || install -D -m 644 "packaging/$f" "$dest$etc/eggsfs/$f"
 done
