@@ -18,9 +18,9 @@ func (s *steps) linkFile(op *wire.LinkFile) (*wire.CdcReply, bool) {
 	if !ok {
 		return nil, false
 	}
-	end := &wire.EndLink{File: op.File}
+	end := &wire.EndLink{File: op.File, Dir: op.Dir}
 	if refusal != nil {
-		end.Refused, end.Dir, end.Name = true, op.Dir, op.Name
+		end.Refused, end.Name = true, op.Name
 	}
 	if no, ok = s.must(stageLast, op.File, &wire.Verb{Verb: &wire.Verb_EndLink{EndLink: end}}); no == nil {
 		no = refusal

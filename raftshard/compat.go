@@ -19,3 +19,11 @@ func dropVolumeFields(r *wire.ShardRequest) {
 		}
 	}
 }
+
+// firstDir returns FileRecord.FirstDir for a file that gets its first name in dir. Entries of protocol 16 store none.
+func (a *apply) firstDir(dir uint64) uint64 {
+	if a.entry.Version < wire.MirrorsVersion {
+		return 0
+	}
+	return dir
+}

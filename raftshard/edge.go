@@ -251,6 +251,7 @@ func (a *apply) symlink(v *wire.Symlink) (*wire.Result, error) {
 	a.files.add(id, &FileRecord{
 		Size: size, Mode: 0o777, Uid: v.Uid, Gid: v.Gid,
 		Mtime: mtime, Atime: mtime, Ctime: int64(a.now), Symlink: v.Target, Volume: p.rec.Volume,
+		FirstDir: a.firstDir(v.Dir),
 	})
 	a.linkName(&p, &EdgeRecord{Target: uint64(id), Size: size}, nil)
 	a.endReservation(&p)

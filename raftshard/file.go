@@ -118,6 +118,8 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	if err == nil {
 		if t.File.Ctime = a.ctimeOf(v.Ctime); eggs.InodeID(v.Dir).IsAnchor() {
 			t.File.Anchor = v.Dir
+		} else {
+			t.File.FirstDir = a.firstDir(v.Dir)
 		}
 		a.finishFile(id, t)
 	}

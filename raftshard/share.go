@@ -231,6 +231,8 @@ func (a *apply) endLink(v *wire.EndLink) (*wire.Result, error) {
 		a.transient.add(id, &TransientRecord{
 			File: f, Deadline: f.limitDeadline(a.now + ConstructionLife), Dir: v.Dir, Name: v.Name, MtimeGiven: true,
 		})
+	} else {
+		f.FirstDir = a.firstDir(v.Dir)
 	}
 	return nil, nil
 }
