@@ -158,6 +158,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listTransient(x.ListTransient)
 	case *wire.ShardQuery_ListSnapshots:
 		return a.listSnapshots(x.ListSnapshots)
+	case *wire.ShardQuery_ListChanges:
+		return a.listChanges(x.ListChanges)
 	case *wire.ShardQuery_ListDirs:
 		return a.listDirs(x.ListDirs)
 	case *wire.ShardQuery_FilesOnDisk:

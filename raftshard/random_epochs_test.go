@@ -98,6 +98,7 @@ func (w *randomShard) isPresent(dir uint64, name string, t int64) bool {
 
 // checkEpochs compares each pinned epoch with what the shard showed when it began.
 func (w *randomShard) checkEpochs() {
+	w.checkChanges()
 	for epoch, view := range w.pins.views {
 		for dir, want := range view.names {
 			got := map[string]uint64{}

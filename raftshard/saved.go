@@ -38,11 +38,15 @@ func (d *DirectoryRecord) showsSame(o *DirectoryRecord) bool {
 
 // A client can choose a file's Ctime, so that proves nothing.
 func (f *FileRecord) showsSame(o *FileRecord) bool {
+	return f.Atime == o.Atime && f.Ctime == o.Ctime && f.sameApartFromAccess(o)
+}
+
+// sameApartFromAccess is showsSame without the access and change times.
+func (f *FileRecord) sameApartFromAccess(o *FileRecord) bool {
 	return f.Mode == o.Mode && f.Uid == o.Uid && f.Gid == o.Gid && f.Anchor == o.Anchor && f.isStub() == o.isStub() &&
-		f.Mtime == o.Mtime && f.Atime == o.Atime && f.Ctime == o.Ctime &&
-		slices.EqualFunc(f.Xattrs, o.Xattrs, func(x, y *Xattr) bool {
-			return x.Name == y.Name && bytes.Equal(x.Value, y.Value)
-		})
+		f.Mtime == o.Mtime && slices.EqualFunc(f.Xattrs, o.Xattrs, func(x, y *Xattr) bool {
+		return x.Name == y.Name && bytes.Equal(x.Value, y.Value)
+	})
 }
 
 // saveReplaced precedes records.write. It stamps new records, saves those that a pinned epoch needs, and deletes the
@@ -116,7 +120,7 @@ func savedSince(r statestore.Reader, id eggs.InodeID, epoch uint64) (since uint6
 }
 
 // pruneSaved deletes some records that were saved for unpinned epochs. One that an earlier pinned epoch needs moves to
-// that epoch in the index. It reports whether there is more to do.
+// that epoch in the index; listChanges relies on that direction. It reports whether there is more to do.
 func (a *apply) pruneSaved() (more bool) {
 	e := a.changeEpochs()
 	for budget := prunePerEntry; len(e.Unpinned) > 0; e.Unpinned = e.Unpinned[1:] {

@@ -87,7 +87,7 @@ var idKinds = map[string]string{
 // otherNumbers are the 64-bit fields of those requests that are not ids.
 const otherNumbers = "sequence lowest if_version offset offsets size sizes source_offset length after number start end " +
 	"max_size max_bytes max_files mtime atime ctime life_ns free_since origin dir_time time until newest at before " +
-	"since keep_for_ns epoch removals expire_after_ns unless_version"
+	"since keep_for_ns epoch removals expire_after_ns unless_version from to"
 
 // foreignFixtures returns the names of the fixtures for a field, and fails for a new one.
 func foreignFixtures(t *testing.T, f protoreflect.FieldDescriptor) []string {
