@@ -20,7 +20,7 @@ const (
 	Modified               // it leads to another inode, such as a new version of a file
 	Attributes             // the inode has another mode, owner, extended attribute, or as a file mtime or link count
 	Renamed                // it leads to an inode that has left OldPath
-	unchanged              // a directory or a file with several names. Only Apply sees these
+	unchanged              // a directory or a file with several names, for Apply: see the package
 )
 
 func (k Kind) String() string {
@@ -57,7 +57,16 @@ type Changes struct {
 	source Tree // the new one
 	temp   *spill.Dir
 	sorted *spill.Strings
+
+	fullWalk string
+	entries  int64
 }
+
+// FullWalk says why Diff has read the whole trees, as a clause for a log. It is "" if it has used the change index.
+func (s *Changes) FullWalk() string { return s.fullWalk }
+
+// EntriesRead returns how many directory entries of both trees the walk that gave the result has read.
+func (s *Changes) EntriesRead() int64 { return s.entries }
 
 // Close frees the temporary storage.
 func (s *Changes) Close() { s.sorted.Close() }

@@ -3,10 +3,12 @@ package treesync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -30,9 +32,6 @@ type Tree struct {
 // DiffOptions are the optional settings of Diff.
 type DiffOptions struct {
 	Spill spill.Config
-	// Descend reports whether anything may differ below a directory that both trees have at the same path. nil: always.
-	// It is called concurrently.
-	Descend func(dir eggs.InodeID) bool
 	// Foreign says that the trees are in different clusters, where equal ids mean nothing. Every path that both have is
 	// Modified, and none is Renamed.
 	Foreign bool
@@ -42,33 +41,56 @@ type DiffOptions struct {
 
 // Diff compares two trees of one cluster. It ignores access and change times, the modification times of directories,
 // and policies. Kind Stale if a snapshot is removed before it has been read. The result is valid until ctx ends.
+//
+// For two snapshots that one client shows it reads only what has changed, if it can: see Changes.FullWalk.
 func Diff(ctx context.Context, from, to Tree, o DiffOptions) (*Changes, error) {
-	temp := spill.New(ctx, o.Spill)
-	d := &differ{
-		from: from, to: to, descend: o.Descend, temp: temp,
-		result: temp.Strings(), left: temp.Strings(), arrived: temp.Strings(), dirs: temp.Strings(),
-		foreign: o.Foreign, forced: withAncestors(o.Force),
+	var roots [2]*client.Attr
+	for i, t := range []Tree{from, to} {
+		if t.Root != 0 {
+			a, err := t.View.Stat(ctx, t.Root)
+			if err != nil {
+				return nil, err
+			}
+			roots[i] = &a
+		}
 	}
-	defer func() { d.left.Close(); d.arrived.Close(); d.dirs.Close() }()
-	err := d.walk(ctx)
+	temp, forced := spill.New(ctx, o.Spill), withAncestors(o.Force)
+	walk := func(index *changeIndex) (*Changes, error) {
+		d := &differ{from: from, to: to, index: index, temp: temp, foreign: o.Foreign, forced: forced}
+		return d.run(ctx, roots)
+	}
+	index, err := (*changeIndex)(nil), error(notSnapshots)
+	if !o.Foreign {
+		index, err = readIndex(ctx, from, to, roots)
+	}
 	if err == nil {
-		d.pairRenames()
-		err = temp.Err()
+		var changes *Changes
+		if changes, err = walk(index); err == nil {
+			return changes, nil
+		}
 	}
-	if err != nil {
-		d.result.Close()
+	// Other errors need not recur in the full walk: the index also needs shards that the trees do not.
+	why := err.Error()
+	if reason, ok := errors.AsType[needsFullWalk](err); ok {
+		why = string(reason)
+	} else if ctx.Err() != nil || errors.Is(err, client.ErrSnapshotRemoved) {
 		return nil, err
 	}
-	return &Changes{source: to, temp: temp, sorted: d.result}, nil
+	changes, err := walk(nil)
+	if err == nil {
+		changes.fullWalk = why
+	}
+	return changes, err
 }
 
-// differ is the state of one Diff.
+// differ is the state of one walk.
 type differ struct {
 	from, to Tree
-	descend  func(eggs.InodeID) bool
+	index    *changeIndex // nil: all directories are listed
 	temp     *spill.Dir
 	foreign  bool
 	forced   map[string]bool // the paths of DiffOptions.Force, and the directories above them
+	entries  atomic.Int64    // how many it has read
 
 	mu            sync.Mutex
 	result        *spill.Strings
@@ -76,17 +98,25 @@ type differ struct {
 	dirs          *spill.Strings // the changes whose directories are on the next level
 }
 
-func (d *differ) walk(ctx context.Context) error {
-	var roots [2]*client.Attr
-	for i, t := range []Tree{d.from, d.to} {
-		if t.Root != 0 {
-			a, err := t.View.Stat(ctx, t.Root)
-			if err != nil {
-				return err
-			}
-			roots[i] = &a
-		}
+func (d *differ) run(ctx context.Context, roots [2]*client.Attr) (*Changes, error) {
+	d.result, d.left, d.arrived, d.dirs = d.temp.Strings(), d.temp.Strings(), d.temp.Strings(), d.temp.Strings()
+	defer func() { d.left.Close(); d.arrived.Close(); d.dirs.Close() }()
+	err := d.walk(ctx, roots)
+	if err == nil && d.index != nil {
+		err = d.index.checkUnmet(ctx)
 	}
+	if err == nil {
+		d.pairRenames()
+		err = d.temp.Err()
+	}
+	if err != nil {
+		d.result.Close()
+		return nil, err
+	}
+	return &Changes{source: d.to, temp: d.temp, sorted: d.result, entries: d.entries.Load()}, nil
+}
+
+func (d *differ) walk(ctx context.Context, roots [2]*client.Attr) error {
 	d.compare(&Change{}, "", roots[0], roots[1])
 	for d.dirs.Len() > 0 {
 		level := d.dirs
@@ -111,6 +141,7 @@ func (d *differ) walk(ctx context.Context) error {
 // mergeListings compares the entries of the old and the new directory of a change.
 func (d *differ) mergeListings(ctx context.Context, dir Change) error {
 	from, to := listing{view: d.from.View, dir: dir.Old.ID}, listing{view: d.to.View, dir: dir.New.ID}
+	defer func() { d.entries.Add(from.read + to.read) }()
 	for {
 		if err := cmp.Or(from.fill(ctx), to.fill(ctx)); err != nil {
 			return err
@@ -133,7 +164,15 @@ func (d *differ) mergeListings(ctx context.Context, dir Change) error {
 		if order >= 0 {
 			is, to.page = to.page[0], to.page[1:]
 		}
-		d.compare(&dir, cmp.Or(was.Name, is.Name), was.Attr, is.Attr)
+		name := cmp.Or(was.Name, is.Name)
+		if d.index != nil {
+			if relevant, err := d.index.examine(was.Attr, is.Attr, d.isForced(&dir, name)); err != nil {
+				return err
+			} else if !relevant {
+				continue
+			}
+		}
+		d.compare(&dir, name, was.Attr, is.Attr)
 	}
 }
 
@@ -144,6 +183,7 @@ type listing struct {
 	page  []client.Entry // what is left of it
 	after uint64
 	end   bool
+	read  int64 // entries so far
 }
 
 // fill reads the next page if the current one is used up.
@@ -152,6 +192,7 @@ func (l *listing) fill(ctx context.Context) (err error) {
 		return nil
 	}
 	l.page, _, l.end, err = l.view.ReadDir(ctx, l.dir, l.after, pageEntries, true)
+	l.read += int64(len(l.page))
 	if l.end = l.end || len(l.page) == 0; len(l.page) > 0 {
 		slices.SortFunc(l.page, byCursor)
 		l.after = l.page[len(l.page)-1].Cursor
@@ -176,7 +217,7 @@ func (d *differ) compare(dir *Change, name string, was, is *client.Attr) {
 	case was.ID.IsDir() != is.ID.IsDir():
 		d.record(Change{Kind: Removed, Path: join(dir.Path, name), Old: c.Old, displaced: true})
 		c.Kind, c.Old = Added, Node{}
-	case was.ID != is.ID || d.foreign || len(d.forced) > 0 && !is.ID.IsDir() && d.forced[join(dir.Path, name)]:
+	case was.ID != is.ID || d.foreign || !is.ID.IsDir() && d.isForced(dir, name):
 		c.Kind = Modified
 	case !sameAttrs(was, is):
 		c.Kind = Attributes
@@ -217,7 +258,11 @@ func (d *differ) record(c Change) {
 
 // mustDescend decides whether the directories of a change are listed.
 func (d *differ) mustDescend(c *Change) bool {
-	return c.Old.ID != c.New.ID || d.foreign || d.forced[c.Path] || d.descend == nil || d.descend(c.New.ID)
+	return c.Old.ID != c.New.ID || d.index == nil || d.forced[c.Path] || d.index.leadsToChange(c.New.ID)
+}
+
+func (d *differ) isForced(dir *Change, name string) bool {
+	return len(d.forced) > 0 && d.forced[join(dir.Path, name)]
 }
 
 // withAncestors returns the set of some paths and of all directories above them.

@@ -36,7 +36,7 @@ func (v pagedView) ReadDir(ctx context.Context, dir eggs.InodeID, after uint64, 
 	return v.API.ReadDir(ctx, dir, after, 2, attrs)
 }
 
-// TestDiffPages: listings whose pages end at different names are merged, and Descend prunes only common directories.
+// TestDiffPages: listings whose pages end at different names are merged.
 func TestDiffPages(t *testing.T) {
 	onSite(t, func(s *site) {
 		ctx, dir := s.Context(), memcluster.Mkdir(s, s.c, s.root, "d")
@@ -54,15 +54,6 @@ func TestDiffPages(t *testing.T) {
 		now := s.snapshot()
 		s.checkDiff(Tree{pagedView{old.View, func(eggs.InodeID) {}}, s.root}, now)
 		s.checkDiff(now, Tree{pagedView{old.View, func(eggs.InodeID) {}}, s.root})
-
-		changes, err := Diff(ctx, old, now, DiffOptions{Descend: func(id eggs.InodeID) bool { return id == s.root }})
-		require.NoError(s, err)
-		defer changes.Close()
-		var got []string
-		for c := range changes.All() {
-			got = append(got, fmt.Sprint(c.Kind, " ", c.Path, " ", c.Implied))
-		}
-		s.expect("pruned", got, "removed from false", "removed from/f false", "renamed to false", "renamed to/f true")
 	})
 }
 

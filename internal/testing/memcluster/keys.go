@@ -1,6 +1,7 @@
 package memcluster
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"eggsfs/eggs"
@@ -67,7 +68,7 @@ func (c countedTx) Delete(key []byte) {
 }
 
 // Apply has a shard apply an entry that no leader has prepared or checked, to fill it quickly. It fails the test if the
-// shard refuses the request.
+// shard refuses the request. An entry without a version gets the newest.
 func (w *World) Apply(e *wire.ShardEntry) *wire.ShardReply {
 	w.TB.Helper()
 	id := eggs.ShardID(e.Request.Shard)
@@ -75,7 +76,7 @@ func (w *World) Apply(e *wire.ShardEntry) *wire.ShardReply {
 	w.mu.Lock()
 	g := w.groups[id.Group()]
 	w.mu.Unlock()
-	e.Clock, e.Version = int64(w.clock()), wire.MaxVersion
+	e.Clock, e.Version = int64(w.clock()), cmp.Or(e.Version, wire.MaxVersion)
 	data, err := e.MarshalVT()
 	require.NoError(w.TB, err)
 	result, err := g.Propose(w.ctx, data)
