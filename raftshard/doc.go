@@ -116,6 +116,10 @@
 // docs/adr/0053). It knows nothing of the snapshots that pin them. A query of an epoch reads the edges of that time
 // (query_epoch.go), and the records that inodes had then, which their first change saves (saved.go).
 //
+// Those records are indexed by epoch, so since version 17 ListChanges finds the inodes that differ between two pinned
+// epochs without any further write (query_changes.go, docs/adr/0054). A change of a file's attributes changes no
+// directory. So a file records the directory of its first name, which a move does not update.
+//
 // An edge or a removed directory that is present at a pinned epoch can be removed only with a Clearance that reaches
 // that epoch (presence.go). A file that JoinFile would consume stays instead.
 //
