@@ -146,7 +146,7 @@ func newestCommon(sources, replicas []client.NamedSnapshot) (base, bool) {
 func (r *round) adopt(ctx context.Context, b base, before client.NamedSnapshot) error {
 	const advice = "The replica is unchanged. To keep it, run `eggs mirror promote`. To discard this, run " +
 		"`eggs mirror run --rollback`; the snapshot %s keeps it"
-	changed, err := listChanges(ctx, treeOf(r.cfg.Replica, b.replica), treeOf(r.cfg.Replica, before))
+	changed, err := r.replica.listChanges(ctx, treeOf(r.cfg.Replica, b.replica), treeOf(r.cfg.Replica, before))
 	if err != nil {
 		return err
 	}

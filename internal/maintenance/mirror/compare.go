@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -32,7 +31,8 @@ type comparison struct {
 	reload func(context.Context) (base, error) // returns the last round; nil: there is no other
 	found  func(Difference)
 
-	mu     sync.Mutex // also held during the calls of reload and found
+	// lock is also held during the calls of reload and found. Waiting for a mutex would stop the clock of a test.
+	lock   chan struct{}
 	now    *sides
 	report VerifyReport
 	next   *spill.Strings // the directories of the next level
@@ -65,7 +65,8 @@ func compare(ctx context.Context, cfg Config, b base, reload func(context.Contex
 	found func(Difference),
 ) (VerifyReport, error) {
 	temp := spill.New(ctx, spill.Config{})
-	c := &comparison{cfg: cfg, reload: reload, found: found, next: temp.Strings(), links: temp.Strings()}
+	c := &comparison{cfg: cfg, reload: reload, found: found, lock: make(chan struct{}, 1)}
+	c.next, c.links = temp.Strings(), temp.Strings()
 	defer func() { c.next.Close(); c.links.Close() }()
 	c.use(b)
 	err := c.retry(ctx, func(s *sides) error {
@@ -96,6 +97,8 @@ func compare(ctx context.Context, cfg Config, b base, reload func(context.Contex
 	return c.report, cmp.Or(err, temp.Err())
 }
 
+func (c *comparison) unlock() { <-c.lock }
+
 func (c *comparison) use(b base) {
 	c.report.Base, c.report.Time, c.report.Rounds = b.source.Name, b.source.Time, c.report.Rounds+1
 	views := [2]client.API{c.cfg.Source.InSnapshot(b.source), c.cfg.Replica.InSnapshot(b.replica)}
@@ -105,9 +108,9 @@ func (c *comparison) use(b base) {
 // retry calls step until it succeeds, or fails in the last round. The files of a removed snapshot fail in many ways.
 func (c *comparison) retry(ctx context.Context, step func(*sides) error) error {
 	for {
-		c.mu.Lock()
+		c.lock <- struct{}{}
 		s := c.now
-		c.mu.Unlock()
+		c.unlock()
 		err := step(s)
 		if err == nil || c.reload == nil || ctx.Err() != nil {
 			return err
@@ -120,8 +123,8 @@ func (c *comparison) retry(ctx context.Context, step func(*sides) error) error {
 
 // advance leaves a round for a later one. Without one it returns cause.
 func (c *comparison) advance(ctx context.Context, from *sides, cause error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock <- struct{}{}
+	defer c.unlock()
 	if c.now != from {
 		return nil
 	}
@@ -199,8 +202,8 @@ func (c *comparison) comparePairs(ctx context.Context, s *sides, pairs []*pair) 
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.lock <- struct{}{}
+	defer c.unlock()
 	for _, p := range pairs {
 		for _, d := range p.differences {
 			c.add(d)

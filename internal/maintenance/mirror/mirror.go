@@ -144,22 +144,26 @@ func (m *Mirror) Round(ctx context.Context) (Report, error) {
 		err = m.runRound(ctx, &report)
 	}
 	if err != nil {
-		m.recordError(ctx, err)
+		err = m.recordError(ctx, err)
 	}
 	return report, fail("Round", err)
 }
 
-// recordError stores why an attempt has stopped, if it can.
-func (m *Mirror) recordError(ctx context.Context, cause error) {
+// recordError stores why an attempt has stopped, if it can, and returns the error to report. A process that has
+// taken over removes this one's snapshots, so the fence may be the real cause.
+func (m *Mirror) recordError(ctx context.Context, cause error) error {
 	if ctx.Err() != nil || client.IsFenced(cause) {
-		return
+		return cause
 	}
 	text := cause.Error()
 	if len(text) > maxErrorBytes { // the advice is at the end
 		text = text[:maxErrorBytes/2] + " ... " + text[len(text)-maxErrorBytes/2:]
 	}
 	text = strings.ToValidUTF8(text, "?")
-	if err := m.replica.w.Update(ctx, func(r *wire.Mirror) { r.Error = text }); err != nil {
+	if err := m.replica.w.Update(ctx, func(r *wire.Mirror) { r.Error = text }); client.IsFenced(err) {
+		return err
+	} else if err != nil {
 		m.log.Debug("cannot record why the round has stopped", "error", err)
 	}
+	return cause
 }

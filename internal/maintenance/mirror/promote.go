@@ -77,7 +77,7 @@ func (r *replica) snapshotToRestore(ctx context.Context, m *wire.Mirror) (none c
 	if m.Base == "" {
 		why = "it is the first one"
 		if before, ok := findSaved(all, m, beforeFollow); ok {
-			if changed, err := listChanges(ctx, treeOf(r.c, before), r.live()); err != nil || changed.count == 0 {
+			if changed, err := r.listChanges(ctx, treeOf(r.c, before), r.live()); err != nil || changed.count == 0 {
 				return none, err
 			}
 		}

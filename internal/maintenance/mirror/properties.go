@@ -112,7 +112,7 @@ func (p *pair) compareHoles() {
 }
 
 // addLink remembers a name of a file that has several on either side. It does so once for each side: the record is the
-// side and a place whose first id is that side's. c.mu is held.
+// side and a place whose first id is that side's. c.lock is held.
 func (c *comparison) addLink(s *sides, p *pair) {
 	for side := range 2 {
 		name := place{p.path, s.number, [2]eggs.InodeID{p.attrs[side].ID, p.attrs[1-side].ID}}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -93,7 +94,7 @@ func (r *replica) changesBackTo(ctx context.Context, base client.NamedSnapshot) 
 }
 
 // listChanges returns the changes between two of the replica's trees that a mirror is concerned with.
-func listChanges(ctx context.Context, from, to treesync.Tree) (*examples, error) {
+func (r *replica) listChanges(ctx context.Context, from, to treesync.Tree) (*examples, error) {
 	changes, err := treesync.Diff(ctx, from, to, treesync.DiffOptions{})
 	if err != nil {
 		return nil, err
@@ -104,9 +105,32 @@ func listChanges(ctx context.Context, from, to treesync.Tree) (*examples, error)
 		if err != nil {
 			return nil, err
 		}
-		if !c.Implied && c.NewPath == "" && !treesync.BelongsToGateway(c.Path) {
-			found.add("%v %q", c.Kind, "/"+c.Path)
+		if c.Implied || c.NewPath != "" || treesync.BelongsToGateway(c.Path) {
+			continue
 		}
+		if found.count < maxExamples && (c.Kind == treesync.Modified || c.Kind == treesync.Attributes) {
+			if same, err := r.isRestored(ctx, from, to, &c); err != nil {
+				return nil, err
+			} else if same {
+				continue
+			}
+		}
+		found.add("%v %q", c.Kind, "/"+c.Path)
 	}
 	return found, nil
+}
+
+// isRestored reports whether a change has replaced an entry by an equal one, as undoing a round does.
+func (r *replica) isRestored(ctx context.Context, from, to treesync.Tree, c *treesync.Change) (bool, error) {
+	was, err := from.View.Stat(ctx, c.Old.ID)
+	is, other := to.View.Stat(ctx, c.New.ID)
+	if err = cmp.Or(err, other); err != nil {
+		return false, ignoreNotExist(err)
+	}
+	if c.IsDir() {
+		is.Mtime = was.Mtime // as in Diff
+	}
+	p := &pair{path: c.Path, attrs: [2]*client.Attr{&was, &is}}
+	err = p.compare(ctx, Config{Source: r.c, Replica: r.c})
+	return len(p.differences) == 0, err
 }

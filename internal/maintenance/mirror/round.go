@@ -51,6 +51,9 @@ func (m *Mirror) runRound(ctx context.Context, report *Report) error {
 		return fmt.Errorf("comparing the trees: %w", err)
 	}
 	defer changes.Close()
+	if why := changes.FullWalk(); why != "" && r.base.source.Root != 0 {
+		r.log.Info("the round has listed the whole source", "reason", why)
+	}
 	if err := r.begin(ctx, changes); err != nil {
 		return err
 	}
