@@ -86,7 +86,7 @@ func (s *site) promote() PromoteReport {
 	return report
 }
 
-// round runs a complete round, and checks invariants 63 to 65 without Verify.
+// round runs a complete round, and checks invariants 64 and 65 without Verify.
 func (s *site) round(m *Mirror) Report {
 	s.Helper()
 	report, err := m.Round(s.Context())

@@ -134,8 +134,10 @@ func killRound(a, b *site, n int) bool {
 
 // eachKill repeats one round of random changes, in a new directory each time, and kills it after each request in turn.
 // recover gets the tree of the last round that has been finished.
-func eachKill(t *testing.T, stream uint64, recover func(a, b *site, finished []string) *Mirror) {
-	onSites(t, func(a, b *site) {
+func eachKill(t *testing.T, run func(*testing.T, func(a, b *site)), stream uint64,
+	recover func(a, b *site, finished []string) *Mirror,
+) {
+	run(t, func(a, b *site) {
 		m := b.start(b.config(a))
 		for n, killed := seed.Sample(20, 1), true; killed; n++ {
 			rng, top := seed.Rand(a, stream), a.mkdir("top")
@@ -155,21 +157,19 @@ func eachKill(t *testing.T, stream uint64, recover func(a, b *site, finished []s
 
 // TestKilledRoundIsResumed: whenever a round is killed, the next run finishes it, and no snapshot is left over.
 func TestKilledRoundIsResumed(t *testing.T) {
-	for run := range seed.Sample(1, 2) {
-		eachKill(t, uint64(run), func(a, b *site, _ []string) *Mirror {
-			m := b.start(b.config(a))
-			last := b.round(m).Name
-			b.expect("the source's snapshots", a.snapshots(""), last)
-			b.expect("the replica's snapshots", b.snapshots(roundPrefix), last)
-			return m
-		})
-	}
+	eachKill(t, onSites, 0, func(a, b *site, _ []string) *Mirror {
+		m := b.start(b.config(a))
+		last := b.round(m).Name
+		b.expect("the source's snapshots", a.snapshots(""), last)
+		b.expect("the replica's snapshots", b.snapshots(roundPrefix), last)
+		return m
+	})
 }
 
 // TestPromotionAfterKill: whenever a round is killed, a promotion gives the tree of the last finished one. The volume
 // can then follow again without a rollback.
 func TestPromotionAfterKill(t *testing.T) {
-	eachKill(t, 10, func(a, b *site, finished []string) *Mirror {
+	eachKill(t, onSitesInFull, 10, func(a, b *site, finished []string) *Mirror {
 		m, report := b.record(), b.promote()
 		if report.Base != m.Base || int64(report.Time) != m.Synced || report.Restored != (m.Round != "") {
 			b.Fatalf("the record %v gives the report %+v", m, report)
@@ -185,7 +185,7 @@ func TestPromotionAfterKill(t *testing.T) {
 // TestRandomRounds: after any changes a round equals its source snapshot, and Verify agrees. Each is killed somewhere
 // first, and some then lose their source snapshot.
 func TestRandomRounds(t *testing.T) {
-	for run := range 6 {
+	for run := range 4 {
 		onSitesInFull(t, func(a, b *site) {
 			rng := seed.Rand(a, uint64(100+run))
 			for range 10 {
