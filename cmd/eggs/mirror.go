@@ -82,6 +82,9 @@ func (o *options) openSource(ctx context.Context, m *wire.Mirror, keyFile string
 	if err == nil {
 		return c, nil
 	}
+	if errors.Is(err, eggs.NotExist) { // its own advice is about --key-file
+		return nil, plainError{"--source-key-file " + quoted(keyFile) + ": there is no such file", err}
+	}
 	addrs := strings.Join(m.SourceAddresses, ",")
 	if isUnreachable(err) {
 		const format = "no node of the source answers at %s (%v)"

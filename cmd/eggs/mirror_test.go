@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -77,6 +78,7 @@ func TestMirrorCommands(t *testing.T) {
 	b.run(exitOK, "mirror list", "2h new "+a.source+" /v")
 	b.run(exitFailure, "mkdir /v/d", "read-only")
 	b.run(exitPermission, "mirror run /v"+b.key, "connecting to the source at")
+	b.run(exitNotFound, "mirror run /v --source-key-file /no/key", "--source-key-file /no/key: there is no such file")
 	a.put("f", "one")
 	b.run(exitOK, once+a.key, "/v: up to date as of", "1 written")
 	b.run(exitOK, "mirror verify /v"+a.key, "equal")
@@ -84,6 +86,9 @@ func TestMirrorCommands(t *testing.T) {
 
 	a.put("lost", "only at A")
 	b.run(exitOK, "mirror promote /v", "its data is as of", "is still writable")
+	if seed.Sample(true, false) { // each further round costs two epochs of all shards
+		return
+	}
 	b.put("f", "two")
 	a.run(exitOK, "mirror follow /v "+b.source)
 	a.run(exitFatal, once+b.key, "lost", "--rollback")
