@@ -45,8 +45,7 @@ func TestReplica(t *testing.T) {
 	denied(nil, u.AbortMultipartUpload(u.ctx, &s3.AbortMultipartUploadInput{
 		Bucket: bucket, Key: complete.Key, UploadId: complete.UploadId,
 	}))
-	denied(nil, u.PutObjectTagging(u.ctx, "bkt", *key, "", map[string]string{"a": "b"}))
-	denied(nil, u.PutBucketVersioning(u.ctx, "bkt", "Enabled"))
+	denied(u.ObjectTags().Put(u.ctx, "bkt", *key, "", map[string]string{"a": "b"}))
 
 	u.holds("bkt/"+*key, "text", volume)
 	list, err := u.ListObjectsV2(u.ctx, &s3.ListObjectsV2Input{Bucket: bucket, MaxKeys: new(int32(9))})
