@@ -218,9 +218,14 @@ func (m *model) removeSnapshot(s snapshot) {
 		return
 	}
 	m.must(err)
-	delete(m.snapshots, s.Name)
+	m.forgetSnapshot(s.Name)
+}
+
+// forgetSnapshot removes a snapshot from the model.
+func (m *model) forgetSnapshot(name string) {
+	delete(m.snapshots, name)
 	for _, v := range m.all(isRetained) {
-		v.snapshots = slices.DeleteFunc(slices.Clone(v.snapshots), func(name string) bool { return name == s.Name })
+		v.snapshots = slices.DeleteFunc(slices.Clone(v.snapshots), func(other string) bool { return other == name })
 		m.versions[v.id] = v
 	}
 }

@@ -85,6 +85,7 @@ type model struct {
 	touched   []string // the paths that the present step is about, if it is not about the whole cluster
 	seen      map[versionID]observed
 	backup    *savedBackup // the newest
+	replica   *replicaSite // nil before the first round of a mirror
 }
 
 // TestModel runs random operations of all features on a cluster, one after the other, and checks the properties in
