@@ -117,9 +117,6 @@ func (a *applier) checkReplica(r *wire.CdcRequest, volume uint64) *wire.Error {
 	if a.state.Version < wire.MirrorsVersion || r.GetHardUnlink() != nil {
 		return nil
 	}
-	if op := r.GetRmdir(); op.GetVolume() && mirrorOf(a.tx, op.Target) != nil {
-		return refusal("cdc.Rmdir", eggs.Conflict, op.Dir, op.Name, wire.IsReplica+": promote it first")
-	}
 	if r.MirrorToken == 0 && mirrorOf(a.tx, volume) != nil {
 		return refusal("cdc.Do", eggs.ReadOnly, 0, "", wire.IsReplica)
 	}

@@ -121,7 +121,9 @@ func TestMirrorAndVolumeRemoval(t *testing.T) {
 	c := newCatalogMachine(t)
 	v := c.must(makeVolume(root, "v")).Id
 	c.must(follow(v, 7))
-	c.want(removeVolume(root, "v", v), eggs.Conflict, "promote")
+	c.must(makeSnapshot(v, "s"))
+	c.want(removeVolume(root, "v", v), eggs.Conflict, "promote") // and not the advice to remove the snapshot
+	c.must(removeSnapshot(v, "s"))
 	c.must(unfollow(v, 7))
 	removal := c.apply(&wire.CdcEntry{Begin: []*wire.CdcRequest{c.numbered(removeVolume(root, "v", v))}}).txn
 	c.want(follow(v, 8), eggs.Conflict, "being removed")

@@ -152,6 +152,9 @@ func (a *applier) checkVolumeRemoval(op *wire.Rmdir) *wire.Error {
 	if op.Target != 0 && !known(a.tx, op.Target) { // another request has removed it since the lookup
 		return refusal(verb, eggs.NotExist, op.Dir, op.Name, "")
 	}
+	if mirrorOf(a.tx, op.Target) != nil {
+		return refusal(verb, eggs.Conflict, op.Dir, op.Name, wire.IsReplica+": promote it first")
+	}
 	if op.Target == 0 || a.volumeOf(op.Target) != op.Target {
 		return refusal(verb, eggs.Invalid, op.Dir, op.Name, "the directory is not the root of a volume")
 	}
