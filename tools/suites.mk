@@ -113,7 +113,7 @@ sim-models: needs #- run the model tests of the client, leases, restore, spool f
 	$(GO) test ./internal/mount/spool -run Model -count=1 -timeout 2h -runs 100
 	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
 
-sim-mirror: #- kill a mirror after each request of a round, and run its procedures and hazards; SEED=n tries other changes (2 minutes)
+sim-mirror: #- kill a mirror after each request of a round, and run its procedures and hazards; SEED=n tries other changes (about a minute)
 	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/maintenance/mirror -count=1 -timeout 2h
 
 sim-mounts: #- check several mounts for RUNS (300) seeds of single calls and SHARING_RUNS (50) of concurrent ones; SEED=n repeats one (5 minutes)

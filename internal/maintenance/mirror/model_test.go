@@ -143,7 +143,7 @@ func eachKill(t *testing.T, run func(*testing.T, func(a, b *site)), stream uint6
 			rng, top := seed.Rand(a, stream), a.mkdir("top")
 			a.mutate(rng, top, 20)
 			b.round(m)
-			a.mutate(rng, top, 15)
+			a.mutate(rng, top, seed.Sample(15, 35))
 			killed = killRound(a, b, n) && seed.Sample(false, true)
 			m = recover(a, b, b.checkBase(a.c))
 			require.NoError(a, a.c.RemoveAll(a.Context(), top))
