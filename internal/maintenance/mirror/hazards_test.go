@@ -289,3 +289,51 @@ func TestLostAnswers(t *testing.T) {
 		}
 	})
 }
+
+// TestRemovedBucket: what a gateway has left in a former source does not block a round or a rollback.
+func TestRemovedBucket(t *testing.T) {
+	onSites(t, func(a, b *site) {
+		bucket := func(name string) {
+			a.mkdir(name)
+			a.mkdir(name + "/.eggss3-uploads")
+			a.put(name+"/.eggss3-uploads/part", "x")
+		}
+		a.put("f", "x")
+		bucket("old")
+		b.round(b.start(b.config(a)))
+		bucket("new")
+		b.promote()
+		require.NoError(b, b.c.Rmdir(b.Context(), b.root, "old"))
+		a.follow("/")
+		cfg := a.config(b)
+		cfg.Rollback = true
+		_, err := a.start(cfg).Round(a.Context())
+		require.NoError(a, err)
+		if got := list(a.T, a.live()); got["f"] == nil || got["old"] != nil || got["new"] != nil {
+			a.Errorf("the replica has %v", got)
+		}
+	})
+}
+
+// TestUnreadableFileIsRenamed: the replica's last readable version of a file outlasts the round that removes its path.
+func TestUnreadableFileIsRenamed(t *testing.T) {
+	onSitesInFull(t, func(a, b *site) {
+		for _, name := range []string{"1", "2", "3", "4"} {
+			a.put(name, name)
+		}
+		a.put("f", large("version one "))
+		m := b.start(b.config(a))
+		first := b.round(m)
+		a.put("f", large("version two, longer "))
+		require.NoError(a, a.c.Rename(a.Context(), a.root, "f", a.root, "g", true))
+		for _, d := range a.w.Disks() {
+			d.Lose()
+		}
+		for range 2 {
+			report, err := m.Round(b.Context())
+			require.NoError(b, err)
+			b.expect("the failed files", report.Failed, "g")
+		}
+		b.expectContent(named(b.T, b.c, b.root, first.Name), "f", large("version one "))
+	})
+}

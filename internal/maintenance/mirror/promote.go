@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
 )
 
@@ -27,7 +28,7 @@ func Promote(ctx context.Context, replica *client.Client, volume eggs.InodeID) (
 	return report, fail("Promote", err)
 }
 
-// ForcePromote is Promote, but leaves the tree as it is if there is no base to restore.
+// ForcePromote is Promote, but leaves the tree as it is if there is no base, or that cannot be restored.
 func ForcePromote(ctx context.Context, replica *client.Client, volume eggs.InodeID) (PromoteReport, error) {
 	report, err := promote(ctx, replica, volume, true)
 	return report, fail("Promote", err)
@@ -53,10 +54,11 @@ func promote(ctx context.Context, c *client.Client, volume eggs.InodeID, force b
 	case err != nil:
 		return PromoteReport{}, err
 	case last.Root != 0:
-		if err := r.restore(ctx, last); err != nil {
+		err := r.restore(ctx, last)
+		if err != nil && (!force || treesync.AffectsAll(err)) {
 			return PromoteReport{}, err
 		}
-		report.Restored = true
+		report.Restored, report.Incomplete = err == nil, err != nil
 	}
 	if err := r.removeOtherRounds(ctx); err != nil {
 		return PromoteReport{}, err

@@ -57,6 +57,32 @@ func (r *round) saveBeforeRemoval(ctx context.Context, changes *treesync.Changes
 	return err
 }
 
+// holdLastCopies holds the replica's base if the round has removed files, and has for the first time failed to write
+// one at a new path. The source may have renamed that file, so that the base has its last readable version.
+func (r *round) holdLastCopies(ctx context.Context, changes *treesync.Changes, failed []string) error {
+	if len(failed) == 0 || r.base.replica.Root == 0 {
+		return nil
+	}
+	var removes, lacks bool
+	for c, err := range changes.All() {
+		if err != nil {
+			return err
+		}
+		_, isFailed := slices.BinarySearch(failed, c.Path)
+		removes = removes || c.Kind == treesync.Removed && !c.IsDir()
+		lacks = lacks || isFailed && c.Old.ID == 0 && !slices.Contains(r.record().Failed, c.Path)
+	}
+	if !removes || !lacks {
+		return nil
+	}
+	err := r.cfg.Replica.HoldSnapshot(r.replica.w.Context(ctx), r.base.replica, true)
+	if err == nil {
+		r.reportSaved(r.base.replica, "the source cannot read a file that it may have renamed. The replica's previous "+
+			"snapshot is held, since it may have the last readable copy")
+	}
+	return err
+}
+
 // countDown subtracts the number of entries below a directory from n. It stops reading at 0.
 func countDown(ctx context.Context, view client.API, dir eggs.InodeID, n int) (int, error) {
 	if n == 0 {

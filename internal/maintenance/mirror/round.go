@@ -61,6 +61,9 @@ func (m *Mirror) runRound(ctx context.Context, report *Report) error {
 	if err != nil {
 		return err
 	}
+	if err := r.holdLastCopies(ctx, changes, failed); err != nil {
+		return err
+	}
 	if err := r.commit(ctx, failed); err != nil {
 		return err
 	}

@@ -153,7 +153,7 @@ func (a *applier) report(ctx context.Context, op Op, c *Change, err error) {
 			a.Done(Action{op, c.Path, c.IsDir(), c.New.Size})
 		}
 	case ctx.Err() != nil || c.IsDir() && a.failed[c.Path]:
-	case a.Failed == nil || a.Mirror && affectsAll(err):
+	case a.Failed == nil || a.Mirror && AffectsAll(err):
 		a.stop(&eggs.Error{Op: "treesync.Apply", Name: c.Path, Err: err})
 	default:
 		if c.IsDir() {
@@ -168,8 +168,8 @@ func (a *applier) report(ctx context.Context, op Op, c *Change, err error) {
 	}
 }
 
-// affectsAll reports whether the cause of a failure would make the remaining paths fail too.
-func affectsAll(err error) bool {
+// AffectsAll reports whether the cause of a failure would make the remaining paths fail too.
+func AffectsAll(err error) bool {
 	switch eggs.KindOf(err) {
 	case eggs.Unavailable, eggs.NotLeader, eggs.Timeout, eggs.Indeterminate, eggs.Canceled, eggs.Stale,
 		eggs.WrongCluster, eggs.Version:

@@ -177,6 +177,11 @@ func (a *applier) rmdir(ctx context.Context, d *directory) {
 	if !a.DryRun {
 		err = ignoreNotExist(a.Client.Rmdir(ctx, d.parent.id, d.name))
 	}
+	if eggs.KindOf(err) == eggs.NotEmpty && a.Mirror { // nobody else can change a replica
+		if err = a.removeGatewayEntries(ctx, d.id); err == nil {
+			err = a.Client.Rmdir(ctx, d.parent.id, d.name)
+		}
+	}
 	if eggs.KindOf(err) == eggs.NotEmpty {
 		err = refusal(eggs.NotEmpty, "it has files that are new or still being written, or an entry "+gatewayPrefix+
 			" of the S3 gateway")
@@ -185,4 +190,23 @@ func (a *applier) rmdir(ctx context.Context, d *directory) {
 		d.parent.occupied.Store(true)
 	}
 	a.report(ctx, Remove, &d.Change, err)
+}
+
+// removeGatewayEntries removes what an S3 gateway has left in a directory before that became part of a replica.
+func (a *applier) removeGatewayEntries(ctx context.Context, dir eggs.InodeID) error {
+	for e, err := range client.Entries(ctx, a.Client, dir) {
+		switch {
+		case err != nil || !BelongsToGateway(e.Name):
+		case e.Target.IsDir():
+			if err = a.Client.RemoveAll(ctx, e.Target); err == nil {
+				err = a.Client.Rmdir(ctx, dir, e.Name)
+			}
+		default:
+			err = a.Client.Unlink(ctx, dir, e.Name, e.Target)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
