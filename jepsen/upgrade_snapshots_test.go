@@ -24,6 +24,7 @@ type snapshotUpgrade struct {
 // snapshotsDuringUpgrade checks that a named snapshot can be created only after the last node is upgraded, and has what
 // the release wrote before the upgrade. The release's mount and commands then change and delete all of that. Its
 // collector destroys nothing of the snapshot, and does not count it as freed. After the removal nothing is left.
+// Finally the release's programs write at the source of a mirror, and are refused at its replica.
 func snapshotsDuringUpgrade(t *testing.T, r release) {
 	c := startOf(t, r.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
@@ -80,6 +81,7 @@ func snapshotsDuringUpgrade(t *testing.T, r release) {
 		return c.CheckEmpty(t.Context())
 	})
 	nothingIsLeft(t, c, u.old)
+	u.sh(t, useMirror)
 }
 
 // sh runs a script with the functions of linkAssertions.
@@ -140,3 +142,18 @@ const changeEverything = `head -c 2000000 /dev/urandom >in; $oldeggs mkdir /outs
 
 const deleteEverything = `for dir in / /data; do $oldeggs policy set $dir snapshot=0; done
 	$oldeggs rm -r /data/by-command; rm -r $old/outside $old/data/*`
+
+// useMirror has its source and its replica in the same cluster.
+const useMirror = `$neweggs volume make /source; $neweggs volume make /replica; echo one >$old/source/file
+	$neweggs key make --role client --volume /source mirror -o source.key
+	$neweggs mirror follow /replica $EGGS_CLUSTER/
+	round() { $neweggs mirror run /replica --source-key-file source.key --once; }; round
+	echo two >$old/source/file; echo three >in; $oldeggs put in /source/put; round
+	holds $old/replica/file two; equal "$($oldeggs cat /replica/put)" three
+	for change in 'cp in new' 'cp in file' 'mkdir dir' 'chmod 600 file' 'mv file moved' 'rm file'; do
+		refused "cd $old/replica; ${change/ in / $PWD/in }"; grep 'Read-only file system' error
+	done
+	for change in 'put in /replica/new' 'mkdir /replica/dir' 'rm /replica/file'; do
+		refused "$oldeggs $change"; grep -i 'read.only' error
+	done
+	holds $old/replica/file two; equal "$(ls $old/replica | xargs)" 'file put'`
