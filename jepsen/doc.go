@@ -33,6 +33,9 @@
 // The workload snapshots takes named snapshots of running SQLite databases and git repositories, and has these programs
 // check a copy of each. `make jepsen SUITE=snapshots` runs it under kills, pauses, partitions and power loss.
 //
+// `make jepsen SUITE=mirror` runs two sites with `eggs mirror run` between them (harness/mirror.go). It checks the
+// snapshots of the rounds against the writers' history, then a promotion, a failback and a planned switchover.
+//
 // Package bench measures speed with the same clusters.
 //
 // The harness found these bugs, among others. Each has a regression test:

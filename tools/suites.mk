@@ -81,6 +81,11 @@ jepsen-snapshots: build #- named snapshots of running SQLite and git, under kill
 	  --nemesis kill-mount,pause-mount,cut-mount,kill-leader,kill-one,pause-one,partition-leader,power-one,power-all \
 	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),3) --out run/snapshots $(JEPSEN)
 
+jepsen-mirror: $(if $(EGGS_TEST_BIN),,build-main) #- a mirror between two sites under partitions, kills and pauses, with promotion and failback; SEEDS (20) from FROM (1), JOBS (3) at once (5 minutes, as root)
+	@tools/needs.sh ip nft
+	@$(or $(EGGS_TEST_BIN),$(BIN))/eggsjepsen mirror \
+	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),3) --out run/mirror $(JEPSEN)
+
 jepsen-growth: build #- five nodes that grow, shrink, lose a node and repair blocks; SEEDS (20), JOBS (2) at once (15 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft
 	@$(BIN)/eggsjepsen run --nodes 5 --time 40s --pace 400ms --workload files,ledger,blocks,undelete,replicas \
@@ -163,6 +168,10 @@ bench-snapshot-trees: #- time snapshot make, diff and restore of FILES (1000000)
 
 bench-snapshots: #- measure the pause of writers during snapshot make, and compare idle work and create rate with SNAPSHOTS (100) and without (3 minutes, as root)
 	$(GO) test -tags grow ./jepsen -run TestMeasureSnapshots -count=1 -v -timeout 600s
+
+bench-mirror: #- compare a mirror's first round with rclone copy, for LARGE (8) files of LARGE_MIB (128) and SMALL (2000) of 110 KB (2 minutes, as root)
+	@tools/needs.sh fusermount3 rclone /usr/bin/time
+	$(GO) test -tags grow ./jepsen -run TestMeasureMirror -count=1 -v -timeout 3600s
 
 bench-small-blocks: #- put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)
 	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/blockstore/segment -run TestScale -count=1 -v -timeout 3600s

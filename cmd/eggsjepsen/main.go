@@ -51,7 +51,7 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	root.AddCommand(runCommand(), listCommand(), judgeCommand(), totalCommand(), mutantsCommand(),
-		availabilityCommand(), alertsCommand(), mountCommand())
+		availabilityCommand(), alertsCommand(), mirrorCommand(), mountCommand())
 	return root
 }
 

@@ -57,6 +57,8 @@ func TestRefusals(t *testing.T) {
 		{"run", "--jobs", "0", "--out", dir},
 		{"run", "--tempo", "0", "--out", dir},
 		{"run", "surplus"},
+		{"mirror", "--bin", dir, "--out", dir},
+		{"mirror", "--jobs", "0", "--out", dir},
 		{"judge", filepath.Join(dir, "none")},
 	} {
 		if out, err := call(args...); err == nil || errors.Is(err, errFailed) {

@@ -19,6 +19,7 @@ import (
 	"eggsfs/jepsen/harness"
 	"eggsfs/jepsen/history"
 	"eggsfs/jepsen/nemesis"
+	"eggsfs/jepsen/report"
 	"eggsfs/jepsen/workload"
 )
 
@@ -98,19 +99,25 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 const stagger = 15 * time.Second
 
 func (f *flags) run(ctx context.Context, out io.Writer) error {
-	if f.jobs < 1 {
-		return fmt.Errorf("--jobs %d: must be 1 or more", f.jobs)
-	}
 	if f.o.Tempo < 1 {
 		return fmt.Errorf("--tempo %d: must be 1 or more", f.o.Tempo)
 	}
 	if err := f.fill(out); err != nil {
 		return err
 	}
-	s := &series{flags: f, out: out, begin: time.Now()}
+	s := &series{flags: f, out: out, do: harness.Run, command: command}
+	return s.runAll(ctx, stagger)
+}
+
+// runAll does the runs, and prints how many have passed.
+func (s *series) runAll(ctx context.Context, stagger time.Duration) error {
+	if s.jobs < 1 {
+		return fmt.Errorf("--jobs %d: must be 1 or more", s.jobs)
+	}
+	s.begin = time.Now()
 	var wg sync.WaitGroup
-	for job := range f.jobs {
-		if job > 0 && (job >= f.runs && f.soak == 0 || !sleep(ctx, stagger)) {
+	for job := range s.jobs {
+		if job > 0 && (job >= s.runs && s.soak == 0 || !sleep(ctx, stagger)) {
 			break
 		}
 		wg.Go(func() {
@@ -120,7 +127,7 @@ func (f *flags) run(ctx context.Context, out io.Writer) error {
 		})
 	}
 	wg.Wait()
-	fmt.Fprintf(out, "%d passed, %d failed\n", s.passed, s.failed)
+	fmt.Fprintf(s.out, "%d passed, %d failed\n", s.passed, s.failed)
 	if s.err == nil && s.failed > 0 {
 		return errFailed
 	}
@@ -139,8 +146,10 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // series is the state of the runs of one command.
 type series struct {
 	*flags
-	out   io.Writer
-	begin time.Time
+	out     io.Writer
+	begin   time.Time
+	do      func(context.Context, harness.Options) (*report.Report, error)
+	command func(harness.Options) string // returns the command line that repeats a run
 
 	mu                      sync.Mutex
 	started, passed, failed int
@@ -160,7 +169,7 @@ func (s *series) next() (o harness.Options, ok bool) {
 	if s.runs > 1 || s.soak > 0 {
 		o.Out = filepath.Join(o.Out, fmt.Sprint(o.Seed))
 	}
-	o.Command, o.Log = command(o), s.out
+	o.Command, o.Log = s.command(o), s.out
 	return o, true
 }
 
@@ -170,7 +179,7 @@ func (s *series) run(ctx context.Context, o harness.Options) {
 	if s.jobs > 1 {
 		o.Log = &log
 	}
-	r, err := harness.Run(ctx, o)
+	r, err := s.do(ctx, o)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, _ = log.buffer.WriteTo(s.out)

@@ -44,6 +44,8 @@ type Config struct {
 	Timeout  time.Duration           // how long a call of Client may wait; default 10 s
 	// Network has each node in a network namespace, so that the network between them can be broken. It needs root.
 	Network bool
+	// Beside is another cluster, whose network this one shares. Close that one last.
+	Beside *Cluster
 }
 
 // Cluster is a cluster of processes.
@@ -68,7 +70,9 @@ func New(cfg Config) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{cfg: cfg}
-	if cfg.Network {
+	if cfg.Beside != nil {
+		c.net = cfg.Beside.net
+	} else if cfg.Network {
 		var err error
 		if c.net, err = netns.NewNetwork(); err != nil {
 			return nil, err
@@ -104,6 +108,7 @@ func (c *Cluster) Add() (*Node, error) {
 	}
 	var err error
 	if c.net != nil {
+		n.Net = c.net.Nodes()
 		n.Addr, n.HTTP, err = c.net.Add()
 	} else if n.Addr, err = FreeAddr(); err == nil {
 		n.HTTP, err = FreeAddr()
@@ -180,7 +185,7 @@ func (c *Cluster) Close() {
 	for _, n := range c.Nodes() {
 		n.Kill()
 	}
-	if c.net != nil {
+	if c.net != nil && c.cfg.Beside == nil {
 		c.net.Close()
 	}
 }
@@ -218,6 +223,15 @@ func (c *Cluster) EggsOf(ctx context.Context, bin string, args ...string) ([]byt
 			tail(out.Bytes()), tail(talk.Bytes()))
 	}
 	return out.Bytes(), nil
+}
+
+// StartEggs starts the eggs command at an endpoint of the cluster's network, and appends its messages to a log. The
+// caller ends it.
+func (c *Cluster) StartEggs(endpoint int, log string, args ...string) (*procs.Process, error) {
+	return procs.Start(procs.Command{
+		Name: "eggs", Path: filepath.Join(c.cfg.Bin, "eggs"), Args: append(c.ClientFlags(), args...), Env: c.env(),
+		Log: log, Within: func(start func() error) error { return c.net.Within(endpoint, start) },
+	})
 }
 
 // env is the environment of the cluster's programs. They do not read the user's settings file.

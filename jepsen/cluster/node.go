@@ -21,6 +21,7 @@ import (
 type Node struct {
 	c     *Cluster
 	Index int    // from 0
+	Net   int    // its endpoint in the cluster's network
 	Addr  string // HOST:PORT
 	HTTP  string // HOST:PORT
 	log   string
@@ -83,7 +84,7 @@ func (n *Node) within(start func() error) error {
 	if n.c.net == nil {
 		return start()
 	}
-	return n.c.net.Within(n.Index, start)
+	return n.c.net.Within(n.Net, start)
 }
 
 // flags are those for the next start. A node that belongs to a cluster knows all that it needs; another one joins,

@@ -59,7 +59,7 @@ func keepLogs(out string) {
 
 // evidence matches the files of a run that the next run in its directory may not overwrite.
 var evidence = regexp.MustCompile(
-	`^((mnt|node)\d.*\.log|eggss3\.log|trouble-.*\.txt|not-linearizable-.*\.html|report\.(html|json))$`)
+	`^((mnt|node|mirror)\d.*\.log|eggss3\.log|trouble-.*\.txt|not-linearizable-.*\.html|report\.(html|json))$`)
 
 // removeEvidence removes the logs, diagnostics and report of an earlier run.
 func removeEvidence(out string) error {

@@ -120,18 +120,8 @@ func Run(ctx context.Context, o Options) (*report.Report, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(o.Out, 0o755); err != nil {
+	if err := r.startReport(steps); err != nil {
 		return nil, err
-	}
-	if err := removeEvidence(o.Out); err != nil {
-		return nil, err
-	}
-	if r.rec, err = history.NewRecorder(filepath.Join(o.Out, "history.jsonl")); err != nil {
-		return nil, err
-	}
-	r.rep = &report.Report{
-		Seed: o.Seed, Nodes: o.Nodes, Time: o.Time, Nemeses: o.Nemeses, Command: o.Command, Started: time.Now(),
-		Version: eggs.BuildVersion, Schedule: steps,
 	}
 	defer r.close()
 	hangs := time.AfterFunc(o.Time+hangLimit, func() {
@@ -156,10 +146,31 @@ func Run(ctx context.Context, o Options) (*report.Report, error) {
 	default:
 		r.judge()
 	}
+	return r.writeReport()
+}
+
+// startReport starts the history and the report, in place of those of an earlier run.
+func (r *run) startReport(steps []nemesis.Step) (err error) {
+	o := r.o
+	if err := os.MkdirAll(o.Out, 0o755); err != nil {
+		return err
+	}
+	if err := removeEvidence(o.Out); err != nil {
+		return err
+	}
+	r.rep = &report.Report{
+		Seed: o.Seed, Nodes: o.Nodes, Time: o.Time, Nemeses: o.Nemeses, Command: o.Command, Started: time.Now(),
+		Version: eggs.BuildVersion, Schedule: steps,
+	}
+	r.rec, err = history.NewRecorder(filepath.Join(o.Out, "history.jsonl"))
+	return err
+}
+
+func (r *run) writeReport() (*report.Report, error) {
 	if err := r.rec.Close(); err != nil {
 		return nil, err
 	}
-	return r.rep, r.rep.Write(o.Out, r.rec.Events())
+	return r.rep, r.rep.Write(r.o.Out, r.rec.Events())
 }
 
 // check refuses options that cannot work, and says why.

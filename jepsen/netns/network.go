@@ -120,6 +120,13 @@ func (n *Network) Add() (addr, web string, err error) {
 	return n.address(node) + ":" + port, n.address(node) + ":" + webPort, n.add(node)
 }
 
+// Nodes returns the number of nodes, which is also the endpoint of the next one.
+func (n *Network) Nodes() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.nodes
+}
+
 // AddClient makes the namespace of a client that can be cut off by itself, and returns its number.
 func (n *Network) AddClient() (int, error) {
 	n.mu.Lock()
