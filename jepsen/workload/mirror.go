@@ -61,13 +61,10 @@ func (s *Site) StartWriters(ctx context.Context, term uint64) (stop func() error
 	return func() error { cancel(); return group.Wait() }, nil
 }
 
-// snapshots lists the volume's snapshots with a prefix, from the oldest. It omits those that expire: a mirror creates
-// them of an inconsistent tree, while it undoes a round.
+// snapshots lists the volume's snapshots with a prefix, from the oldest.
 func (s *Site) snapshots(ctx context.Context, prefix string) ([]client.NamedSnapshot, error) {
 	all, err := s.Client.NamedSnapshots(ctx, s.Volume)
-	all = slices.DeleteFunc(all, func(n client.NamedSnapshot) bool {
-		return !strings.HasPrefix(n.Name, prefix) || n.Expires != 0
-	})
+	all = slices.DeleteFunc(all, func(n client.NamedSnapshot) bool { return !strings.HasPrefix(n.Name, prefix) })
 	slices.SortFunc(all, func(a, b client.NamedSnapshot) int { return int(a.Epoch) - int(b.Epoch) })
 	return all, err
 }

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -97,7 +96,7 @@ func (r *replica) removeOtherRounds(ctx context.Context) error {
 	prefix := pairPrefix(location{m.SourceCluster, eggs.InodeID(m.SourceRoot)}, r.location())
 	all, err := r.c.NamedSnapshots(ctx, r.volume)
 	for _, s := range all {
-		if err == nil && strings.HasPrefix(s.Name, prefix) && s.Name != m.Base && s.Key == "" && !s.Held {
+		if err == nil && isOfPair(s.Name, prefix) && s.Name != m.Base && s.Key == "" && !s.Held {
 			err = remove(r.w.Context(ctx), r.c, s)
 		}
 	}

@@ -83,7 +83,7 @@ func (r *replica) restore(ctx context.Context, base client.NamedSnapshot) error 
 // changed, and which waits for the transactions that a fenced writer has begun.
 func (r *replica) changesBackTo(ctx context.Context, base client.NamedSnapshot) (*treesync.Changes, error) {
 	from := r.live()
-	now, err := r.snapshot(ctx, newRoundName(pairPrefixOf(base.Name)), 24*time.Hour)
+	now, err := r.snapshot(ctx, undoPrefix+newRoundName(pairPrefixOf(base.Name)), 24*time.Hour)
 	if err == nil {
 		defer remove(r.w.Context(ctx), r.c, now) // otherwise it is pruned, or expires
 		from = treeOf(r.c, now)

@@ -22,6 +22,10 @@ const (
 	beforeRemoval = "before-removal-"
 )
 
+// undoPrefix precedes a round's name in the temporary snapshot of a half-applied tree, so that no reader takes it for a
+// round.
+const undoPrefix = "undo-"
+
 // restoring is the record's round while the base is being restored. No snapshot can have this name.
 const restoring = "(restore)"
 
@@ -41,6 +45,11 @@ func pairPrefix(a, b location) string {
 
 // pairPrefixOf returns the pairPrefix in the name of a round.
 func pairPrefixOf(name string) string { return name[:strings.LastIndexByte(name, '-')+1] }
+
+// isOfPair reports whether a snapshot is a round of the pair with this prefix, or one of its temporary snapshots.
+func isOfPair(name, prefix string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(name, undoPrefix), prefix)
+}
 
 func newRoundName(prefix string) string { return fmt.Sprintf("%s%012x", prefix, rand.Uint64()>>16) }
 
@@ -91,7 +100,7 @@ func remove(ctx context.Context, c *client.Client, s client.NamedSnapshot) error
 func (r *round) prune(ctx context.Context) {
 	record := r.record()
 	obsolete := func(s client.NamedSnapshot) bool {
-		own := strings.HasPrefix(s.Name, r.prefix) || s.Name == r.formerBase // a resync may have changed the pair
+		own := isOfPair(s.Name, r.prefix) || s.Name == r.formerBase // a resync may have changed the pair
 		return own && !s.Held && s.Name != record.Base && s.Name != record.Round
 	}
 	removed := func(ctx context.Context, c *client.Client, s client.NamedSnapshot) bool {
