@@ -89,9 +89,19 @@ func (m *mirrorRun) partition(context.Context) (func() error, error) {
 	return network.HealAll, network.Cut(netns.Between(m.source.endpoints(), m.replica.endpoints()))
 }
 
-func (m *mirrorRun) killMirror(context.Context) (func() error, error) {
+// killMirror waits until the next process has taken over. Otherwise that could fence one that takeOver starts later.
+func (m *mirrorRun) killMirror(ctx context.Context) (func() error, error) {
 	m.mirror.kill()
-	return func() error { return m.startMirror() }, nil
+	killed, err := m.replica.Client.Mirror(ctx, m.replica.Volume)
+	return func() error {
+		if err := m.startMirror(); err != nil {
+			return err
+		}
+		return m.await(ctx, "does not take over", func() bool {
+			record, err := m.replica.Client.Mirror(ctx, m.replica.Volume)
+			return err == nil && record.Token != killed.Token
+		})
+	}, err
 }
 
 func (m *mirrorRun) pauseMirror(context.Context) (func() error, error) {
