@@ -50,7 +50,8 @@ type MirrorWriter struct {
 }
 
 // Follow creates a mirror with the volume, the source and the lag of m. When it returns, the volume has all changes
-// that write-behind has acknowledged, and is read-only. After an error TakeOverMirror finishes the work. Kind Exist.
+// that responsive write-behind clients have acknowledged, and is read-only.
+// After an error TakeOverMirror finishes the work. Kind Exist.
 func (c *Client) Follow(ctx context.Context, m *wire.Mirror) (*MirrorWriter, error) {
 	w, err := c.acquireMirror(ctx, wire.PutMirror_CREATE, &wire.Mirror{
 		Volume: m.Volume, SourceAddresses: m.SourceAddresses, SourcePath: m.SourcePath, MaxLagNs: m.MaxLagNs,

@@ -54,7 +54,8 @@ func mirrorRunCommand(o *options) *cobra.Command {
 		Long: `run keeps a replica up to date. It needs a client key of the source, and keeps no local state: it
 can be stopped at any time, and resumes on any machine. It fences an earlier run of the volume.
 It prints a line for each round, or with -o json an object. While a cluster is unreachable or a
-round fails, it retries for ever, and 'eggs mirror list' shows why. SIGTERM ends it with code 0.
+round fails, it retries for ever, and 'eggs mirror list' shows why. SIGTERM ends it with code 0,
+or with --once with code 1.
 
 With --once it retries nothing, and succeeds only when the replica has all that the source had
 at the start of the command.
