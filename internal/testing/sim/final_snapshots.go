@@ -74,9 +74,28 @@ func (w *World) needed(calls []*snapshotCall) *needed {
 		j.mu.Unlock()
 	}
 	delete(n.anchors, 0)
+	w.addRelinked(n.anchors)
 	slices.Sort(n.epochs)
 	n.epochs = slices.Compact(n.epochs)
 	return n
+}
+
+// addRelinked completes a set of anchors. A link that was removed, undeleted and linked again belongs to two: it keeps
+// the first one reachable, and hands its presences to the stub of the second.
+func (w *World) addRelinked(anchors map[uint64]bool) {
+	j := w.snapshots.journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for size := -1; size != len(anchors); {
+		size = len(anchors)
+		for _, history := range j.files {
+			f := history.at(w.now())
+			first, second := f.GetStub().GetAnchor(), f.GetAnchor()
+			if first != 0 && second != 0 && (anchors[first] || anchors[second]) {
+				anchors[first], anchors[second] = true, true
+			}
+		}
+	}
 }
 
 // hasFile reports whether the snapshots may retain a file. The first stub of a file takes over its presences. The
