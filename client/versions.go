@@ -325,7 +325,11 @@ func (c *Client) undelete(
 ) error {
 	own, err := c.identityVerb(ctx, dir, v, as)
 	if own != nil && v.Target.Shard() != dir.Shard() { // it was made in another directory
-		_, err = c.Shard(ctx, v.Target.Shard(), own)
+		if _, err = c.Shard(ctx, v.Target.Shard(), own); eggs.KindOf(err) == eggs.Permission {
+			if a, gone := c.direct.stat(ctx, v.Target); a.Transient || eggs.KindOf(gone) == eggs.NotExist {
+				err = eggs.E("", eggs.NotExist, "the version has just been collected") // so it asks for a cookie
+			}
+		}
 		own = nil
 	}
 	if err != nil {
