@@ -119,7 +119,7 @@ sim-models: needs #- run the model tests of the client, leases, restore, spool f
 	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
 
 sim-mirror: #- kill a mirror after each request of a round, and run its procedures and hazards; SEED=n tries other changes (about a minute)
-	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/maintenance/mirror -count=1 -timeout 2h
+	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test -tags grow ./internal/maintenance/mirror/... -count=1 -timeout 2h
 
 sim-mounts: #- check several mounts for RUNS (300) seeds of single calls and SHARING_RUNS (50) of concurrent ones; SEED=n repeats one (5 minutes)
 	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h \

@@ -19,7 +19,6 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
-	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -46,14 +45,6 @@ func onSites(t *testing.T, f func(a, b *site)) {
 		b.follow("/")
 		f(a, b)
 	})
-}
-
-// onSitesInFull is onSites for the tests that make test leaves to the suite sim-mirror.
-func onSitesInFull(t *testing.T, f func(a, b *site)) {
-	if seed.Sample(true, false) {
-		t.Skip("not in the sample")
-	}
-	onSites(t, f)
 }
 
 func (s *site) follow(path string) {
@@ -108,19 +99,6 @@ func (s *site) checkBase(source *client.Client) []string {
 	want := describe(s.T, named(s.T, source, eggs.InodeID(m.SourceRoot), m.Base))
 	s.expect("the replica's snapshot", describe(s.T, named(s.T, s.c, s.root, m.Base)), want...)
 	return want
-}
-
-// expectFatal runs a round that has to stop, record why, and leave the tree alone.
-func (s *site) expectFatal(m *Mirror, words ...string) {
-	s.Helper()
-	tree, snapshots := describe(s.T, s.live()), s.snapshots("")
-	_, err := m.Round(s.Context())
-	s.expectError(err, words...)
-	if !IsFatal(err) || !strings.Contains(s.record().Error, words[0]) {
-		s.Fatalf("%v is not fatal, or the record has %q", err, s.record().Error)
-	}
-	s.expect("the tree after a refusal", describe(s.T, s.live()), tree...)
-	s.expect("the snapshots after a refusal", s.snapshots(""), snapshots...)
 }
 
 func (s *site) expectError(err error, words ...string) {
@@ -218,13 +196,6 @@ func read(t *testing.T, view client.API, a *client.Attr) []byte {
 	content, err := io.ReadAll(io.NewSectionReader(r, 0, a.Size))
 	require.NoError(t, err)
 	return content
-}
-
-func (s *site) expectContent(tree treesync.Tree, p, want string) {
-	s.Helper()
-	if a := list(s.T, tree)[p]; a == nil || string(read(s.T, tree.View, a)) != want {
-		s.Fatalf("%s is missing, or does not have %.20q", p, want)
-	}
 }
 
 // list returns everything in a tree by its path.

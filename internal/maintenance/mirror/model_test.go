@@ -134,10 +134,8 @@ func killRound(a, b *site, n int) bool {
 
 // eachKill repeats one round of random changes, in a new directory each time, and kills it after each request in turn.
 // recover gets the tree of the last round that has been finished.
-func eachKill(t *testing.T, run func(*testing.T, func(a, b *site)), stream uint64,
-	recover func(a, b *site, finished []string) *Mirror,
-) {
-	run(t, func(a, b *site) {
+func eachKill(t *testing.T, stream uint64, recover func(a, b *site, finished []string) *Mirror) {
+	onSites(t, func(a, b *site) {
 		m := b.start(b.config(a))
 		for n, killed := seed.Sample(20, 1), true; killed; n++ {
 			rng, top := seed.Rand(a, stream), a.mkdir("top")
@@ -157,7 +155,7 @@ func eachKill(t *testing.T, run func(*testing.T, func(a, b *site)), stream uint6
 
 // TestKilledRoundIsResumed: whenever a round is killed, the next run finishes it, and no snapshot is left over.
 func TestKilledRoundIsResumed(t *testing.T) {
-	eachKill(t, onSites, 0, func(a, b *site, _ []string) *Mirror {
+	eachKill(t, 0, func(a, b *site, _ []string) *Mirror {
 		m := b.start(b.config(a))
 		last := b.round(m).Name
 		b.expect("the source's snapshots", a.snapshots(""), last)
@@ -169,7 +167,7 @@ func TestKilledRoundIsResumed(t *testing.T) {
 // TestPromotionAfterKill: whenever a round is killed, a promotion gives the tree of the last finished one. The volume
 // can then follow again without a rollback.
 func TestPromotionAfterKill(t *testing.T) {
-	eachKill(t, onSitesInFull, 10, func(a, b *site, finished []string) *Mirror {
+	eachKill(t, 10, func(a, b *site, finished []string) *Mirror {
 		m, report := b.record(), b.promote()
 		if report.Base != m.Base || int64(report.Time) != m.Synced || report.Restored != (m.Round != "") {
 			b.Fatalf("the record %v gives the report %+v", m, report)
@@ -180,36 +178,4 @@ func TestPromotionAfterKill(t *testing.T) {
 		b.follow("/")
 		return b.start(b.config(a))
 	})
-}
-
-// TestRandomRounds: after any changes a round equals its source snapshot, and Verify agrees. Each is killed somewhere
-// first, and some then lose their source snapshot.
-func TestRandomRounds(t *testing.T) {
-	for run := range 4 {
-		onSitesInFull(t, func(a, b *site) {
-			rng := seed.Rand(a, uint64(100+run))
-			for range 10 {
-				a.mutate(rng, a.root, 1+rng.IntN(40))
-				killRound(a, b, 1+rng.IntN(30))
-				if m := b.record(); m.Round != "" && rng.IntN(2) == 0 {
-					a.removeSnapshot(m.Round)
-					a.mutate(rng, a.root, 5)
-				}
-				b.round(b.start(b.config(a)))
-				b.expect("differences", b.verify(b.config(a)))
-			}
-		})
-	}
-}
-
-// verify returns the differences as "PATH: PROPERTY".
-func (s *site) verify(cfg Config) (found []string) {
-	s.Helper()
-	report, err := Verify(s.Context(), cfg, func(d Difference) { found = append(found, d.Path+": "+d.Property) })
-	require.NoError(s, err)
-	if report.Differences != int64(len(found)) || report.Dirs == 0 {
-		s.Fatalf("the report of %q is %+v", found, report)
-	}
-	slices.Sort(found)
-	return found
 }

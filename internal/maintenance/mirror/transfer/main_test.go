@@ -61,13 +61,6 @@ func newSite(t *testing.T, p *wire.Policies) site {
 	return s
 }
 
-// skipInSample leaves a test to make test-full: each snapshot involves all shards, which takes CPU time.
-func skipInSample(t *testing.T) {
-	if seed.Sample(true, false) {
-		t.Skip("not in the sample")
-	}
-}
-
 // onPair runs a test on the fake clock. The spans of the two sites have different sizes.
 func onPair(t *testing.T, f func(*pair)) {
 	onPairWith(t, spans(256<<10, 1, 0), spans(400<<10, 1, 0), f)

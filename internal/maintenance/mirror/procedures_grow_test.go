@@ -1,3 +1,5 @@
+//go:build grow
+
 package mirror
 
 import (
@@ -12,53 +14,10 @@ import (
 	"eggsfs/wire"
 )
 
-// fill gives the source a small tree, and runs the first round.
-func fill(a, b *site) *Mirror {
-	b.Helper()
-	a.mkdir("d")
-	a.put("d/f", large("f"))
-	a.put("g", large("g"))
-	m := b.start(b.config(a))
-	b.round(m)
-	return m
-}
-
-func (s *site) expectReadOnly() {
-	s.Helper()
-	if _, err := s.c.Mkdir(s.Context(), s.root, "x", client.CreateOptions{}); eggs.KindOf(err) != eggs.ReadOnly {
-		s.Fatalf("mkdir in a replica: %v", err)
-	}
-}
-
-func (s *site) expectTransferred(report Report, want int) {
-	s.Helper()
-	if report.Transferred != int64(want) {
-		s.Fatalf("%d bytes were transferred, want %d", report.Transferred, want)
-	}
-}
-
-// switchOver makes the source the replica, and loses nothing.
-func switchOver(from, to *site, m *Mirror) {
-	to.Helper()
-	from.put("last", large(to.record().Base))
-	from.follow("/")
-	from.expectReadOnly()
-	want := describe(from.T, from.live())
-	to.round(m)
-	to.promote()
-	to.expect("the new source", describe(to.T, to.live()), want...)
-	to.put("first", large(from.snapshots(roundPrefix)[0]))
-	report := from.round(from.start(from.config(to)))
-	from.expectTransferred(report, len(large(report.Name)))
-	from.expect("the replica's rounds", from.snapshots(roundPrefix), report.Name)
-	// The former replica's last snapshot belongs to its cluster key.
-	to.expect("the source's rounds", to.snapshots(roundPrefix), append(report.Leftover, report.Name)...)
-}
-
 // TestFailback: after a failover the former source lists its own changes, discards them on request, and gets only what
 // is new. Switchovers then work in both directions. Each side reaches the other with a confined key.
 func TestFailback(t *testing.T) {
-	onSitesInFull(t, func(a, b *site) {
+	onSites(t, func(a, b *site) {
 		fill(a, b)
 		a.put("d/unsent", "only at a")
 		require.NoError(a, a.c.Unlink(a.Context(), a.root, "g", 0))
@@ -81,7 +40,7 @@ func TestFailback(t *testing.T) {
 
 // TestKilledRollback: whenever a rollback is killed, the next run finishes it, and the discarded changes are kept.
 func TestKilledRollback(t *testing.T) {
-	onSitesInFull(t, func(a, b *site) {
+	onSites(t, func(a, b *site) {
 		fill(a, b)
 		for n, killed := 1, true; killed; n++ {
 			b.promote()
@@ -106,25 +65,10 @@ func TestKilledRollback(t *testing.T) {
 	})
 }
 
-// interrupt leaves a round unfinished once it has written a file.
-func interrupt(b *site, cfg Config) {
-	b.Helper()
-	ctx, kill := context.WithCancel(b.Context())
-	defer kill()
-	cfg.Progress = func(p Progress) {
-		if p.Files > 0 {
-			kill()
-		}
-	}
-	if _, err := b.start(cfg).Round(ctx); err == nil || b.record().Round == "" {
-		b.Fatalf("the round was not interrupted: %v", err)
-	}
-}
-
 // TestKilledPromoteAndFollow: both can be repeated after a kill, and only Promote can go on with a promotion. Of their
 // requests to all shards it tries a few.
 func TestKilledPromoteAndFollow(t *testing.T) {
-	onSitesInFull(t, func(a, b *site) {
+	onSites(t, func(a, b *site) {
 		fill(a, b)
 		sawPromoting := false
 		for _, n := range []int{1, 2, 100, 258, 260, 262, 264, 266, 268, 270, 272, 274, 400, 515, 770, 772, 773} {
@@ -164,7 +108,7 @@ func TestKilledPromoteAndFollow(t *testing.T) {
 
 // TestPromotionWithoutBase: part of a first round is not promoted by accident, and the refusal fences nobody.
 func TestPromotionWithoutBase(t *testing.T) {
-	onSitesInFull(t, func(a, b *site) {
+	onSites(t, func(a, b *site) {
 		if report := b.promote(); report.Base != "" || report.Time != 0 {
 			b.Fatalf("a volume without a round gives %+v", report)
 		}
@@ -189,7 +133,7 @@ func TestPromotionWithoutBase(t *testing.T) {
 
 // TestFencedWriter: a process that was paused, between rounds or within one, changes nothing on either side.
 func TestFencedWriter(t *testing.T) {
-	onSitesInFull(t, func(a, b *site) {
+	onSites(t, func(a, b *site) {
 		state := func() []string {
 			return append(append(describe(b.T, b.live()), a.snapshots("")...), b.snapshots("")...)
 		}
@@ -223,4 +167,62 @@ func TestFencedWriter(t *testing.T) {
 			expectFenced(err, want)
 		}
 	})
+}
+
+// fill gives the source a small tree, and runs the first round.
+func fill(a, b *site) *Mirror {
+	b.Helper()
+	a.mkdir("d")
+	a.put("d/f", large("f"))
+	a.put("g", large("g"))
+	m := b.start(b.config(a))
+	b.round(m)
+	return m
+}
+
+// switchOver makes the source the replica, and loses nothing.
+func switchOver(from, to *site, m *Mirror) {
+	to.Helper()
+	from.put("last", large(to.record().Base))
+	from.follow("/")
+	from.expectReadOnly()
+	want := describe(from.T, from.live())
+	to.round(m)
+	to.promote()
+	to.expect("the new source", describe(to.T, to.live()), want...)
+	to.put("first", large(from.snapshots(roundPrefix)[0]))
+	report := from.round(from.start(from.config(to)))
+	from.expectTransferred(report, len(large(report.Name)))
+	from.expect("the replica's rounds", from.snapshots(roundPrefix), report.Name)
+	// The former replica's last snapshot belongs to its cluster key.
+	to.expect("the source's rounds", to.snapshots(roundPrefix), append(report.Leftover, report.Name)...)
+}
+
+func (s *site) expectReadOnly() {
+	s.Helper()
+	if _, err := s.c.Mkdir(s.Context(), s.root, "x", client.CreateOptions{}); eggs.KindOf(err) != eggs.ReadOnly {
+		s.Fatalf("mkdir in a replica: %v", err)
+	}
+}
+
+func (s *site) expectTransferred(report Report, want int) {
+	s.Helper()
+	if report.Transferred != int64(want) {
+		s.Fatalf("%d bytes were transferred, want %d", report.Transferred, want)
+	}
+}
+
+// interrupt leaves a round unfinished once it has written a file.
+func interrupt(b *site, cfg Config) {
+	b.Helper()
+	ctx, kill := context.WithCancel(b.Context())
+	defer kill()
+	cfg.Progress = func(p Progress) {
+		if p.Files > 0 {
+			kill()
+		}
+	}
+	if _, err := b.start(cfg).Round(ctx); err == nil || b.record().Round == "" {
+		b.Fatalf("the round was not interrupted: %v", err)
+	}
 }

@@ -1,3 +1,5 @@
+//go:build grow
+
 package transfer
 
 import (
@@ -12,13 +14,8 @@ import (
 	"eggsfs/wire"
 )
 
-// namedUserACL grants user 7 read access, in the format of Linux.
-const namedUserACL = "\x02\x00\x00\x00" + "\x01\x00\x06\x00\xff\xff\xff\xff" + "\x02\x00\x04\x00\x07\x00\x00\x00" +
-	"\x04\x00\x00\x00\xff\xff\xff\xff" + "\x10\x00\x04\x00\xff\xff\xff\xff" + "\x20\x00\x00\x00\xff\xff\xff\xff"
-
 // TestAttributes: owners, setuid bits, ACLs, symlinks and special files pass the guard, when new and when changed.
 func TestAttributes(t *testing.T) {
-	skipInSample(t)
 	onPair(t, func(p *pair) {
 		c, ctx, root := p.source.c, p.Context(), p.source.root
 		setACL := func(id eggs.InodeID, name string) {
@@ -49,7 +46,6 @@ func TestAttributes(t *testing.T) {
 
 // TestPolicies: the tag files arrives even if nothing else has changed. All other tags are each site's own.
 func TestPolicies(t *testing.T) {
-	skipInSample(t)
 	onPair(t, func(p *pair) {
 		c, ctx, root := p.source.c, p.Context(), p.source.root
 		dir := memcluster.Mkdir(p, c, root, "d")
@@ -73,7 +69,6 @@ func TestPolicies(t *testing.T) {
 
 // TestHardLinks: changes of a file's names transfer nothing, and a write through one name reaches all.
 func TestHardLinks(t *testing.T) {
-	skipInSample(t)
 	onPair(t, func(p *pair) {
 		c, ctx, root := p.source.c, p.Context(), p.source.root
 		a := memcluster.Mkdir(p, c, root, "a")
@@ -104,3 +99,7 @@ func TestHardLinks(t *testing.T) {
 		}
 	})
 }
+
+// namedUserACL grants user 7 read access, in the format of Linux.
+const namedUserACL = "\x02\x00\x00\x00" + "\x01\x00\x06\x00\xff\xff\xff\xff" + "\x02\x00\x04\x00\x07\x00\x00\x00" +
+	"\x04\x00\x00\x00\xff\xff\xff\xff" + "\x10\x00\x04\x00\xff\xff\xff\xff" + "\x20\x00\x00\x00\xff\xff\xff\xff"
