@@ -66,8 +66,9 @@ func TestFailures(t *testing.T) {
 		{"a caller that left", gone, nil, eggs.Indeterminate, 0},
 	} {
 		var r requests
-		r.count(c.ctx, 1, time.Second, c.reply, c.err)
-		if n := r.failed[1].Load(); n != c.failed {
+		method := methodOf(&wire.ShardQuery{Query: &wire.ShardQuery_Lookup{}})
+		r.count(c.ctx, method, time.Second, c.reply, c.err)
+		if n := r.failed[method].Load(); n != c.failed {
 			t.Errorf("%s: %d failures", c.say, n)
 		}
 	}
