@@ -143,6 +143,9 @@ func (s *scenario) checkIdleTraffic(window time.Duration, sizes ...int) {
 	const maxConns = 8 // to two relays, and for requests to and from each metadata node
 	// A second, sent and received. Gossip's share depends on how the free space of this machine's disk drifts.
 	const maxBytes = 12 << 10
+	// For the same reason packets are not compared between sizes. Probes and their answers are 10 a second, and gossip
+	// has at most 15 in each direction.
+	const maxPackets = 10 + 2*15
 	for _, x := range s.Servers {
 		x.roles, x.disks = node.RoleMeta, 0
 	}
@@ -156,7 +159,7 @@ func (s *scenario) checkIdleTraffic(window time.Duration, sizes ...int) {
 		if i == 0 {
 			first = got
 		}
-		if got.Conns > maxConns || got.Writes > first.Writes*5/4 || got.Packets > first.Packets*3/2 ||
+		if got.Conns > maxConns || got.Writes > first.Writes*5/4 || got.Packets > maxPackets ||
 			got.PacketBytes+got.StreamBytes > maxBytes {
 			s.t.Errorf("%+v with %d nodes, %+v with %d", got, size, first, sizes[0])
 		}
