@@ -89,11 +89,12 @@ race: needs ## run the tests, or those of PKG, under the race detector (minutes)
 
 lint: vet staticcheck ## run vet, staticcheck and gofumpt; part of make test
 
+VET = EGGS_VET=$$($(GO) tool -n vet) EGGS_MODULE_CACHE=$$($(GO) env GOMODCACHE) $(GO) vet
 vet:
-	@$(GO) vet -tags $(TAGS) ./...
+	@$(VET) -vettool=$(CURDIR)/tools/vet.sh -tags $(TAGS) ./...
 	@# The planted bugs must compile.
 	@$(GO) build -overlay=$$($(PATCHED)) ./internal/node ./fuse
-	@$(GO) vet -C $(S3) -tags s3 ./...
+	@$(VET) -C $(S3) -vettool=$(CURDIR)/tools/vet.sh -tags s3 ./...
 	@out=$$($(TOOL) mvdan.cc/gofumpt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); \
 	  if [ -n "$$out" ]; then echo "not gofumpt-ed:"; echo "$$out"; exit 1; fi
 
