@@ -55,7 +55,8 @@ func TestDrain(t *testing.T) {
 			t.Error("the gate was entered, or drained with an operation inside")
 		}
 		g.Close(5)
-		if time.AfterFunc(2, g.Leave); !g.Drain(t.Context()) || !g.Drain(t.Context()) {
+		time.AfterFunc(2, g.Leave)
+		if first, second := !g.Drain(t.Context()), !g.Drain(t.Context()); first || second {
 			t.Error("an empty gate was not drained")
 		}
 	})

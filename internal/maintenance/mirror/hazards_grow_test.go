@@ -321,3 +321,17 @@ func (s *site) expectContent(tree treesync.Tree, p, want string) {
 		s.Fatalf("%s is missing, or does not have %.20q", p, want)
 	}
 }
+
+// resync runs a round with Resync, and checks that it has saved the replica's last round.
+func (s *site) resync(cfg Config) Report {
+	s.Helper()
+	want := describe(s.T, named(s.T, s.c, s.root, s.record().Base))
+	cfg.Resync = true
+	m := s.start(cfg)
+	report := s.round(m)
+	s.expect("the saved tree", describe(s.T, named(s.T, s.c, s.root, report.Saved[0])), want...)
+	next := s.round(m)
+	s.expect("saved by the next round", next.Saved)
+	s.expect("the replica's rounds", s.snapshots(roundPrefix), next.Name)
+	return report
+}

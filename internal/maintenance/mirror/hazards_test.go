@@ -6,20 +6,6 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// resync runs a round with Resync, and checks that it has saved the replica's last round.
-func (s *site) resync(cfg Config) Report {
-	s.Helper()
-	want := describe(s.T, named(s.T, s.c, s.root, s.record().Base))
-	cfg.Resync = true
-	m := s.start(cfg)
-	report := s.round(m)
-	s.expect("the saved tree", describe(s.T, named(s.T, s.c, s.root, report.Saved[0])), want...)
-	next := s.round(m)
-	s.expect("saved by the next round", next.Saved)
-	s.expect("the replica's rounds", s.snapshots(roundPrefix), next.Name)
-	return report
-}
-
 // TestRemovedBucket: what a gateway has left in a former source does not block a round or a rollback.
 func TestRemovedBucket(t *testing.T) {
 	onSites(t, func(a, b *site) {
