@@ -89,7 +89,7 @@ race: needs ## run the tests, or those of PKG, under the race detector (minutes)
 
 lint: vet staticcheck ## run vet, staticcheck and gofumpt; part of make test
 
-VET = EGGS_VET=$$($(GO) tool -n vet) EGGS_MODULE_CACHE=$$($(GO) env GOMODCACHE) $(GO) vet
+VET = EGGS_VET=$$($(GO) tool -n vet) $(GO) vet
 vet:
 	@$(VET) -vettool=$(CURDIR)/tools/vet.sh -tags $(TAGS) ./...
 	@# The planted bugs must compile.

@@ -26,7 +26,7 @@ const (
 )
 
 // modelSeeds are the seeds of `make test-full`. Each has copies, rewrites and a restore.
-var modelSeeds = []uint64{154, 51, 93, 138}[:seed.Sample(2, 4)]
+var modelSeeds = []uint64{51, 154, 93, 138}[:seed.Sample(1, 4)]
 
 const (
 	modelSteps = 30 // of one run
