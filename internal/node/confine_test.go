@@ -73,8 +73,9 @@ var confinedRequests = map[wire.Method][]string{
 // idKinds classifies the fields of those requests that have the type of ids, by their names. The values are the foreign
 // fixtures that are put in them. The others hold what is public, or what nobody can guess.
 var idKinds = map[string]string{
-	"dir from_dir to_dir anchor root roots":                       "root dir other removed anchor",
-	"id ids target":                                               "root dir other removed anchor file deleted symlink open dirty stub ended leased",
+	"dir from_dir to_dir anchor root roots": "root dir other removed anchor",
+	"id ids target":                         "root dir other removed anchor file deleted symlink open dirty stub ended leased",
+
 	"file files scratch source stub after first replaces follows": "file deleted symlink open dirty scratch stub ended",
 	"lease":   "lease",
 	"session": "session",
