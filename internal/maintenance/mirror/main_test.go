@@ -221,6 +221,11 @@ func list(t *testing.T, tree treesync.Tree) map[string]*client.Attr {
 // describe returns a line for each mirrored path of a tree, with all mirrored properties. It reads the content.
 func describe(t *testing.T, tree treesync.Tree) (lines []string) {
 	all, first := list(t, tree), map[eggs.InodeID]string{}
+	if root := all[""]; filesTag(root) == inherited {
+		p, err := tree.View.Policies(t.Context(), root.ID) // the round has refreshed the cache
+		require.NoError(t, err)
+		root.Policies = wire.PoliciesOf(p)
+	}
 	for _, p := range slices.Sorted(maps.Keys(all)) {
 		a := all[p]
 		if strings.Contains(p, ".eggss3") {

@@ -43,7 +43,9 @@ func (p *pair) compare(ctx context.Context, cfg Config) error {
 	check(p, "owner", "%d", source.UID, replica.UID)
 	check(p, "group", "%d", source.GID, replica.GID)
 	check(p, "mtime", "%v", source.Mtime, replica.Mtime)
-	check(p, "files policy", "%s", filesTag(source), filesTag(replica))
+	if want := filesTag(source); p.path != "" || want != inherited { // no snapshot has what a root inherits
+		check(p, "files policy", "%s", want, filesTag(replica))
+	}
 	p.compareXattrs()
 	p.compareHoles()
 	if source.ID.Kind() != eggs.KindFile || source.Size != replica.Size {
@@ -67,11 +69,13 @@ func check[T comparable](p *pair, property, format string, source, replica T) {
 	}
 }
 
+const inherited = "inherited"
+
 func filesTag(a *client.Attr) string {
 	switch tag := a.Policies.GetFiles(); {
-	case tag == nil:
-		return "inherited"
-	case tag.Changeable:
+	case tag == nil && !a.IsVolume():
+		return inherited
+	case tag.GetChangeable():
 		return "changeable"
 	}
 	return "write-once"

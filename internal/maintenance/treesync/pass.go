@@ -125,6 +125,9 @@ func (a *applier) fetchSources(ctx context.Context, batch []*entry) error {
 		if e.source = &attrs[i]; e.source.ID == 0 {
 			return &eggs.Error{Name: e.Path, Err: refusal(eggs.Stale, "it has disappeared from the source")}
 		}
+		if err := a.resolveFilesTag(ctx, e); err != nil {
+			return err
+		}
 	}
 	return nil
 }

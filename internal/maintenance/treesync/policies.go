@@ -67,6 +67,26 @@ func (a *applier) policiesFor(d *directory, have *client.Attr) (common, reserved
 	return policyChanges(a.copiedTags(have), a.copiedTags(d.source), onlyAdd)
 }
 
+// resolveFilesTag gives the source of a mirror's directory an explicit tag files if its copy would inherit another
+// value. That is so for a root that is no volume, whose ancestors are not mirrored, and for a volume below the root,
+// which inherits nothing but becomes a plain directory. A snapshot lacks the ancestors, so their present tags count.
+func (a *applier) resolveFilesTag(ctx context.Context, e *entry) error {
+	isRoot := e.Path == ""
+	if !a.Mirror || e.source.Policies.GetFiles() != nil || isRoot == e.source.IsVolume() {
+		return nil
+	}
+	tag := &wire.FilesPolicy{}
+	if isRoot {
+		inherited, err := a.Source.FreshPolicies(ctx, e.source.ID)
+		if err != nil {
+			return err
+		}
+		tag.Changeable = inherited.Files.Changeable
+	}
+	e.source.Policies = &wire.Policies{Files: tag}
+	return nil
+}
+
 // copiedTags returns the tags of a directory that Apply copies. It leaves all others alone.
 func (a *applier) copiedTags(dir *client.Attr) *wire.Policies {
 	if a.Mirror {
