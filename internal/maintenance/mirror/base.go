@@ -1,13 +1,14 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
 )
@@ -34,11 +35,25 @@ func checkSource(m *wire.Mirror, source location) error {
 		return fatal(eggs.Conflict, "the source was cluster %v and is now %v: it has been restored from a backup, or "+
 			"replaced. %s", eggs.ClusterID(m.SourceCluster), eggs.ClusterID(source.cluster), resyncAdvice)
 	case eggs.InodeID(m.SourceRoot) != source.root:
-		return fatal(eggs.Conflict, "the source's path %q was directory %v and is now %v: the directory has been "+
-			"replaced, or the key is for another volume. %s", m.SourcePath, eggs.InodeID(m.SourceRoot), source.root,
-			resyncAdvice)
+		return fatal(eggs.Conflict, "the source's path %q is no longer the same directory: the directory has been "+
+			"replaced, or the key is for another volume. %s", m.SourcePath, resyncAdvice)
 	}
 	return nil
+}
+
+// checkReplica fails if the replica's cluster was restored from a backup after the record's last round began. The
+// volume may have been promoted since the backup, and the blocks of its base may have been erased. The source must have
+// passed checkSource, so that only the cluster's new id can have changed the pair.
+func checkReplica(m *wire.Mirror, prefix string) error {
+	last := pairPrefixOf(m.Round)
+	if last == "" && m.Finished != 0 { // an adopted base may be of an earlier pair
+		last = pairPrefixOf(m.Base)
+	}
+	if last == "" || last == prefix {
+		return nil
+	}
+	return fatal(eggs.Conflict, "the replica's cluster has been restored from a backup. If the volume was promoted "+
+		"after that backup, the source is outdated. %s", resyncAdvice)
 }
 
 // findBase returns the snapshots that the record names as its base.
@@ -61,16 +76,16 @@ func findBase(m *wire.Mirror, sources, replicas []client.NamedSnapshot) (b base,
 // is to be resumed.
 func (r *round) prepare(ctx context.Context) (err error) {
 	m := r.record()
-	otherSource := checkSource(m, r.source)
+	otherPair := cmp.Or(checkSource(m, r.source), checkReplica(m, r.prefix))
 	target, resumable := findRecorded(r.sources, m.Round, m.RoundTime)
 	switch {
-	case resumable && otherSource == nil && m.Resync:
+	case resumable && otherPair == nil && m.Resync:
 		r.target, r.compares = target, true
 		return nil
 	case r.resync:
 		return r.prepareResync(ctx)
-	case otherSource != nil:
-		return otherSource
+	case otherPair != nil:
+		return otherPair
 	case m.Base == "" && m.Round == "":
 		return r.prepareFirst(ctx)
 	case m.Base == "" && resumable:
@@ -134,7 +149,7 @@ func (r *round) prepareFirst(ctx context.Context) error {
 func newestCommon(sources, replicas []client.NamedSnapshot) (base, bool) {
 	for _, here := range slices.Backward(replicas) {
 		there, ok := findSnapshot(sources, func(s client.NamedSnapshot) bool { return s.Name == here.Name })
-		if ok && strings.HasPrefix(here.Name, roundPrefix) && (here.Key == "" || there.Key == "") {
+		if ok && isRoundName(here.Name) && (here.Key == "" || there.Key == "") {
 			return base{there, here}, true
 		}
 	}
@@ -168,8 +183,8 @@ func (r *round) adopt(ctx context.Context, b base, before client.NamedSnapshot) 
 		return r.prepareResync(ctx)
 	}
 	if changed.count > 0 {
-		r.reportSaved(before, fmt.Sprintf("discarding %d changes that the source lacks. They stay in a snapshot",
-			changed.count))
+		r.reportSaved(before, fmt.Sprintf("discarding %s that the source lacks. The present tree stays in a snapshot",
+			display.Count(changed.count, "change")))
 	}
 	err = r.replica.w.Update(ctx, func(m *wire.Mirror) {
 		m.Base, m.BaseTime, m.BaseEpoch, m.Round = b.source.Name, int64(b.source.Time), b.replica.Epoch, restoring
@@ -178,6 +193,6 @@ func (r *round) adopt(ctx context.Context, b base, before client.NamedSnapshot) 
 	if err != nil {
 		return err
 	}
-	r.base, r.formerBase = b, b.source.Name
+	r.base, r.pairs = b, pairsOf(r.record(), r.prefix)
 	return r.replica.restore(ctx, b.replica) // even without changes, the times of directories may differ
 }

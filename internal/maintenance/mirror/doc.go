@@ -3,7 +3,7 @@
 //
 // # A round
 //
-//  1. Check that the source is the same directory of the same cluster, and that both sides have the base.
+//  1. Check that both sides are the same directories of the same clusters, and have the base.
 //  2. Create the source's snapshot mirror-PAIR-ROUND, and compare it with the base.
 //  3. If that removes most of the tree, keep the replica's tree in a snapshot that expires.
 //  4. Record the round. From here on the replica's tree may differ from the base.
@@ -12,7 +12,8 @@
 //  7. Remove the pair's other snapshots on both sides.
 //
 // A round that is recorded is resumed at step 5. If its source snapshot is gone, the base is restored first. A snapshot
-// that was never recorded is found by its name: PAIR is a hash of both clusters and both roots, in either order.
+// that was never recorded is found by its name: PAIR is a hash of both clusters and both roots, in either order. A
+// restored cluster has a new id, so the names in the record also show that the replica is from a backup.
 //
 // # Whose snapshots count
 //

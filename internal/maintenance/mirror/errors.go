@@ -7,15 +7,22 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
-// fatalError is the cause of an error that lasts until an operator acts. Its text says how.
-type fatalError string
+// fatalError is an error that lasts until an operator acts. Its text says how, and omits the name of its kind: "does
+// not exist" after the replica's path would mislead.
+type fatalError struct {
+	kind eggs.Kind
+	text string
+}
 
-func (e fatalError) Error() string { return string(e) }
+func (e fatalError) Error() string { return e.text }
+
+func (e fatalError) Unwrap() error { return e.kind }
 
 func fatal(kind eggs.Kind, format string, args ...any) error {
-	return &eggs.Error{Kind: kind, Err: fatalError(fmt.Sprintf(format, args...))}
+	return fatalError{kind, fmt.Sprintf(format, args...)}
 }
 
 // IsFatal reports whether repeating a call cannot help: another process has taken over, or an operator has to decide.
@@ -35,6 +42,31 @@ func fail(op string, err error) error {
 		return nil
 	}
 	return &eggs.Error{Op: "mirror." + op, Err: err}
+}
+
+// fileError is the failure of one file. Its text has the path in place of the names and inode ids of its cause.
+type fileError struct {
+	path  string
+	cause error
+}
+
+func (e fileError) Error() string { return fmt.Sprintf("%q: %s", "/"+e.path, causeText(e.cause)) }
+
+func (e fileError) Unwrap() error { return e.cause }
+
+// causeText returns the first line of a user's message for an error about a file, without naming that file. Further
+// lines are about single blocks.
+func causeText(err error) string {
+	text, _, _ := strings.Cut(display.ErrorText(withoutObjects(err)), "\n")
+	return text
+}
+
+func withoutObjects(err error) error {
+	e, ok := errors.AsType[*eggs.Error](err)
+	if !ok || e.Error() != err.Error() { // a wrapper has added words, so this is no longer about the file itself
+		return err
+	}
+	return &eggs.Error{Kind: e.Kind, Err: withoutObjects(e.Err)}
 }
 
 // maxExamples is how many paths a message names.

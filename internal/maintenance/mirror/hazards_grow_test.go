@@ -296,6 +296,25 @@ func TestUnreadableFileIsRenamed(t *testing.T) {
 	})
 }
 
+// TestRecordedError: the record is shown to users, so its error names no Go function and no inode.
+func TestRecordedError(t *testing.T) {
+	onSites(t, func(a, b *site) {
+		m := b.start(b.config(a))
+		a.put("f", large("f"))
+		require.NoError(b, b.c.SetPolicy(b.Context(), b.root, &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: 1}}, 0))
+		_, err := m.Round(b.Context())
+		if text := b.record().Error; !strings.HasPrefix(text, `"/f": quota exceeded`) {
+			b.Fatalf("the record has %q after %v", text, err)
+		}
+		require.NoError(a, a.tenant.Close())
+		_, err = m.Round(b.Context())
+		b.expectError(err, "client.")
+		if text := b.record().Error; !strings.HasPrefix(text, "the source: ") || strings.Contains(text, "client.") {
+			b.Fatalf("the record has %q", text)
+		}
+	})
+}
+
 func (s *site) failDisks(err error) {
 	for _, d := range s.w.Disks() {
 		d.Fail(err)

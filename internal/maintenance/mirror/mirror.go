@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -155,7 +156,7 @@ func (m *Mirror) recordError(ctx context.Context, cause error) error {
 	if ctx.Err() != nil || client.IsFenced(cause) {
 		return cause
 	}
-	text := cause.Error()
+	text := display.ErrorText(cause)
 	if len(text) > maxErrorBytes { // the advice is at the end
 		text = text[:maxErrorBytes/2] + " ... " + text[len(text)-maxErrorBytes/2:]
 	}
@@ -163,7 +164,7 @@ func (m *Mirror) recordError(ctx context.Context, cause error) error {
 	if err := m.replica.w.Update(ctx, func(r *wire.Mirror) { r.Error = text }); client.IsFenced(err) {
 		return err
 	} else if err != nil {
-		m.log.Debug("cannot record why the round has stopped", "error", err)
+		m.log.Debug("cannot record why the round has stopped", "error", display.ErrorText(err))
 	}
 	return cause
 }

@@ -93,10 +93,10 @@ func (r *replica) removeOtherRounds(ctx context.Context) error {
 	if m.SourceRoot == 0 || m.State == wire.Mirror_PROMOTING {
 		return nil
 	}
-	prefix := pairPrefix(location{m.SourceCluster, eggs.InodeID(m.SourceRoot)}, r.location())
+	pairs := pairsOf(m, pairPrefix(location{m.SourceCluster, eggs.InodeID(m.SourceRoot)}, r.location()))
 	all, err := r.c.NamedSnapshots(ctx, r.volume)
 	for _, s := range all {
-		if err == nil && isOfPair(s.Name, prefix) && s.Name != m.Base && s.Key == "" && !s.Held {
+		if err == nil && isOfPair(s.Name, pairs) && s.Name != m.Base && s.Key == "" && !s.Held {
 			err = remove(r.w.Context(ctx), r.c, s)
 		}
 	}

@@ -54,7 +54,7 @@ func (p *pair) compare(ctx context.Context, cfg Config) error {
 	want, err := treesync.Checksum(ctx, cfg.Source, source)
 	got, other := treesync.Checksum(ctx, cfg.Replica, replica)
 	if err = cmp.Or(err, other); err != nil {
-		return fmt.Errorf("%q: %w", "/"+p.path, err)
+		return fileError{p.path, err}
 	}
 	check(p, "checksum", "%08x", want, got)
 	return nil

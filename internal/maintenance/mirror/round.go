@@ -21,7 +21,7 @@ type round struct {
 	source            location
 	prefix            string                 // of the pair's snapshots
 	sources, replicas []client.NamedSnapshot // of the two roots, as listed at the start
-	formerBase        string
+	pairs             []string               // see pairsOf
 	leftovers         []string
 
 	base     base
@@ -84,7 +84,7 @@ func (r *round) survey(ctx context.Context) (err error) {
 		return err
 	}
 	r.prefix = pairPrefix(r.source, r.replica.location())
-	r.formerBase = r.record().Base
+	r.pairs = pairsOf(r.record(), r.prefix)
 	// This proves that the lists predate any other writer, and undoes an update whose outcome was unknown.
 	return r.replica.w.Update(ctx, func(*wire.Mirror) {})
 }
@@ -145,7 +145,7 @@ func (r *round) apply(ctx context.Context, changes *treesync.Changes) (failed []
 		return nil, err
 	}
 	content := transfer.New(transfer.Config{
-		Source: r.cfg.Source, Replica: r.cfg.Replica, Rate: r.cfg.Rate, Outdated: outdated,
+		Source: r.cfg.Source, Replica: r.cfg.Replica, Rate: r.cfg.Rate, Outdated: outdated, Resync: r.compares,
 		SourceBase: treeOf(r.cfg.Source, r.base.source), ReplicaBase: treeOf(r.cfg.Replica, r.base.replica),
 	})
 	var p Progress
@@ -165,12 +165,13 @@ func (r *round) apply(ctx context.Context, changes *treesync.Changes) (failed []
 		},
 		Failed: func(path string, err error) error {
 			if !transfer.IsUnreadable(err) {
-				return fmt.Errorf("%q: %w", "/"+path, err)
+				return fileError{path, err}
 			}
 			if failedBytes += len(path) + 3; failedBytes > maxFailedBytes { // with the field's tag and length
 				return r.tooManyFailures(len(failed), path, err)
 			}
-			r.log.Warn("the source cannot read a file, so the replica keeps its old copy", "path", path, "error", err)
+			r.log.Warn("the source cannot read a file, so the replica keeps its old copy", "path", "/"+path,
+				"error", causeText(err))
 			failed = append(failed, path)
 			return nil
 		},
@@ -182,8 +183,8 @@ func (r *round) apply(ctx context.Context, changes *treesync.Changes) (failed []
 }
 
 func (r *round) tooManyFailures(n int, path string, err error) error {
-	return fmt.Errorf("the source cannot read more than %d files, such as %q: %w. If they are lost for good, remove "+
-		"them at the source, and then its snapshot %s", n, "/"+path, err, r.target.Name)
+	return fmt.Errorf("the source cannot read more than %d files, such as %w. If they are lost for good, remove "+
+		"them at the source, and then its snapshot %s", n, fileError{path, err}, r.target.Name)
 }
 
 // outdatedFiles returns the files of the source's base that the replica's lacks.

@@ -5,11 +5,13 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
 )
@@ -43,13 +45,25 @@ func pairPrefix(a, b location) string {
 	return fmt.Sprintf("%s%x-", roundPrefix, sum[:6])
 }
 
-// pairPrefixOf returns the pairPrefix in the name of a round.
+// pairPrefixOf returns the pairPrefix in the name of a round. It is "" for "" and for restoring.
 func pairPrefixOf(name string) string { return name[:strings.LastIndexByte(name, '-')+1] }
 
-// isOfPair reports whether a snapshot is a round of the pair with this prefix, or one of its temporary snapshots.
-func isOfPair(name, prefix string) bool {
-	return strings.HasPrefix(strings.TrimPrefix(name, undoPrefix), prefix)
+// pairsOf returns the present pairPrefix, and those of the record's rounds. They differ after a cluster was restored
+// from a backup or the source was replaced.
+func pairsOf(m *wire.Mirror, present string) []string {
+	all := []string{present, pairPrefixOf(m.Base), pairPrefixOf(m.Round)}
+	return slices.DeleteFunc(all, func(prefix string) bool { return prefix == "" })
 }
+
+// isOfPair reports whether a snapshot is a round with one of these prefixes, or one of their temporary snapshots.
+func isOfPair(name string, prefixes []string) bool {
+	name = strings.TrimPrefix(name, undoPrefix)
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// isRoundName reports whether a name has the form of a round's. A user's "mirror-old" does not, and must not become a
+// base: all snapshots with its prefix would be pruned.
+var isRoundName = regexp.MustCompile(`^` + roundPrefix + `[0-9a-f]{12}-[0-9a-f]{12}$`).MatchString
 
 func newRoundName(prefix string) string { return fmt.Sprintf("%s%012x", prefix, rand.Uint64()>>16) }
 
@@ -100,8 +114,7 @@ func remove(ctx context.Context, c *client.Client, s client.NamedSnapshot) error
 func (r *round) prune(ctx context.Context) {
 	record := r.record()
 	obsolete := func(s client.NamedSnapshot) bool {
-		own := isOfPair(s.Name, r.prefix) || s.Name == r.formerBase // a resync may have changed the pair
-		return own && !s.Held && s.Name != record.Base && s.Name != record.Round
+		return isOfPair(s.Name, r.pairs) && !s.Held && s.Name != record.Base && s.Name != record.Round
 	}
 	removed := func(ctx context.Context, c *client.Client, s client.NamedSnapshot) bool {
 		err := remove(ctx, c, s)
@@ -110,7 +123,8 @@ func (r *round) prune(ctx context.Context) {
 			return true
 		}
 		if err != nil && ctx.Err() == nil {
-			r.log.Warn("cannot remove the snapshot of an earlier round yet", "snapshot", s.Name, "error", err)
+			r.log.Warn("cannot remove the snapshot of an earlier round yet", "snapshot", s.Name,
+				"error", display.ErrorText(err))
 		}
 		return err == nil
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"iter"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -62,30 +63,46 @@ type summary struct {
 
 func summarize(ctx context.Context, c *client.Client, file *client.Attr) (sum summary, err error) {
 	stored := sha256.New()
-	for done := uint64(0); done < uint64(file.Size); {
-		ans, err := c.Query(ctx, &wire.ShardQuery{Shard: uint32(file.ID.Shard()), Query: &wire.ShardQuery_GetSpans{
-			GetSpans: &wire.GetSpans{File: uint64(file.ID), Offset: done},
-		}})
+	for s, err := range Spans(ctx, c, file) {
 		if err != nil {
 			return summary{}, err
 		}
-		spans := ans.GetGetSpans().GetSpans()
-		if len(spans) == 0 || spans[0].Offset != done {
-			return summary{}, &eggs.Error{
-				Op: "treesync.Checksum", Inode: file.ID, Kind: eggs.NotExist,
-				Err: fmt.Errorf("no span begins at offset %d", done),
-			}
-		}
-		for _, s := range spans {
-			sum.crc, done = erasure.CombineCRC(sum.crc, s.Crc, int64(s.Size)), done+s.Size
-			stored.Write(append(binary.BigEndian.AppendUint64(nil, s.Size), s.Inline...))
-			for _, l := range s.Locations {
-				stored.Write(binary.BigEndian.AppendUint64(nil, l.Blocks[0].Id))
-			}
+		sum.crc = erasure.CombineCRC(sum.crc, s.Crc, int64(s.Size))
+		stored.Write(append(binary.BigEndian.AppendUint64(nil, s.Size), s.Inline...))
+		for _, l := range s.Locations {
+			stored.Write(binary.BigEndian.AppendUint64(nil, l.Blocks[0].Id))
 		}
 	}
 	stored.Sum(sum.stored[:0])
 	return sum, nil
+}
+
+// Spans yields the spans of a file in order. An error is the last item.
+func Spans(ctx context.Context, c *client.Client, file *client.Attr) iter.Seq2[*wire.Span, error] {
+	return func(yield func(*wire.Span, error) bool) {
+		for done := uint64(0); done < uint64(file.Size); {
+			ans, err := c.Query(ctx, &wire.ShardQuery{
+				Shard: uint32(file.ID.Shard()),
+				Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: uint64(file.ID), Offset: done}},
+			})
+			spans := ans.GetGetSpans().GetSpans()
+			if err == nil && (len(spans) == 0 || spans[0].Offset != done) {
+				err = &eggs.Error{
+					Op: "treesync.Spans", Inode: file.ID, Kind: eggs.NotExist,
+					Err: fmt.Errorf("the file has no content at offset %d", done),
+				}
+			}
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, s := range spans {
+				if done += s.Size; !yield(s, nil) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // isOriginal reports whether an inode of the destination is the source's own.

@@ -110,7 +110,7 @@ func (a *assembly) passBaseSpans(ctx context.Context, end int64) error {
 			a.baseSpans = ans.GetGetSpans().GetSpans()
 		}
 		if len(a.baseSpans) == 0 || int64(a.baseSpans[0].Offset) != a.at || a.at+int64(a.baseSpans[0].Size) > end {
-			return eggs.E("transfer.Create", eggs.Corrupt, "the spans of the base do not match its extents")
+			return eggs.E("transfer.Create", eggs.Corrupt, "the replica's previous copy has damaged metadata")
 		}
 		s := a.baseSpans[0]
 		a.crc, a.at = erasure.CombineCRC(a.crc, s.Crc, int64(s.Size)), a.at+int64(s.Size)

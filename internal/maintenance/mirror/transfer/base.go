@@ -110,7 +110,14 @@ func (c *Content) HasContent(ctx context.Context, f *treesync.File) (bool, error
 	if err != nil {
 		return false, c.sourceError(ctx, f, err)
 	}
-	if same, err := c.hasChecksum(ctx, have, crc); !same || sameInode || c.cfg.SourceBase.Root == 0 {
+	switch same, err := c.hasChecksum(ctx, have, crc); {
+	case same && c.cfg.Resync:
+		err := c.probe(ctx, have)
+		if isLoss(err) {
+			return false, nil
+		}
+		return err == nil, err
+	case !same || sameInode || c.cfg.SourceBase.Root == 0:
 		return same, err
 	}
 	// If the base's file looks the same, this may be that one, or a copy that a restore has made of it.
@@ -123,6 +130,27 @@ func (c *Content) HasContent(ctx context.Context, f *treesync.File) (bool, error
 	}
 	same, err := c.hasChecksum(ctx, base, crc)
 	return !same && err == nil, err
+}
+
+// probe reads one byte of each span of a file of the replica. After a restore from a backup the checksum proves too
+// little: the blocks may have been erased since. It takes the last byte, which starts no read-ahead.
+func (c *Content) probe(ctx context.Context, file *client.Attr) error {
+	r, err := c.cfg.Replica.Open(ctx, file.ID)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	for s, err := range treesync.Spans(ctx, c.cfg.Replica, file) {
+		if err != nil {
+			return err
+		}
+		if len(s.Locations) > 0 {
+			if n, err := r.ReadAt(make([]byte, 1), int64(s.Offset+s.Size-1)); n == 0 {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // hasChecksum reports whether a file of the replica has a CRC. A damaged one has none.

@@ -12,4 +12,5 @@
 //
 // Equal CRCs prove nothing, since all files that end with their own CRC have the same one. So they only confirm what
 // inode ids and extents say. The exception is a resync, which has no base, and compares size, mtime and CRC.
+// It also reads a byte of each span, so that it replaces the files whose blocks the replica has lost.
 package transfer

@@ -33,6 +33,7 @@ type Config struct {
 	// Outdated lists the files of SourceBase that the last round could not read, so that ReplicaBase lacks them.
 	Outdated []eggs.InodeID
 	Rate     int64 // bytes per second from the source; 0: no limit
+	Resync   bool  // keep a file of the replica only if its blocks exist
 }
 
 // Content is the treesync.Content of a round. It is safe for concurrent use.
