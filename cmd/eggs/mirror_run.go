@@ -123,6 +123,10 @@ func (r *mirrorRun) run(ctx context.Context) error {
 			return codeError{exitFatal}
 		case r.once || r.mirror == nil && !isTemporary(err):
 			return err
+		case errors.Is(err, eggs.WrongCluster): // a client never accepts another cluster, so only a restart helps
+			r.o.warn("%s: another cluster answers in place of the source's or the replica's, as after a restore "+
+				"from a backup: start 'eggs mirror run' again", quoted(r.path))
+			return codeError{exitFailure}
 		default:
 			r.o.warn("%s; retrying in %s", userMessage(err), display.Duration(pause))
 			wait, pause = pause, min(2*pause, longestMirrorPause)
