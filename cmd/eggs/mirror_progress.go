@@ -55,9 +55,10 @@ func roundProgress(p mirror.Progress, took time.Duration) string {
 	if p.TotalFiles == 0 {
 		return "comparing the trees"
 	}
+	transferred := p.Transferred()
 	return fmt.Sprintf("%s of %s, %s of %s, %s transferred at %s", humanize.Comma(p.Files),
 		display.Count(p.TotalFiles, "file"), humanize.IBytes(uint64(p.Bytes)), humanize.IBytes(uint64(p.TotalBytes)),
-		humanize.IBytes(uint64(p.Transferred)), speed(p.Transferred, took))
+		humanize.IBytes(uint64(transferred)), speed(transferred, took))
 }
 
 // roundRow is the JSON of a finished round.

@@ -315,6 +315,21 @@ func TestRecordedError(t *testing.T) {
 	})
 }
 
+// TestProgressWithinFile: the count of transferred bytes does not wait for the next call, which a large file delays.
+func TestProgressWithinFile(t *testing.T) {
+	onSites(t, func(a, b *site) {
+		a.put("f", large("f"))
+		var planned Progress
+		cfg := b.config(a)
+		cfg.Progress = func(p Progress) {
+			if p.Files == 0 {
+				planned = p
+			}
+		}
+		b.expectTransferred(b.round(b.start(cfg)), int(planned.Transferred()))
+	})
+}
+
 func (s *site) failDisks(err error) {
 	for _, d := range s.w.Disks() {
 		d.Fail(err)

@@ -39,7 +39,9 @@ type Progress struct {
 	Round                  string
 	Files, Bytes           int64 // that are done
 	TotalFiles, TotalBytes int64 // that have to be examined
-	Transferred, Shared    int64 // as in Report
+	// Transferred returns the bytes that have come from the source, and also grows within a file. It is set together
+	// with the totals, and any goroutine may call it.
+	Transferred func() int64
 }
 
 // Report describes what a call of Round has done.

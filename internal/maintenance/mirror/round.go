@@ -148,7 +148,7 @@ func (r *round) apply(ctx context.Context, changes *treesync.Changes) (failed []
 		Source: r.cfg.Source, Replica: r.cfg.Replica, Rate: r.cfg.Rate, Outdated: outdated, Resync: r.compares,
 		SourceBase: treeOf(r.cfg.Source, r.base.source), ReplicaBase: treeOf(r.cfg.Replica, r.base.replica),
 	})
-	var p Progress
+	p := Progress{Transferred: content.Transferred}
 	var failedBytes int
 	err = treesync.Apply(r.replica.w.Context(ctx), changes, r.replica.destination(), treesync.ApplyOptions{
 		Source: r.cfg.Source, Content: content, Mirror: true,
@@ -159,7 +159,6 @@ func (r *round) apply(ctx context.Context, changes *treesync.Changes) (failed []
 		Done: func(a treesync.Action) {
 			if r.count(a); a.Op != treesync.Remove && !a.IsDir {
 				p.Files, p.Bytes = p.Files+1, p.Bytes+a.Size
-				p.Transferred, p.Shared = content.Transferred(), content.Shared()
 				r.progress(p)
 			}
 		},
