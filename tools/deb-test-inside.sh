@@ -6,6 +6,27 @@ say() { printf '\n== %s\n' "$*"; }
 not() { if "$@"; then return 1; fi; }
 settings=/etc/eggsfs/eggsnode.yaml
 
+await() {
+  for _ in {1..600}; do
+    if "$@" &>/dev/null; then return; fi
+    sleep 0.2
+  done
+  return 1
+}
+
+# has UNIT PROPERTY=VALUE... succeeds if the unit has all these properties.
+has() { not grep -vxFf <(systemctl show "$1") <(printf '%s\n' "${@:2}"); }
+
+# commands PAGE PATTERN runs the matching commands of an installed page, with the second cluster's address.
+commands() {
+  local script
+  script=$(sed -nE 's/^    +//p; s/^ +`(.*)`$/\1/p' "/usr/share/doc/eggsfs/docs/$1" | grep -E -- "$2") || return
+  bash -exc "${script//10.0.0.1:3447,10.0.0.2:3447/127.0.0.1:3547}"
+}
+
+# second COMMAND... runs a command against the second cluster.
+second() { EGGS_CLUSTER=127.0.0.1:3547 EGGS_KEY_FILE=$(find /tmp/second -name cluster.key -print -quit) "$@"; }
+
 # What changes by itself, or belongs to other programs, does not count.
 files() {
   find / -xdev -regextype egrep -regex '/(proc|tmp|mnt|var/(log|tmp|cache/man|lib/(dpkg|plocate|systemd))|etc/[a-z]+-)' \
@@ -112,29 +133,125 @@ systemctl restart eggss3
 systemctl stop eggss3
 rm /etc/eggsfs/eggss3.key
 
-say "a mirror: the unit copies, comes back when killed, and stays stopped when fenced"
-eggs volume make /ann
-eggs volume make /replica
-eggs put /usr/share/eggsfs/mirror.conf /ann/file
-eggs key make --role client --volume /ann ann -o /etc/eggsfs/ann.key
-chown eggsfs: /etc/eggsfs/ann.key
-eggs mirror follow /replica 127.0.0.1:3447/
-not systemctl start eggs-mirror@ann
-sed 's|^VOLUME=.*|VOLUME=/replica|; s|^#OPTIONS=.*|OPTIONS=--every 1s|' /usr/share/eggsfs/mirror.conf >/etc/eggsfs/mirror-ann.conf
-systemctl enable --now eggs-mirror@ann
-until eggs cat /replica/file 2>/dev/null | cmp -s - /usr/share/eggsfs/mirror.conf; do sleep 0.2; done
-kill -9 "$(systemctl show -P MainPID eggs-mirror@ann)"
-eggs mkdir /ann/later
-until eggs stat /replica/later >/dev/null 2>&1 && [ "$(systemctl show -P NRestarts eggs-mirror@ann)" = 1 ]; do sleep 0.2; done
-systemctl stop eggs-mirror@ann
-[ "$(systemctl show -P Result eggs-mirror@ann)" = success ]
-eggs mkdir /ann/last
-systemctl start eggs-mirror@ann
-until eggs stat /replica/last >/dev/null 2>&1; do sleep 0.2; done
-eggs mirror run /replica --source-key-file /etc/eggsfs/ann.key --once
-until [ "$(systemctl is-active eggs-mirror@ann)" = failed ]; do sleep 0.2; done
-[ "$(systemctl show -P ExecMainStatus eggs-mirror@ann)" = 7 ]
-rm /etc/eggsfs/mirror-ann.conf /etc/eggsfs/ann.key
+say "a second cluster: the source of a mirror, and with its gateway an object store"
+systemd-run --unit second -p StandardOutput=file:/tmp/second.log \
+  eggs dev --nodes 1 --data /tmp/second --port 3547 --http-port 5100 --s3
+await grep AWS_SECRET /tmp/second.log
+second eggs mkdir /tenants
+second eggs volume make /tenants/ann
+cd /tmp
+
+say "a mirror, set up as in the guide"
+mirror=eggs-mirror@ann.service
+replicated() { eggs cat "/dr/ann/$1" | cmp - /test.sh; }
+arrives() { second eggs put /test.sh "/tenants/ann/$1" && await replicated "$1"; }
+# A unit that waits for its restart is not "failed".
+stops_with() { await has $mirror ActiveState=failed ExecMainStatus="$1" NRestarts=0; }
+not systemctl start $mirror
+second eggs put /test.sh /tenants/ann/first
+second commands guide/mirror.md '^eggs key make'
+commands guide/mirror.md '^(eggs (mkdir|volume make|mirror (follow|run|verify)) |install |cp )'
+replicated first
+sed -i 's|^#OPTIONS=.*|OPTIONS=--every 1s --rate 100MiB|' /etc/eggsfs/mirror-ann.conf
+commands guide/mirror.md '^(systemctl enable|eggs snapshot schedule) '
+arrives by-the-unit
+[ "$(stat -c %U "/proc/$(systemctl show -P MainPID $mirror)")" = eggsfs ]
+await sh -c "journalctl -u $mirror | grep 'up to date'"
+
+say "it comes back after a crash, and renews the source's key"
+kill -QUIT "$(systemctl show -P MainPID $mirror)"
+await has $mirror NRestarts=1 SubState=running
+arrives after-a-crash
+second eggs key rotate
+await not cmp ann.key /etc/eggsfs/ann.key
+second eggs key rotate --finish
+systemctl stop $mirror
+has $mirror ActiveState=inactive Result=success
+systemctl start $mirror
+arrives with-the-new-key
+
+say "it stays stopped when it is fenced, has wrong settings, or could destroy data"
+eggs mirror run /dr/ann --source-key-file /etc/eggsfs/ann.key --once
+stops_with 7
+cp /etc/eggsfs/mirror-ann.conf mirror.conf
+for wrong in 2:OPTIONS=--wrong 3:SOURCE_KEY_FILE=/missing 5:SOURCE_KEY_FILE=/etc/eggsfs/cluster.key; do
+  echo "${wrong#*:}" | cat mirror.conf - >/etc/eggsfs/mirror-ann.conf
+  systemctl start $mirror
+  stops_with "${wrong%%:*}"
+done
+cp mirror.conf /etc/eggsfs/mirror-ann.conf
+for name in $(second eggs -o json snapshot list /tenants/ann | jq -r '.snapshots[].name'); do
+  second eggs snapshot hold --undo /tenants/ann "$name"
+  second eggs snapshot remove /tenants/ann "$name"
+done
+second eggs rm /tenants/ann/first
+systemctl start $mirror
+stops_with 8
+await sh -c "journalctl -u $mirror | grep -e --resync"
+replicated first
+eggs mirror run /dr/ann --source-key-file /etc/eggsfs/ann.key --once --resync
+not replicated first
+systemctl start $mirror
+arrives after-a-resync
+
+say "it stays stopped after a promotion"
+commands runbook/failover.md '^eggs mirror promote'
+await has $mirror ActiveState=failed NRestarts=0
+[[ $(systemctl show -P ExecMainStatus $mirror) = [37] ]] # 3 between two rounds
+systemctl start $mirror
+stops_with 3
+eggs put /test.sh /dr/ann/writable
+commands runbook/failover.md '^systemctl disable'
+[ "$(systemctl is-enabled $mirror)" = disabled ]
+
+say "a copy in an object store, set up as in the guide"
+job=eggs-rclone@data
+store() (set -a && . /etc/eggsfs/rclone-data.conf && rclone "$1" "$DESTINATION/$2")
+copied() { store cat "tree/$1" | cmp - /test.sh; }
+eggs mkdir /data
+eggs put /test.sh /data/first
+commands guide/object-store.md '^install '
+sed -i "s|^EGGS_CLUSTER=.*|EGGS_CLUSTER=127.0.0.1:3447|; s|_ENDPOINT=.*|_ENDPOINT=http://127.0.0.1:3548|
+  s|_KEY_ID=|&dev|; s|_SECRET_ACCESS_KEY=|&$(</tmp/second/s3.secret)|" /etc/eggsfs/rclone-data.conf
+commands guide/object-store.md '^eggs-rclone '
+copied first
+eggs put /test.sh /data/by-the-timer
+mkdir /run/systemd/system/$job.timer.d
+printf '[Timer]\nOnActiveSec=1\nAccuracySec=1\nRandomizedDelaySec=0\n' >/run/systemd/system/$job.timer.d/soon.conf
+systemctl daemon-reload
+commands guide/object-store.md '^systemctl enable'
+await copied by-the-timer
+await has $job.service ActiveState=inactive Result=success
+await has $job.timer SubState=waiting
+[ -n "$(systemctl show -P NextElapseUSecRealtime $job.timer)" ]
+eggs-rclone --status data
+
+say "a refused run leaves the unit failed"
+eggs rm /data/first /data/by-the-timer
+not systemctl start $job.service
+has $job.service ActiveState=failed ExecMainStatus=3
+await sh -c "journalctl -u $job | grep -e --allow-deletes"
+copied first
+eggs-rclone --allow-deletes data
+
+say "the runbook stops a run, and the next one finishes its snapshot"
+start_slow_run() { # FILE
+  echo RCLONE_BWLIMIT=1k >>/etc/eggsfs/rclone-data.conf
+  head -c 1M /dev/urandom >slow
+  eggs put slow "/data/$1"
+  systemctl start --no-block $job.service
+  await sh -c "systemctl status --full $job.service | grep 'rclone copy --files-from-raw'"
+  sed -i '$d' /etc/eggsfs/rclone-data.conf
+}
+start_slow_run interrupted
+not grep eggs-rclone /proc/mounts
+commands runbook/restore-object-store.md '^systemctl disable'
+has $job.service MainPID=0
+has $job.timer ActiveState=inactive UnitFileState=disabled
+[ "$(store cat copy.json | jq .complete)" = false ]
+systemctl start $job.service
+store cat tree/interrupted | cmp - slow
+[ "$(store cat copy.json | jq .complete)" = true ]
 
 say "a node that can't become ready blocks neither logins nor the end of the boot"
 systemctl stop eggsnode
@@ -149,16 +266,27 @@ systemctl stop eggsnode
 cp /tmp/settings "$settings"
 systemctl start eggsnode
 
-say "an upgrade leaves the node running"
-node=$(systemctl show -P MainPID eggsnode)
-dpkg -i /eggsfs.deb
-[ "$(systemctl show -P MainPID eggsnode)" = "$node" ]
+say "an upgrade leaves the node, a mirror and a copy running"
+eggs volume make /dr/other
+eggs mirror follow /dr/other 127.0.0.1:3547/
+sed 's|^VOLUME=.*|VOLUME=/dr/other|' mirror.conf >/etc/eggsfs/mirror-other.conf
+systemctl enable --now eggs-mirror@other
+await eggs stat /dr/other/after-a-resync
+start_slow_run during-the-removal
+systemctl enable --now $job.timer
+pids=$(systemctl show -P MainPID eggsnode eggs-mirror@other $job.service)
+dpkg -i /eggsfs.deb >upgrade.log
+grep 'the old mirrors go on' upgrade.log
+[ "$(systemctl show -P MainPID eggsnode eggs-mirror@other $job.service)" = "$pids" ]
 
 say "removed and purged: only data stays"
-rm /etc/eggsfs/mnt-eggs.conf
+systemctl stop second
+rm /etc/eggsfs/{mnt-eggs.conf,mirror-{ann,other}.conf,ann.key,rclone-data.conf}
 dpkg -r eggsfs
-[ "$(systemctl is-active eggsnode)" != active ]
+not grep -E '^(eggs|rclone)' <(cat /proc/[0-9]*/comm)
 dpkg -P eggsfs
+not grep . <(systemctl list-units --no-legend 'eggs*.service' 'eggs*.timer')
+not grep . <(find /var/lib/systemd -name '*eggs*')
 left=$(new_files | sed 's|^\(/var/lib/eggsfs\)/.*|\1|' | uniq)
 echo "$left"
 [ "$left" = "$(printf '%s\n' /etc/eggsfs /etc/eggsfs/cluster.key /var/lib/eggsfs)" ]

@@ -1,12 +1,13 @@
 #!/bin/bash
 # deb-test.sh: installs the newest package of dist/ on a bare Debian in a container that systemd boots, and does there
 # what an operator does: tools/deb-test-inside.sh. The container has no network but loopback. BASE=FOLDER names a
-# system made by debootstrap before, which is copied.
+# system made by debootstrap before, with the packages below, which is copied.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 deb=$(ls -t dist/eggsfs_*.deb | head -1)
 dir=$(mktemp -d /var/tmp/eggsfs-deb-test.XXXXXX)
 root=$dir/root
+packages=systemd,systemd-sysv,fuse3,plocate,rclone,jq,attr
 own=()
 cleanup() {
   rm -rf --one-file-system "$dir"
@@ -22,7 +23,7 @@ trap cleanup EXIT
 if [ -n "${BASE:-}" ]; then
   cp -a "$BASE" "$root"
 else
-  debootstrap --variant=minbase --include=systemd,systemd-sysv,fuse3,plocate bookworm "$root" >"$dir/debootstrap" ||
+  debootstrap --variant=minbase --include=$packages bookworm "$root" >"$dir/debootstrap" ||
     { tail "$dir/debootstrap"; exit 1; }
 fi
 cp "$deb" "$root/eggsfs.deb"
