@@ -66,10 +66,12 @@ manifest() (
 )
 same() { diff -a <(manifest "$1" | tr '\0' '\n') <(manifest "$2" | tr '\0' '\n') || fail "$2 differs from $1"; }
 
+# restore lowers the size from which rclone would download a file in several streams, and lose its metadata.
 restore() {
   rm -rf "$mnt/restore"
-  commands runbook/restore-object-store.md '^(set -a|rclone |mkdir )'
+  RCLONE_MULTI_THREAD_CUTOFF=1M commands runbook/restore-object-store.md '^(set -a|rclone |mkdir |find )'
   same "$data" "$mnt/restore/data"
+  equal "$(cd "$mnt/restore/data" && getfattr -hRd . | sort -u | xargs)" "# file: attrs user.colour=blue"
 }
 
 # kept DIR prints the properties in the guide's table that a restored tree has in common with the source.
@@ -131,14 +133,15 @@ ln hard1 hard2
 ln -s target link
 ln -s nowhere dangling
 ln -s target link-to-file
-chown 1001:1002 private private/secret target
+chown 1001:1002 private private/secret target large
 chown -h 1003:1003 link
 chmod 700 private
-chmod 640 private/secret target
+chmod 640 private/secret target large
 chmod 4755 odd/setuid
 setfacl -m u:1005:r odd/acl
 setfacl -dm u:1005:rx private
 setfattr -n user.colour -v blue attrs
+setfattr -n user.uid -v 0 target # must not become its owner
 touch -d '2020-01-02 03:04:05.123456789' same-size private
 mkfifo odd/fifo
 mknod odd/device c 1 3
@@ -209,10 +212,14 @@ UNMOUNT=$work/state/new PATH=$work/spy:$PATH run 1 "uploaded 0 of the 1 files"
 run 0 "finishing the interrupted copy"
 
 step "what rclone cannot represent is reported until it is gone"
-echo five | tee odd/{a.rclonelink,q‛q,binary} odd/$'bin\nary\\2' >/dev/null
+# getfattr prints a newline as \012 and a backslash as \134. A digit that follows is not part of the escape.
+escaped=odd/$'bin\n1ary\\2'
+echo five | tee odd/{a.rclonelink,q‛q,binary} "$escaped" >/dev/null
 setfattr -n user.binary -v 0x000aff odd/bin*
 run 6 "4 files are not copied"
-rm odd/$'bin\nary\\2'
+equal "$(rclone cat "$DESTINATION/exceptions.txt" | tail -1)" 'without metadata: odd/bin␊1ary\2'
+equal "$(rclone cat "$DESTINATION/tree/odd/bin␊1ary\\2")" five
+rm "$escaped"
 run 6 "3 files are not copied"
 equal "$(rclone cat "$DESTINATION/exceptions.txt")" \
   $'not copied: odd/a.rclonelink\nnot copied: odd/q‛q\nwithout metadata: odd/binary'
@@ -263,6 +270,33 @@ echo stray | rclone rcat "$DESTINATION/tree/stray"
 run 0 "1 deleted" --resync
 restore
 equal "$(snapshots)" "[true]"
+
+step "the gateway's secret keys are never uploaded"
+mkdir -p "$mnt/s3/bucket/.eggss3-upload"
+echo one | tee "$mnt"/s3/bucket/{not.eggss3,.eggss3-upload/part} >/dev/null
+setfattr -n user.binary -v 0x00 "$mnt/s3/bucket/.eggss3-upload/part" # would put it into the batch without metadata
+gateway_job="SOURCE=/s3 DESTINATION=$work/s3" # unlike other stores, the gateway would refuse these names
+copy_with_user() { # NAME [FLAG...]
+  eggss3 user add --cluster "$EGGS_CLUSTER" --key-file "$EGGS_KEY_FILE" --dir /s3 "$1" >/dev/null
+  [[ $(find "$mnt/s3/.eggss3/users" -type f) ]] || fail "the gateway keeps its accounts elsewhere"
+  with "$gateway_job" run 0 copied "${@:2}"
+  equal "$(DESTINATION=$work/s3 objects)" bucket/not.eggss3
+}
+copy_with_user in-the-first-run
+copy_with_user in-a-diff
+echo secret | rclone rcat "$work/s3/tree/.eggss3/users/stray"
+copy_with_user in-a-resync --resync
+
+step "volumes below the source are copied only with CROSS_VOLUMES"
+eggs mkdir /tenants
+tenants_job="SOURCE=/tenants DESTINATION=store:backups/tenants"
+with "$tenants_job" run 0 "0 uploaded"
+eggs -q volume make /tenants/ann
+eggs -q put "$repo/LICENSE" /tenants/ann/file
+with "$tenants_job" run 1 "set CROSS_VOLUMES"
+with "$tenants_job" run 1 "set CROSS_VOLUMES" --resync
+with "$tenants_job CROSS_VOLUMES=true" run 0 "1 uploaded"
+rclone cat store:backups/tenants/tree/ann/file | cmp - "$repo/LICENSE"
 
 step "a destination with real directories"
 eggs mkdir /small
