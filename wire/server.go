@@ -115,7 +115,6 @@ type serverConn struct {
 	guard  Guard
 	since  time.Time
 	ctx    context.Context
-	cancel context.CancelFunc
 	calls  map[uint64]*serverCall // link.mu
 	latest map[Method]time.Time   // when the last request came; link.mu
 	held   int                    // bytes of requests in handlers; link.mu
@@ -152,9 +151,9 @@ func (s *Server) ServeConn(conn net.Conn) {
 		link: newLink(conn, s.cfg.Ping), s: s, since: time.Now(),
 		calls: map[uint64]*serverCall{}, latest: map[Method]time.Time{},
 	}
-	sc.ctx, sc.cancel = context.WithCancel(context.Background())
-	sc.onDead = sc.cancel
-	defer sc.cancel()
+	ctx, cancel := context.WithCancelCause(context.Background())
+	sc.ctx, sc.onDead = ctx, func() { cancel(causeOfEnd(sc.err)) }
+	defer sc.onDead() // with the same cause, since closing the connection may end readLoop first
 	r := newFrameReader(sc.link)
 	if err := sc.hello(r); err != nil {
 		s.cfg.Logger.Info("refused an rpc connection", "peer", conn.RemoteAddr(), "error", err)

@@ -350,6 +350,7 @@ type ShardReply struct {
 	Lease         *Lease                 `protobuf:"bytes,5,opt,name=lease,proto3" json:"lease,omitempty"`                                   // the holder's leases are valid; not stored for retries
 	EndedLinks    []*EndedLink           `protobuf:"bytes,6,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"`       // that the request has removed or replaced. Since version 14
 	MoreToPrune   bool                   `protobuf:"varint,7,opt,name=more_to_prune,json=moreToPrune,proto3" json:"more_to_prune,omitempty"` // see EpochStep. Since version 16
+	Unflushed     []*Process             `protobuf:"bytes,8,rep,name=unflushed,proto3" json:"unflushed,omitempty"`                           // see EpochStep.volume. Since version 17
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +432,13 @@ func (x *ShardReply) GetMoreToPrune() bool {
 		return x.MoreToPrune
 	}
 	return false
+}
+
+func (x *ShardReply) GetUnflushed() []*Process {
+	if x != nil {
+		return x.Unflushed
+	}
+	return nil
 }
 
 // Lease confirms that a holder's leases in a group are valid. Those of another term or generation are void. In the
@@ -3780,7 +3788,8 @@ func (x *BeginLink) GetVolume() uint64 {
 	return 0
 }
 
-// EndLink follows BeginLink. With refused, the file is under construction again, for this name.
+// EndLink follows BeginLink. With refused, the file is under construction again, for this name in dir.
+// Since version 17 dir is always set, and a file that was linked records it as its first directory.
 type EndLink struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -12719,7 +12728,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05Fence\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\rR\x04step\x12\x16\n" +
-	"\x06oldest\x18\x03 \x01(\x04R\x06oldest\"\xa5\x02\n" +
+	"\x06oldest\x18\x03 \x01(\x04R\x06oldest\"\xd7\x02\n" +
 	"\n" +
 	"ShardReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12+\n" +
@@ -12729,7 +12738,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\x125\n" +
 	"\vended_links\x18\x06 \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
 	"endedLinks\x12\"\n" +
-	"\rmore_to_prune\x18\a \x01(\bR\vmoreToPrune\"\xec\x01\n" +
+	"\rmore_to_prune\x18\a \x01(\bR\vmoreToPrune\x120\n" +
+	"\tunflushed\x18\b \x03(\v2\x12.eggs.wire.ProcessR\tunflushed\"\xec\x01\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1e\n" +
 	"\n" +
@@ -13882,33 +13892,34 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Confinement)(nil),        // 146: eggs.wire.Confinement
 	(*EpochStep)(nil),          // 147: eggs.wire.EpochStep
 	(*Error)(nil),              // 148: eggs.wire.Error
-	(*Attr)(nil),               // 149: eggs.wire.Attr
-	(*Register)(nil),           // 150: eggs.wire.Register
-	(*Unregister)(nil),         // 151: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 152: eggs.wire.SetLocks
-	(*Evict)(nil),              // 153: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 154: eggs.wire.GuardVolume
-	(*Registered)(nil),         // 155: eggs.wire.Registered
-	(*LocksSet)(nil),           // 156: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 157: eggs.wire.Evicted
-	(*Certificate)(nil),        // 158: eggs.wire.Certificate
-	(*Proof)(nil),              // 159: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 160: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 161: eggs.wire.Policies
-	(*Clearance)(nil),          // 162: eggs.wire.Clearance
-	(*Location)(nil),           // 163: eggs.wire.Location
-	(*Usage)(nil),              // 164: eggs.wire.Usage
-	(*Delegate)(nil),           // 165: eggs.wire.Delegate
-	(*Presence)(nil),           // 166: eggs.wire.Presence
-	(*TestLock)(nil),           // 167: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 168: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 169: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 170: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 171: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 172: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 173: eggs.wire.SpanClass
-	(*Span)(nil),               // 174: eggs.wire.Span
-	(*Safety)(nil),             // 175: eggs.wire.Safety
+	(*Process)(nil),            // 149: eggs.wire.Process
+	(*Attr)(nil),               // 150: eggs.wire.Attr
+	(*Register)(nil),           // 151: eggs.wire.Register
+	(*Unregister)(nil),         // 152: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 153: eggs.wire.SetLocks
+	(*Evict)(nil),              // 154: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 155: eggs.wire.GuardVolume
+	(*Registered)(nil),         // 156: eggs.wire.Registered
+	(*LocksSet)(nil),           // 157: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 158: eggs.wire.Evicted
+	(*Certificate)(nil),        // 159: eggs.wire.Certificate
+	(*Proof)(nil),              // 160: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 161: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 162: eggs.wire.Policies
+	(*Clearance)(nil),          // 163: eggs.wire.Clearance
+	(*Location)(nil),           // 164: eggs.wire.Location
+	(*Usage)(nil),              // 165: eggs.wire.Usage
+	(*Delegate)(nil),           // 166: eggs.wire.Delegate
+	(*Presence)(nil),           // 167: eggs.wire.Presence
+	(*TestLock)(nil),           // 168: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 169: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 170: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 171: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 172: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 173: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 174: eggs.wire.SpanClass
+	(*Span)(nil),               // 175: eggs.wire.Span
+	(*Safety)(nil),             // 176: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
@@ -13922,223 +13933,224 @@ var file_wire_shard_proto_depIdxs = []int32{
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	36,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	149, // 11: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	97,  // 12: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
-	9,   // 13: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
-	11,  // 14: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
-	13,  // 15: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
-	15,  // 16: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
-	16,  // 17: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
-	18,  // 18: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
-	27,  // 19: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	43,  // 20: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	44,  // 21: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	45,  // 22: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	46,  // 23: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	49,  // 24: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	51,  // 25: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	53,  // 26: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	48,  // 27: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	47,  // 28: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	54,  // 29: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
-	19,  // 30: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
-	24,  // 31: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
-	25,  // 32: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	150, // 33: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	151, // 34: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	152, // 35: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	153, // 36: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
-	20,  // 37: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
-	22,  // 38: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
-	23,  // 39: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	55,  // 40: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
-	28,  // 41: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
-	29,  // 42: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
-	33,  // 43: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
-	34,  // 44: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
-	37,  // 45: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
-	38,  // 46: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
-	39,  // 47: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
-	59,  // 48: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	60,  // 49: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	62,  // 50: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	63,  // 51: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	64,  // 52: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	67,  // 53: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	65,  // 54: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	66,  // 55: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	75,  // 56: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	76,  // 57: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	77,  // 58: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	68,  // 59: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	69,  // 60: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	70,  // 61: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	71,  // 62: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	79,  // 63: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	82,  // 64: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	84,  // 65: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	85,  // 66: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	86,  // 67: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	88,  // 68: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	92,  // 69: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	93,  // 70: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	81,  // 71: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	89,  // 72: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	90,  // 73: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	91,  // 74: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	57,  // 75: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	58,  // 76: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	30,  // 77: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
-	31,  // 78: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
-	40,  // 79: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
-	41,  // 80: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
-	42,  // 81: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	73,  // 82: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	74,  // 83: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	78,  // 84: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	154, // 85: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
-	10,  // 86: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 87: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 88: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 89: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	32,  // 90: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	52,  // 91: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	50,  // 92: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 93: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	155, // 94: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	156, // 95: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	157, // 96: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 97: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	61,  // 98: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	83,  // 99: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	87,  // 100: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 101: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	35,  // 102: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	158, // 103: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	159, // 104: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	158, // 105: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 106: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	159, // 107: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	160, // 108: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	161, // 109: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	161, // 110: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	33,  // 111: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	35,  // 112: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	161, // 113: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	160, // 114: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	56,  // 115: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	56,  // 116: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	162, // 117: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	56,  // 118: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	160, // 119: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	160, // 120: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	162, // 121: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	158, // 122: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	159, // 123: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	162, // 124: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 125: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	163, // 126: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	164, // 127: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	165, // 128: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	161, // 129: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	80,  // 130: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	164, // 131: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	160, // 132: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	166, // 133: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	164, // 134: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	166, // 135: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	164, // 136: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	162, // 137: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	96,  // 138: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	98,  // 139: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	100, // 140: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	104, // 141: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	109, // 142: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	112, // 143: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	115, // 144: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	117, // 145: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	138, // 146: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	140, // 147: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	121, // 148: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	124, // 149: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	125, // 150: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	131, // 151: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	102, // 152: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	135, // 153: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	137, // 154: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	167, // 155: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	168, // 156: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	133, // 157: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	119, // 158: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	105, // 159: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	128, // 160: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	130, // 161: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	169, // 162: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	146, // 163: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	148, // 164: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	97,  // 165: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	99,  // 166: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	101, // 167: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	108, // 168: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	111, // 169: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	114, // 170: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	116, // 171: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	118, // 172: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	139, // 173: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	142, // 174: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	122, // 175: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	127, // 176: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	132, // 177: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	103, // 178: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	136, // 179: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	122, // 180: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	156, // 181: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	170, // 182: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	134, // 183: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	120, // 184: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	107, // 185: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	129, // 186: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	171, // 187: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	172, // 188: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	149, // 189: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	108, // 190: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	160, // 191: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	149, // 192: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	97,  // 193: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	149, // 194: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	97,  // 195: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 196: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	173, // 197: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	106, // 198: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	149, // 199: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	174, // 200: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	158, // 201: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	108, // 202: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	110, // 203: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 204: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	160, // 205: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	166, // 206: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	113, // 207: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	149, // 208: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	149, // 209: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	123, // 210: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	123, // 211: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	164, // 212: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	126, // 213: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	132, // 214: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	175, // 215: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 216: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	72,  // 217: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	141, // 218: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 219: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	144, // 220: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	145, // 221: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	148, // 222: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	223, // [223:223] is the sub-list for method output_type
-	223, // [223:223] is the sub-list for method input_type
-	223, // [223:223] is the sub-list for extension type_name
-	223, // [223:223] is the sub-list for extension extendee
-	0,   // [0:223] is the sub-list for field type_name
+	149, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	150, // 12: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	97,  // 13: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	9,   // 14: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
+	11,  // 15: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
+	13,  // 16: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
+	15,  // 17: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
+	16,  // 18: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
+	18,  // 19: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
+	27,  // 20: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
+	43,  // 21: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	44,  // 22: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	45,  // 23: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	46,  // 24: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	49,  // 25: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	51,  // 26: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	53,  // 27: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	48,  // 28: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	47,  // 29: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	54,  // 30: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	19,  // 31: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
+	24,  // 32: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
+	25,  // 33: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
+	151, // 34: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	152, // 35: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	153, // 36: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	154, // 37: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	20,  // 38: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
+	22,  // 39: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
+	23,  // 40: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
+	55,  // 41: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	28,  // 42: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
+	29,  // 43: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
+	33,  // 44: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
+	34,  // 45: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
+	37,  // 46: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
+	38,  // 47: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
+	39,  // 48: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
+	59,  // 49: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	60,  // 50: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	62,  // 51: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	63,  // 52: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	64,  // 53: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	67,  // 54: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	65,  // 55: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	66,  // 56: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	75,  // 57: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	76,  // 58: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	77,  // 59: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	68,  // 60: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	69,  // 61: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	70,  // 62: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	71,  // 63: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	79,  // 64: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	82,  // 65: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	84,  // 66: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	85,  // 67: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	86,  // 68: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	88,  // 69: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	92,  // 70: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	93,  // 71: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	81,  // 72: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	89,  // 73: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	90,  // 74: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	91,  // 75: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	57,  // 76: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	58,  // 77: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	30,  // 78: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
+	31,  // 79: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
+	40,  // 80: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
+	41,  // 81: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
+	42,  // 82: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
+	73,  // 83: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	74,  // 84: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	78,  // 85: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	155, // 86: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	10,  // 87: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 88: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 89: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 90: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	32,  // 91: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	52,  // 92: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	50,  // 93: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 94: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	156, // 95: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	157, // 96: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	158, // 97: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 98: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	61,  // 99: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	83,  // 100: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	87,  // 101: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 102: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	35,  // 103: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	159, // 104: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	160, // 105: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	159, // 106: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 107: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	160, // 108: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	161, // 109: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	162, // 110: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	162, // 111: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	33,  // 112: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	35,  // 113: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	162, // 114: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	161, // 115: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	56,  // 116: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	56,  // 117: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	163, // 118: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	56,  // 119: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	161, // 120: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	161, // 121: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	163, // 122: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	159, // 123: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	160, // 124: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	163, // 125: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 126: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	164, // 127: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	165, // 128: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	166, // 129: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	162, // 130: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	80,  // 131: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	165, // 132: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	161, // 133: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	167, // 134: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	165, // 135: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	167, // 136: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	165, // 137: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	163, // 138: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	96,  // 139: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	98,  // 140: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	100, // 141: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	104, // 142: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	109, // 143: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	112, // 144: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	115, // 145: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	117, // 146: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	138, // 147: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	140, // 148: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	121, // 149: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	124, // 150: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	125, // 151: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	131, // 152: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	102, // 153: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	135, // 154: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	137, // 155: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	168, // 156: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	169, // 157: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	133, // 158: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	119, // 159: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	105, // 160: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	128, // 161: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	130, // 162: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	170, // 163: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	146, // 164: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	148, // 165: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	97,  // 166: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	99,  // 167: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	101, // 168: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	108, // 169: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	111, // 170: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	114, // 171: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	116, // 172: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	118, // 173: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	139, // 174: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	142, // 175: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	122, // 176: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	127, // 177: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	132, // 178: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	103, // 179: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	136, // 180: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	122, // 181: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	157, // 182: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	171, // 183: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	134, // 184: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	120, // 185: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	107, // 186: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	129, // 187: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	172, // 188: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	173, // 189: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	150, // 190: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	108, // 191: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	161, // 192: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	150, // 193: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	97,  // 194: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	150, // 195: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	97,  // 196: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 197: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	174, // 198: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	106, // 199: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	150, // 200: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	175, // 201: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	159, // 202: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	108, // 203: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	110, // 204: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	36,  // 205: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	161, // 206: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	167, // 207: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	113, // 208: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	150, // 209: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	150, // 210: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	123, // 211: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	123, // 212: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	165, // 213: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	126, // 214: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	132, // 215: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	176, // 216: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 217: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	72,  // 218: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	141, // 219: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 220: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	144, // 221: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	145, // 222: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	148, // 223: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	224, // [224:224] is the sub-list for method output_type
+	224, // [224:224] is the sub-list for method input_type
+	224, // [224:224] is the sub-list for extension type_name
+	224, // [224:224] is the sub-list for extension extendee
+	0,   // [0:224] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }

@@ -787,12 +787,15 @@ func (x *Clearance) GetRemovals() uint64 {
 
 // EpochStep is a request of the coordinator to a shard. It needs neither session nor fence, and is idempotent.
 type EpochStep struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          EpochStep_Kind         `protobuf:"varint,1,opt,name=kind,proto3,enum=eggs.wire.EpochStep_Kind" json:"kind,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	HoldNs        int64                  `protobuf:"varint,3,opt,name=hold_ns,json=holdNs,proto3" json:"hold_ns,omitempty"`
-	Pinned        []uint64               `protobuf:"varint,4,rep,packed,name=pinned,proto3" json:"pinned,omitempty"` // in increasing order
-	Removals      uint64                 `protobuf:"varint,5,opt,name=removals,proto3" json:"removals,omitempty"`    // of the catalog from which pinned is
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Kind     EpochStep_Kind         `protobuf:"varint,1,opt,name=kind,proto3,enum=eggs.wire.EpochStep_Kind" json:"kind,omitempty"`
+	Epoch    uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	HoldNs   int64                  `protobuf:"varint,3,opt,name=hold_ns,json=holdNs,proto3" json:"hold_ns,omitempty"`
+	Pinned   []uint64               `protobuf:"varint,4,rep,packed,name=pinned,proto3" json:"pinned,omitempty"` // in increasing order
+	Removals uint64                 `protobuf:"varint,5,opt,name=removals,proto3" json:"removals,omitempty"`    // of the catalog from which pinned is
+	// With FLUSH: the reply's unflushed lists the clients that may still have acknowledged changes in this volume,
+	// because they have not answered a recall. Since version 17.
+	Volume        uint64 `protobuf:"fixed64,6,opt,name=volume,proto3" json:"volume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -862,6 +865,13 @@ func (x *EpochStep) GetRemovals() uint64 {
 	return 0
 }
 
+func (x *EpochStep) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
 var File_wire_snapshot_proto protoreflect.FileDescriptor
 
 const file_wire_snapshot_proto_rawDesc = "" +
@@ -920,13 +930,14 @@ const file_wire_snapshot_proto_rawDesc = "" +
 	"\bremovals\x18\x06 \x01(\x04R\bremovals\"=\n" +
 	"\tClearance\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x1a\n" +
-	"\bremovals\x18\x02 \x01(\x04R\bremovals\"\xd3\x01\n" +
+	"\bremovals\x18\x02 \x01(\x04R\bremovals\"\xeb\x01\n" +
 	"\tEpochStep\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.eggs.wire.EpochStep.KindR\x04kind\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x17\n" +
 	"\ahold_ns\x18\x03 \x01(\x03R\x06holdNs\x12\x16\n" +
 	"\x06pinned\x18\x04 \x03(\x04R\x06pinned\x12\x1a\n" +
-	"\bremovals\x18\x05 \x01(\x04R\bremovals\"4\n" +
+	"\bremovals\x18\x05 \x01(\x04R\bremovals\x12\x16\n" +
+	"\x06volume\x18\x06 \x01(\x06R\x06volume\"4\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05FLUSH\x10\x00\x12\t\n" +
 	"\x05START\x10\x01\x12\v\n" +

@@ -613,6 +613,12 @@ func (m *EpochStep) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Volume != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Volume))
+		i--
+		dAtA[i] = 0x31
+	}
 	if m.Removals != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Removals))
 		i--
@@ -906,6 +912,9 @@ func (m *EpochStep) SizeVT() (n int) {
 	}
 	if m.Removals != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Removals))
+	}
+	if m.Volume != 0 {
+		n += 9
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2412,6 +2421,16 @@ func (m *EpochStep) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 6:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Volume", wireType)
+			}
+			m.Volume = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Volume = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
