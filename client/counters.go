@@ -10,13 +10,20 @@ type Counters struct {
 	BlocksPut uint64
 	BytesPut  uint64 // of blocks, parity and padding included
 	BytesGot  uint64 // of blocks
+
+	LostChanges uint64 // that write-behind has acknowledged and could not commit, reported by Sync or not
 }
 
 // Counters returns the totals since the client was created.
 func (c *Client) Counters() Counters {
 	s := c.blocks.Stats()
+	var lost uint64
+	if b := c.writeBehind; b != nil {
+		lost = b.failed.Load()
+	}
 	return Counters{
 		Retries: c.rpc.Retries(), Replaced: c.replaced.Load(), Rebuilt: s.Reconstructed, Hedged: s.Hedged,
 		BadBlocks: s.BadBlocks, BlocksPut: s.BlocksPut, BytesPut: s.BytesPut, BytesGot: s.BytesGot,
+		LostChanges: lost,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ import (
 
 // A Sync that gives up names the changes that are still pending, so that a mount can say what its shutdown loses.
 func TestSyncNamesPendingChanges(t *testing.T) {
-	c := &Client{o: Options{Timeout: time.Hour}}
+	c := &Client{log: slog.New(slog.DiscardHandler), o: Options{Timeout: time.Hour}}
 	b := newWriteBehind(&leased{c: c})
 	c.meta = namespace{b}
 	for i := range 25 {

@@ -87,6 +87,7 @@ type pendingOp struct {
 	overdue chan struct{} // closed when it is not committed after overdueAfter
 
 	claimed atomic.Bool // a request has taken over local
+	logged  atomic.Bool // as still pending after a Sync
 }
 
 func (op *pendingOp) isUnlink() bool { return op.unlink != nil }
@@ -421,7 +422,14 @@ func (b *writeBehind) sync(ctx context.Context) error { return b.awaitAll(ctx, t
 func (b *writeBehind) awaitAll(ctx context.Context, resume bool) error {
 	report := b.losses.Begin(resume)
 	if err := b.wait(ctx, b.affecting(nil)); err != nil {
-		return fail("Sync", 0, "", fmt.Errorf("%w: %s", err, describeChanges(b.affecting(nil))))
+		left := b.affecting(nil)
+		for _, op := range left { // the process may exit before they end, and the error names only some
+			if !op.logged.Swap(true) {
+				b.c.log.Warn("an acknowledged change is not committed yet",
+					"change", op.what, "dir", op.dir, "file", op.file)
+			}
+		}
+		return fail("Sync", 0, "", fmt.Errorf("%w: %s", err, describeChanges(left)))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

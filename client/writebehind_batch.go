@@ -160,8 +160,8 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	if op.link != nil {
 		op.link.End(err)
 	}
-	if err != nil {
-		b.losses.Add(op.dir, err)
+	if err != nil && b.losses.Add(op.dir, err) {
+		b.c.spawn(func() { b.logPath(op.dir) })
 	}
 	if isClosed(op.overdue) {
 		g := op.dir.Shard().Group()
@@ -182,6 +182,15 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	close(op.done)
 	close(b.finished)
 	b.finished = make(chan struct{})
+}
+
+// logPath tells the reader of the log where the directory of lost changes is.
+func (b *writeBehind) logPath(dir eggs.InodeID) {
+	ctx, cancel := context.WithTimeout(b.c.ctx, b.c.finiteTimeout())
+	defer cancel()
+	if path, err := b.c.PathOf(ctx, dir); err == nil {
+		b.c.log.Error("a directory has lost changes", "dir", dir, "path", cmp.Or(path, "/"))
+	}
 }
 
 // renewLoop renews the leases of pending operations, as long as there are any. Their own requests don't. It

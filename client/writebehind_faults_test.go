@@ -1,9 +1,11 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -102,7 +104,10 @@ func TestWriteBehindPartition(t *testing.T) {
 func TestCloseWithoutQuorum(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		x := newWriteBehindTest(t)
-		x.wb = x.w.ClientWith(client.Options{WriteBehind: true, Timeout: time.Second})
+		var log bytes.Buffer
+		x.wb = x.w.ClientWith(client.Options{
+			WriteBehind: true, Timeout: time.Second, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		})
 		x.dir = mkdir(t, x.wb, eggs.Root, "alone")
 		x.put("first")
 		x.ok(x.wb.Sync(bg))
@@ -110,6 +115,11 @@ func TestCloseWithoutQuorum(t *testing.T) {
 		for i := range 10 {
 			x.put(fmt.Sprint("pending", i))
 		}
+		defer func() { // eggsfuse may exit before they have failed
+			if n := strings.Count(log.String(), "an acknowledged change is not committed yet"); n != 10 {
+				t.Errorf("the log names %d pending changes", n)
+			}
+		}()
 		if err := x.wb.Close(); eggs.KindOf(err) != eggs.IO || !strings.Contains(err.Error(), "lost") {
 			t.Errorf("Close: %v", err)
 		}

@@ -218,8 +218,8 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 		})
 	}, func(local *localChange) {
 		b.add(&pendingOp{
-			what: "rename " + from, dir: dir, file: file, local: local, name: to, to: file, barrier: barrier,
-			run: b.verb(dir, renameVerb(&wire.Rename{
+			what: "rename " + from + " to " + to, dir: dir, file: file, local: local, name: to, to: file,
+			barrier: barrier, run: b.verb(dir, renameVerb(&wire.Rename{
 				Dir: uint64(dir), From: from, To: to, Target: uint64(file), DirTime: int64(after.Ctime),
 				NoReplace: replaced == 0, AssumesFree: b.c.hasRegistrations(), Replaces: uint64(replaced),
 			})),

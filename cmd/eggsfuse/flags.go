@@ -58,7 +58,8 @@ that contains it. --snapshot NAME mounts SUBDIR in the same way, so SUBDIR must 
 snapshot's directory or below it. A NAME begins with a letter.
 
 Exit codes: 0 mounted, or unmounted with --foreground; 1 failure, or data lost while
-unmounting; 2 usage. When started by mount(8): 32 failure; 1 usage.`
+unmounting or, at any time, by write-behind; 2 usage. When started by mount(8): 32 failure;
+1 usage.`
 
 const example = `  eggsfuse 10.0.0.1:3447,10.0.0.2:3447 /mnt/eggs
   eggsfuse --key-file cluster.key 10.0.0.1/home/me ~/eggs
@@ -286,6 +287,10 @@ func (s *settings) logger() (*slog.Logger, error) {
 		sys, err := syslog.New(syslog.LOG_DAEMON|syslog.LOG_NOTICE, "eggsfuse")
 		if err != nil && (s.debug || s.debugFuse) {
 			return nil, fmt.Errorf("--debug, --debug-fuse: no syslog, so give --log-file or --foreground: %w", err)
+		}
+		if err != nil && s.writeBehind && report != nil { // only the daemon, or it would be printed twice
+			fmt.Fprintln(os.Stderr, "eggsfuse: no syslog, so nothing will name the changes that write-behind loses: "+
+				"give --log-file or --foreground")
 		}
 		if err != nil {
 			return slog.New(slog.DiscardHandler), nil //nolint:nilerr // no syslog here: then no log

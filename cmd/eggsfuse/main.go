@@ -145,7 +145,7 @@ func (s *settings) serve(ready func() error) (err error) {
 		return err
 	}
 	dog := s.newWatchdog(c)
-	defer func() { err = errors.Join(err, s.closeClient(c, dog)) }()
+	defer func() { err = errors.Join(err, s.closeClient(c, dog), s.lostChanges(c)) }()
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	if !signal.Ignored(syscall.SIGHUP) { // as under nohup(1)
@@ -220,6 +220,18 @@ func (s *settings) closeClient(c client.API, dog *watchdog) error {
 		s.log.Warn("exiting before the client has closed", "waited", closeLimit)
 		return nil
 	}
+}
+
+// lostChanges fails if write-behind has ever lost a change. The fsync(2) that has reported it may have been that of an
+// unrelated program.
+func (s *settings) lostChanges(c client.API) error {
+	counted, ok := c.(interface{ Counters() client.Counters })
+	if !ok || counted.Counters().LostChanges == 0 {
+		return nil
+	}
+	n := counted.Counters().LostChanges
+	s.log.Error("write-behind has lost changes since the mount began", "count", n)
+	return fmt.Errorf("write-behind has lost %s, which the log names", display.Count(n, "change"))
 }
 
 // inWords adds to the first failures that people meet what to do about them.

@@ -72,6 +72,8 @@ func TestMain(m *testing.M) {
 			hook.Fail("Save", "", eggs.Unavailable)
 			return hook.Wrap(inMemory(c)), nil
 		}
+	case "lossy":
+		connect = func(_ context.Context, c client.Config) (client.API, error) { return lossy{inMemory(c)}, nil }
 	case "registered":
 		connect = func(_ context.Context, c client.Config) (client.API, error) {
 			return registered{inMemory(c), c.Addrs}, nil
@@ -88,6 +90,11 @@ func inMemory(c client.Config) *client.Client {
 		Logger: c.Logger, Timeout: c.Timeout, Lease: c.Lease, WriteBehind: c.WriteBehind,
 	})
 }
+
+// lossy has lost a change, which an fsync(2) has reported already.
+type lossy struct{ *client.Client }
+
+func (lossy) Counters() client.Counters { return client.Counters{LostChanges: 1} }
 
 // newCluster has no root directory when it is first asked.
 type newCluster struct {

@@ -90,6 +90,7 @@ func TestShutdown(t *testing.T) {
 			t.Cleanup(func() { must(t, syscall.Unmount(bound, syscall.MNT_DETACH)) })
 			must(t, d.Process.Signal(syscall.SIGTERM))
 		}, exitOK, kept},
+		{"SIGTERM after a reported loss", "lossy", signal(syscall.SIGTERM), exitFailure, "has lost changes"},
 		{"SIGTERM without a cluster", "unsaving", signal(syscall.SIGTERM), exitFailure, lost},
 		{"umount -f without a cluster", "unsaving", force, exitFailure, lost},
 	} {

@@ -24,8 +24,8 @@ type Losses struct {
 	inDir   map[eggs.InodeID]error // since flushed
 }
 
-// Add records the loss of a change in a directory.
-func (l *Losses) Add(dir eggs.InodeID, err error) {
+// Add records the loss of a change in a directory, and reports whether it is the first unreported one there.
+func (l *Losses) Add(dir eggs.InodeID, err error) (first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.count++
@@ -33,9 +33,10 @@ func (l *Losses) Add(dir eggs.InodeID, err error) {
 	if l.inDir == nil {
 		l.inDir = map[eggs.InodeID]error{}
 	}
-	if l.inDir[dir] == nil && len(l.inDir) < maxLossDirs {
+	if first = l.inDir[dir] == nil && len(l.inDir) < maxLossDirs; first {
 		l.inDir[dir] = err
 	}
+	return first
 }
 
 // Begin starts a sync, or a flush, whose report does not count for later syncs. The caller waits for the pending
