@@ -236,6 +236,9 @@ func (c *Client) tick() {
 			c.blockLeases.EndIdle(now)
 			erasure.FreeIdle(now.Add(-buffersIdle))
 			c.spawn(c.renewKey)
+			if c.leased != nil {
+				c.leased.holder.Load().reconnect()
+			}
 		}
 	}
 }

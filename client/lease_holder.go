@@ -42,6 +42,7 @@ func (h *holder) replace() {
 		h.layer.holder.CompareAndSwap(h, newHolder(h.layer))
 		h.c.spawn(func() {
 			h.layer.dirty.awaitHolder(h)
+			h.reconnect()                        // so that the nodes see it end
 			time.AfterFunc(lease.Lapse, h.close) // until then recalls are acknowledged, so that nobody waits for them
 		})
 	})

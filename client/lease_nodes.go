@@ -58,6 +58,28 @@ func (h *holder) node(g eggs.GroupID) *leaseNode {
 	return n
 }
 
+// reconnect reopens the recall streams that a write-behind client has lost, even if it is idle. Until then a leader
+// cannot tell that it has no pending changes: see MirrorWriter.drain.
+func (h *holder) reconnect() {
+	if h.c.writeBehind == nil {
+		return
+	}
+	failed := map[eggs.NodeID]bool{}
+	h.mu.Lock()
+	for id, n := range h.nodes {
+		if n.hasFailed() {
+			failed[id] = true
+		}
+	}
+	h.mu.Unlock()
+	for g := eggs.GroupID(0); g < eggs.Shards && len(failed) > 0; g++ {
+		if id := h.c.rpc.Leader(h.c.rpc.Map(), g); failed[id] {
+			delete(failed, id)
+			h.node(g)
+		}
+	}
+}
+
 func (n *leaseNode) hasFailed() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

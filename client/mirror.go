@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -50,22 +51,92 @@ type MirrorWriter struct {
 }
 
 // Follow creates a mirror with the volume, the source and the lag of m. When it returns, the volume has all changes
-// that responsive write-behind clients have acknowledged, and is read-only.
-// After an error TakeOverMirror finishes the work. Kind Exist.
+// that write-behind clients have acknowledged, and is read-only. If one of them does not respond, it fails with an
+// UnflushedError, and the volume stays an ordinary one. After any error it can be repeated. Kind Exist.
 func (c *Client) Follow(ctx context.Context, m *wire.Mirror) (*MirrorWriter, error) {
+	w, _, err := c.follow(ctx, m, false)
+	return w, fail("Follow", eggs.InodeID(m.Volume), "", err)
+}
+
+// ForceFollow is Follow, but goes on without the clients that do not respond, and returns them. Their pending changes
+// in the volume are lost.
+func (c *Client) ForceFollow(ctx context.Context, m *wire.Mirror) (*MirrorWriter, Unflushed, error) {
+	w, skipped, err := c.follow(ctx, m, true)
+	return w, skipped, fail("Follow", eggs.InodeID(m.Volume), "", err)
+}
+
+func (c *Client) follow(ctx context.Context, m *wire.Mirror, force bool) (*MirrorWriter, Unflushed, error) {
 	w, err := c.acquireMirror(ctx, wire.PutMirror_CREATE, &wire.Mirror{
 		Volume: m.Volume, SourceAddresses: m.SourceAddresses, SourcePath: m.SourcePath, MaxLagNs: m.MaxLagNs,
 		Round: m.Round,
 	})
-	return w, fail("Follow", eggs.InodeID(m.Volume), "", err)
+	if eggs.KindOf(err) == eggs.Exist {
+		if w, err = c.takeOverStarting(ctx, eggs.InodeID(m.Volume)); err == nil {
+			err = w.update(ctx, func(old *wire.Mirror) {
+				old.SourceAddresses, old.SourcePath, old.MaxLagNs = m.SourceAddresses, m.SourcePath, m.MaxLagNs
+			})
+		}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	unflushed, err := w.drain(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(unflushed) > 0 && !force {
+		if err := w.Promote(ctx); err != nil {
+			return nil, nil, fmt.Errorf("undoing it, since %v has not responded: %w", unflushed, err)
+		}
+		return nil, nil, unflushed.asError()
+	}
+	return w, unflushed, w.finishStart(ctx)
 }
 
-// TakeOverMirror fences the present writer of a mirror. Kind NotExist if the volume follows no source.
+// CancelFollow undoes a Follow that has not finished, without refusing any pending change. Kind Exist if it has.
+func (c *Client) CancelFollow(ctx context.Context, volume eggs.InodeID) error {
+	w, err := c.takeOverStarting(ctx, volume)
+	if err == nil {
+		err = w.Promote(ctx)
+	}
+	return fail("CancelFollow", volume, "", err)
+}
+
+// takeOverStarting takes over the mirror of a Follow that has not finished. Kind Exist for any other.
+func (c *Client) takeOverStarting(ctx context.Context, volume eggs.InodeID) (*MirrorWriter, error) {
+	var w *MirrorWriter
+	m, err := c.Mirror(ctx, volume)
+	if err == nil && m.State == wire.Mirror_STARTING {
+		w, err = c.acquireMirror(ctx, wire.PutMirror_TAKE_OVER, &wire.Mirror{Volume: m.Volume})
+	}
+	if err == nil && (w == nil || w.record.State != wire.Mirror_STARTING) {
+		return nil, eggs.E("", eggs.Exist, "the volume already follows a source")
+	}
+	return w, err
+}
+
+// TakeOverMirror fences the present writer of a mirror. It finishes an interrupted Follow, and so may fail with an
+// UnflushedError. Kind NotExist if the volume follows no source.
 func (c *Client) TakeOverMirror(ctx context.Context, volume eggs.InodeID) (*MirrorWriter, error) {
 	w, err := c.acquireMirror(ctx, wire.PutMirror_TAKE_OVER, &wire.Mirror{Volume: uint64(volume)})
+	switch {
+	case err != nil:
+	case w.record.State == wire.Mirror_PROMOTING: // others may have written already, so only Promote is left to do
+	case w.record.State == wire.Mirror_STARTING:
+		var unflushed Unflushed
+		if unflushed, err = w.drain(ctx); err == nil {
+			err = unflushed.asError()
+		}
+		if err == nil {
+			err = w.finishStart(ctx)
+		}
+	default:
+		err = w.guard(ctx, wire.GuardVolume_READ_ONLY)
+	}
 	return w, fail("TakeOverMirror", volume, "", err)
 }
 
+// acquireMirror stores a new token.
 func (c *Client) acquireMirror(ctx context.Context, change wire.PutMirror_Change, m *wire.Mirror) (
 	*MirrorWriter, error,
 ) {
@@ -77,37 +148,15 @@ func (c *Client) acquireMirror(ctx context.Context, change wire.PutMirror_Change
 	if err := w.put(ctx, change, m); err != nil {
 		return nil, err
 	}
-	switch w.record.State {
-	case wire.Mirror_PROMOTING: // others may have written already, so only Promote is left to do
-		return w, nil
-	case wire.Mirror_STARTING:
-		if err := w.drain(ctx); err != nil {
-			return nil, err
-		}
-		if err := w.guard(ctx, wire.GuardVolume_READ_ONLY); err != nil {
-			return nil, err
-		}
-		return w, w.update(ctx, func(m *wire.Mirror) { m.State = wire.Mirror_FOLLOWING })
-	}
-	return w, w.guard(ctx, wire.GuardVolume_READ_ONLY)
+	return w, nil
 }
 
-// drain ends write-behind in the volume, so that nothing is refused that has been acknowledged.
-func (w *MirrorWriter) drain(ctx context.Context) error {
-	if err := w.guard(ctx, wire.GuardVolume_CLOSING); err != nil {
+// finishStart makes a drained volume read-only.
+func (w *MirrorWriter) finishStart(ctx context.Context) error {
+	if err := w.guard(ctx, wire.GuardVolume_READ_ONLY); err != nil {
 		return err
 	}
-	return inAllShards(ctx, func(ctx context.Context, shard eggs.ShardID) error {
-		ctx, cancel := context.WithTimeout(ctx, w.c.o.Timeout)
-		defer cancel()
-		reply, err := w.c.Fenced().Do(ctx, &wire.ShardRequest{
-			Shard: uint32(shard), Epoch: &wire.EpochStep{Kind: wire.EpochStep_FLUSH},
-		})
-		if err == nil && reply.Error != nil {
-			err = reply.Error.AsError()
-		}
-		return err
-	})
+	return w.update(ctx, func(m *wire.Mirror) { m.State = wire.Mirror_FOLLOWING })
 }
 
 func (w *MirrorWriter) guard(ctx context.Context, stage wire.GuardVolume_Stage) error {

@@ -27,6 +27,9 @@ func (s *Shard) doEpochStep(ctx context.Context, t *leaseTable, req *wire.ShardR
 		if err := s.FlushHolders(ctx); err != nil {
 			return nil, err
 		}
+		if v.Volume != 0 {
+			return s.reportUnflushed(ctx, t, v.Volume)
+		}
 		_, err := s.readEpochs(ctx) // it shows that the shard is available, before others are made to wait for it
 		return &wire.ShardReply{}, err
 	case wire.EpochStep_START:

@@ -17,19 +17,23 @@ import (
 type Holders interface {
 	// Connected reports whether recalls reach a holder, as far as is known.
 	Connected(holder uint64) bool
+	// Process describes a holder that may be running and may change a volume. Otherwise it returns nil.
+	Process(holder uint64, volume eggs.InodeID) *wire.Process
 	// Recall sends a recall. It does not block, and may fail.
 	Recall(holder uint64, r *wire.Recall)
 }
 
 type noHolders struct{}
 
-func (noHolders) Connected(uint64) bool       { return false }
-func (noHolders) Recall(uint64, *wire.Recall) {}
+func (noHolders) Connected(uint64) bool                      { return false }
+func (noHolders) Process(uint64, eggs.InodeID) *wire.Process { return nil }
+func (noHolders) Recall(uint64, *wire.Recall)                {}
 
 // leaseTable has the leases that this leader has given in one term, and what it knows about registered clients.
 type leaseTable struct {
 	*lease.Table
-	term uint64
+	term      uint64
+	inherited []uint64 // the holders that had write-behind when the term began
 
 	mu   sync.Mutex
 	open []*leaseChange // changes whose outcome is not known
@@ -58,8 +62,8 @@ func (s *Shard) leaseTable(ctx context.Context) (*leaseTable, error) {
 	if s.machine.leased.Load() {
 		ready = since.Add(lease.Lapse)
 	}
-	t = &leaseTable{term: term}
 	behind := *s.machine.behind.Load()
+	t = &leaseTable{term: term, inherited: behind}
 	t.Table = lease.NewTable(ready, behind, func(holder uint64, r lease.Recall) {
 		s.holders.Recall(holder, &wire.Recall{Group: uint32(s.id), Term: term, Number: r.Number, Inodes: r.Inodes})
 	})

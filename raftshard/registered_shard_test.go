@@ -107,10 +107,12 @@ func (x *registeredShard) Read(context.Context) (statestore.View, error) {
 	return view, nil
 }
 
-func (x *registeredShard) Local() statestore.View         { return x.solo.mem.View() }
-func (x *registeredShard) Leads() bool                    { return true }
-func (x *registeredShard) OnLead(f func(context.Context)) { x.onLead = f }
-func (x *registeredShard) Connected(uint64) bool          { return true }
+func (x *registeredShard) Local() statestore.View                     { return x.solo.mem.View() }
+func (x *registeredShard) Leads() bool                                { return true }
+func (x *registeredShard) OnLead(f func(context.Context))             { x.onLead = f }
+func (x *registeredShard) Process(uint64, eggs.InodeID) *wire.Process { return nil }
+
+func (x *registeredShard) Connected(uint64) bool { return true }
 
 func (x *registeredShard) Leadership(context.Context) (uint64, time.Time, error) {
 	x.mu.Lock()

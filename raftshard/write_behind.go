@@ -84,6 +84,30 @@ func (s *Shard) dropSilent(t *leaseTable) {
 // dropTime is for that: longer than any holder is waited for, and a commit.
 const dropTime = 10 * time.Second
 
+// reportUnflushed lists the clients that may still send acknowledged changes in a volume, after FlushHolders. One that
+// has exited sends none, although it answers no recall either.
+func (s *Shard) reportUnflushed(ctx context.Context, t *leaseTable, volume uint64) (*wire.ShardReply, error) {
+	view, err := s.group.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer view.Close()
+	reply, behind := &wire.ShardReply{}, *s.machine.behind.Load()
+	for _, holder := range t.Unflushed(func(dir uint64) bool {
+		d, _ := load[DirectoryRecord](view, key1(tableDirectory, dir))
+		return d.GetVolume() == volume
+	}) {
+		writesBehind := slices.Contains(behind, holder) || slices.Contains(t.inherited, holder)
+		if p := s.holders.Process(holder, eggs.InodeID(volume)); p != nil && writesBehind {
+			reply.Unflushed = append(reply.Unflushed, p)
+		}
+	}
+	if !s.confirmed(ctx, t) {
+		return nil, eggs.E("raftshard.EpochStep", eggs.Unavailable, "the leadership has changed during the flush")
+	}
+	return reply, nil
+}
+
 // reserves reports whether names of a directory are reserved. No listing shows them, and a holder that answers a
 // change before it is sent must know that it will not be refused.
 func reserves(r statestore.Reader, dir eggs.InodeID) (some bool) {

@@ -53,6 +53,10 @@ func mirrorError(p string, err error) error {
 	if err == nil || isUsage(err) {
 		return err
 	}
+	if u, ok := errors.AsType[*client.UnflushedError](err); ok && eggs.KindOf(err) == eggs.Busy {
+		return plainError{fmt.Sprintf("%s is not made read-only: %v. Resume or reconnect it, and repeat "+
+			"'eggs mirror follow'. If it is dead, add --force, which gives up those changes", quoted(p), u), err}
+	}
 	return plainError{quoted(p) + ": " + display.ErrorText(err), err}
 }
 

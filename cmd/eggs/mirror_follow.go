@@ -65,6 +65,7 @@ func (s mirrorSource) isWithin(ctx context.Context, o *options, c *client.Client
 func mirrorFollowCommand(o *options) *cobra.Command {
 	var maxLag expiryFlag
 	var source mirrorSource
+	var force bool
 	cmd := &cobra.Command{
 		Use: "follow VOLUME ADDR[,ADDR…]/PATH", Short: "make a volume the read-only replica of a source",
 		Args: args(cobra.ExactArgs(2)),
@@ -72,6 +73,9 @@ func mirrorFollowCommand(o *options) *cobra.Command {
 other cluster, and a directory as the source's key sees it. That is / for a key that is confined
 to a volume. follow does not contact the source, and copies nothing: 'eggs mirror run' does.
 The present state of the volume is kept in a snapshot before-follow-TIME.
+
+Write-behind mounts first save their pending changes. If one that has written to the volume does
+not respond within 10 s, follow names it and fails, and the volume stays writable.
 
 On a volume that already follows, it changes the source or --max-lag. That fences a running
 'eggs mirror run', which has to be started again.
@@ -84,15 +88,18 @@ On a volume that already follows, it changes the source or --max-lag. That fence
 			return err
 		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			return o.follow(ctx, c, a[0], source, time.Duration(maxLag))
+			return o.follow(ctx, c, a[0], source, time.Duration(maxLag), force)
 		}),
 	}
 	cmd.Flags().Var(&maxLag, "max-lag", "report the mirror when its lag exceeds this (default 1h, or as it is)")
+	cmd.Flags().BoolVar(&force, "force", false, "give up the pending changes of unresponsive write-behind mounts")
 	return cmd
 }
 
 // follow creates or corrects the mirror of the volume at p. maxLag is 0 if the flag is not given.
-func (o *options) follow(ctx context.Context, c *client.Client, p string, s mirrorSource, maxLag time.Duration) error {
+func (o *options) follow(
+	ctx context.Context, c *client.Client, p string, s mirrorSource, maxLag time.Duration, force bool,
+) error {
 	volume, err := volumeAt(ctx, c, p)
 	if err != nil {
 		return err
@@ -110,7 +117,16 @@ func (o *options) follow(ctx context.Context, c *client.Client, p string, s mirr
 			maxLag = time.Duration(old.MaxLagNs)
 		}
 	}
-	if err = mirror.Follow(ctx, c, volume, s.addrs, s.path, maxLag); old != nil && eggs.KindOf(err) == eggs.Exist {
+	var skipped client.Unflushed
+	if force {
+		skipped, err = mirror.ForceFollow(ctx, c, volume, s.addrs, s.path, maxLag)
+	} else {
+		err = mirror.Follow(ctx, c, volume, s.addrs, s.path, maxLag)
+	}
+	if len(skipped) > 0 {
+		o.warn("%s: no response from %v: any pending changes of write-behind are lost", quoted(p), skipped)
+	}
+	if old != nil && eggs.KindOf(err) == eggs.Exist {
 		err = correctMirror(ctx, c, old, s, maxLag)
 	}
 	var m *wire.Mirror

@@ -257,13 +257,13 @@ func (n *Node) watchRoutes(ctx context.Context, body []byte, from *wire.Hello, s
 //
 // The recalls of registrations go to a client's id, which a confined key can learn from a lock in its volume. So such a
 // key does not replace the streams of other keys, and gets no recall of a directory in another volume.
-func (n *Node) watchRecalls(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
+func (n *Node) watchRecalls(ctx context.Context, body []byte, from *wire.Hello, send func(wire.Message) error) error {
 	q := &wire.WatchRecalls{}
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.WatchRecalls", Kind: eggs.Invalid, Err: err}
 	}
 	volume := authz.VolumeOf(ctx)
-	return n.replicas.holders.ServeIn(ctx, volume, q.Holder, func(r *wire.Recall) error {
+	return n.replicas.holders.ServeIn(ctx, volume, q.Holder, from, func(r *wire.Recall) error {
 		if g := r.Registration; g != nil && volume != 0 && !n.replicas.inVolume(eggs.InodeID(g.Dir), volume) {
 			return nil
 		}

@@ -64,15 +64,30 @@ type Report struct {
 
 // Follow makes a volume the read-only replica of a path in the cluster at addrs, and saves its tree in the snapshot
 // before-follow-TIME. It does not contact the source. After an error it can be repeated. Kind Exist if the volume
-// already follows a source.
+// already follows a source. It fails with a client.UnflushedError rather than lose pending changes of write-behind.
 func Follow(ctx context.Context, replica *client.Client, volume eggs.InodeID, addrs []string, path string,
 	maxLag time.Duration,
 ) error {
 	m := &wire.Mirror{Volume: uint64(volume), SourceAddresses: addrs, SourcePath: path, MaxLagNs: int64(maxLag)}
-	return fail("Follow", follow(ctx, replica, m))
+	return fail("Follow", follow(ctx, replica, m, replica.Follow))
 }
 
-func follow(ctx context.Context, c *client.Client, m *wire.Mirror) error {
+// ForceFollow is Follow, but goes on without the write-behind clients that do not respond. It returns them even with an
+// error.
+func ForceFollow(ctx context.Context, replica *client.Client, volume eggs.InodeID, addrs []string, path string,
+	maxLag time.Duration,
+) (skipped client.Unflushed, err error) {
+	m := &wire.Mirror{Volume: uint64(volume), SourceAddresses: addrs, SourcePath: path, MaxLagNs: int64(maxLag)}
+	err = follow(ctx, replica, m, func(ctx context.Context, m *wire.Mirror) (w *client.MirrorWriter, err error) {
+		w, skipped, err = replica.ForceFollow(ctx, m)
+		return w, err
+	})
+	return skipped, fail("Follow", err)
+}
+
+func follow(ctx context.Context, c *client.Client, m *wire.Mirror,
+	start func(context.Context, *wire.Mirror) (*client.MirrorWriter, error),
+) error {
 	switch {
 	case len(m.SourceAddresses) == 0 || !strings.HasPrefix(m.SourcePath, "/"):
 		return eggs.E("", eggs.Invalid, "the source needs an address and an absolute path")
@@ -83,7 +98,7 @@ func follow(ctx context.Context, c *client.Client, m *wire.Mirror) error {
 	}
 	r := &replica{c: c, volume: eggs.InodeID(m.Volume)}
 	var err error
-	if r.w, err = c.Follow(ctx, m); eggs.KindOf(err) == eggs.Exist && r.isInterruptedFollow(ctx, m) {
+	if r.w, err = start(ctx, m); eggs.KindOf(err) == eggs.Exist && r.isInterruptedFollow(ctx, m) {
 		r.w, err = c.TakeOverMirror(ctx, r.volume)
 	}
 	if err == nil {

@@ -36,6 +36,9 @@ func ForcePromote(ctx context.Context, replica *client.Client, volume eggs.Inode
 func promote(ctx context.Context, c *client.Client, volume eggs.InodeID, force bool) (PromoteReport, error) {
 	r := &replica{c: c, volume: volume}
 	m, err := c.Mirror(ctx, volume)
+	if err == nil && m.State == wire.Mirror_STARTING { // no round has run, and a stalled mount must not prevent it
+		return PromoteReport{}, c.CancelFollow(ctx, volume)
+	}
 	if err == nil && !force { // a refusal should not stop the round that would lift it
 		_, err = r.snapshotToRestore(ctx, m)
 	}

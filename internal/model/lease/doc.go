@@ -27,6 +27,7 @@
 //   - The holder of an exclusive lease may also apply a change to its cache before it sends it (Cache.ApplyLocally). It
 //     then acknowledges a recall only when the leader has all such changes, and gets up to MaxFlush for that while it
 //     stays in contact.
+//   - The leader remembers who has not acknowledged such a recall, since its changes may still come (Table.Unflushed).
 //   - A new leader first has the holders flush their pending changes. From then on they apply no more changes locally
 //     under older leases.
 //   - If the outcome of a change is unknown, a delayed copy may still be in flight. The client then becomes a new

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -12,10 +14,43 @@ import (
 // its next renewal.
 const maxQueued = 1024
 
+// maxLost is how many lost streams are remembered: one for each connection of a full node.
+const maxLost = wire.DefaultMaxConns
+
 // Streams are the connections over which a node recalls leases.
 type Streams struct {
-	mu  sync.Mutex
-	all map[uint64]map[eggs.InodeID]chan *wire.Recall // by holder, and by the volume of its key
+	mu   sync.Mutex
+	all  map[uint64]map[eggs.InodeID]*stream     // by holder, and by the volume of its key
+	lost *simplelru.LRU[streamID, *wire.Process] // that have ended, though the holder has not closed them
+}
+
+type stream struct {
+	queue   chan *wire.Recall
+	process *wire.Process
+}
+
+type streamID struct {
+	holder uint64
+	volume eggs.InodeID
+}
+
+// Process describes a holder that may be running, with a key for a volume: it has a stream, or has lost that without
+// closing it. The result is nil for one that has exited, or has never connected to this node.
+func (s *Streams) Process(holder uint64, volume eggs.InodeID) *wire.Process {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil {
+		return nil
+	}
+	for _, v := range []eggs.InodeID{0, volume} {
+		if open := s.all[holder][v]; open != nil {
+			return open.process
+		}
+		if p, ok := s.lost.Peek(streamID{holder, v}); ok {
+			return p
+		}
+	}
+	return nil
 }
 
 // Connected reports whether a holder has a stream.
@@ -29,9 +64,9 @@ func (s *Streams) Connected(holder uint64) bool {
 func (s *Streams) Recall(holder uint64, r *wire.Recall) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, queue := range s.all[holder] {
+	for _, open := range s.all[holder] {
 		select {
-		case queue <- r:
+		case open.queue <- r:
 		default:
 		}
 	}
@@ -39,47 +74,63 @@ func (s *Streams) Recall(holder uint64, r *wire.Recall) {
 
 // Serve sends a holder its recalls until ctx ends. A later connection of the same holder takes its place.
 func (s *Streams) Serve(ctx context.Context, holder uint64, send func(wire.Message) error) error {
-	return s.ServeIn(ctx, 0, holder, func(r *wire.Recall) error { return send(r) })
+	return s.ServeIn(ctx, 0, holder, nil, func(r *wire.Recall) error { return send(r) })
 }
 
 // ServeIn is Serve for a key that is confined to a volume. It replaces only a connection of the same volume.
+// from is the holder's hello, or nil.
 func (s *Streams) ServeIn(
-	ctx context.Context, volume eggs.InodeID, holder uint64, send func(*wire.Recall) error,
+	ctx context.Context, volume eggs.InodeID, holder uint64, from *wire.Hello, send func(*wire.Recall) error,
 ) error {
 	if holder == 0 {
 		return eggs.E("lease.WatchRecalls", eggs.Invalid, "a holder has a number")
 	}
-	queue := make(chan *wire.Recall, maxQueued)
-	s.mu.Lock()
-	if s.all == nil {
-		s.all = map[uint64]map[eggs.InodeID]chan *wire.Recall{}
+	id, open := streamID{holder, volume}, &stream{make(chan *wire.Recall, maxQueued), from.GetProcess()}
+	if open.process == nil { // a client before protocol 7
+		open.process = &wire.Process{Id: holder, Program: from.GetSoftware()}
 	}
-	if s.all[holder] == nil {
-		s.all[holder] = map[eggs.InodeID]chan *wire.Recall{}
-	}
-	s.all[holder][volume] = queue
-	s.mu.Unlock()
-	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.all[holder][volume] == queue {
-			delete(s.all[holder], volume)
-		}
-		if len(s.all[holder]) == 0 {
-			delete(s.all, holder)
-		}
-	}()
+	s.add(id, open)
+	// If send fails before ctx has ended, the cause is unknown.
+	defer func() { s.remove(id, open, ctx.Err() == nil || wire.PeerLost(ctx)) }()
 	if err := send(&wire.Recall{}); err != nil { // from now on the holder gets leases here
 		return err
 	}
 	for {
 		select {
-		case r := <-queue:
+		case r := <-open.queue:
 			if err := send(r); err != nil {
 				return err
 			}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+}
+
+func (s *Streams) add(id streamID, open *stream) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil {
+		s.all = map[uint64]map[eggs.InodeID]*stream{}
+		s.lost, _ = simplelru.NewLRU[streamID, *wire.Process](maxLost, nil) // it fails only for a size below 1
+	}
+	if s.all[id.holder] == nil {
+		s.all[id.holder] = map[eggs.InodeID]*stream{}
+	}
+	s.all[id.holder][id.volume] = open
+	s.lost.Remove(id)
+}
+
+func (s *Streams) remove(id streamID, ended *stream, lost bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all[id.holder][id.volume] != ended {
+		return
+	}
+	if delete(s.all[id.holder], id.volume); len(s.all[id.holder]) == 0 {
+		delete(s.all, id.holder)
+	}
+	if lost {
+		s.lost.Add(id, ended.process)
 	}
 }

@@ -44,6 +44,8 @@ type Table struct {
 	reading map[reader]int // the number of reads in progress
 	leases  int
 	changed []changed // recently changed inodes that still have a record, in order
+
+	forgotten map[uint64]uint64 // the generations of forgotten holders that may have pending changes
 }
 
 // changed is an inode whose record may be dropped from that time on.
@@ -104,7 +106,7 @@ func NewTable(ready time.Time, writers []uint64, send func(holder uint64, r Reca
 	t := &Table{
 		send: send, ready: ready,
 		holders: map[uint64]*holder{}, inodes: map[uint64]*inode{}, files: map[uint64]int{},
-		reading: map[reader]int{},
+		reading: map[reader]int{}, forgotten: map[uint64]uint64{},
 	}
 	now := time.Now()
 	for _, id := range writers {
@@ -209,6 +211,7 @@ func (h *holder) silent(now time.Time) bool {
 func (t *Table) forget(h *holder) {
 	h.gone = true // its leases count until they are dropped, so that the table stays bounded
 	delete(t.holders, h.id)
+	t.noteForgotten(h)
 }
 
 // evict recalls the leases on some random directories other than keep. mu is held.
@@ -324,6 +327,9 @@ func (t *Table) recall(except uint64, ids []uint64, now time.Time) (waits []*rec
 func (t *Table) Answered(id uint64, numbers []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if slices.Contains(numbers, t.forgotten[id]) {
+		delete(t.forgotten, id)
+	}
 	h := t.holders[id]
 	if h == nil {
 		return

@@ -71,14 +71,14 @@ func (n *Node) handlers(s *wire.Server) {
 		}), nil
 	})
 	n.handle(s, wire.MethodHeartbeat, n.heartbeat)
-	s.HandleStream(wire.MethodWatchRecalls, func(ctx context.Context, body []byte, _ *wire.Hello,
+	s.HandleStream(wire.MethodWatchRecalls, func(ctx context.Context, body []byte, from *wire.Hello,
 		send func(wire.Message) error,
 	) error {
 		q := &wire.WatchRecalls{}
 		if err := q.UnmarshalVT(body); err != nil {
 			return err
 		}
-		return n.w.holders.Serve(ctx, q.Holder, send)
+		return n.w.holders.ServeIn(ctx, 0, q.Holder, from, func(r *wire.Recall) error { return send(r) })
 	})
 	s.HandleStream(wire.MethodWatchRoutes, func(ctx context.Context, _ []byte, _ *wire.Hello,
 		send func(wire.Message) error,

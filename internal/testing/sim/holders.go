@@ -148,6 +148,11 @@ type recaller struct{ w *World }
 // Connected implements raftshard.Holders.
 func (r recaller) Connected(holder uint64) bool { return r.w.recalls.Connected(holder) }
 
+// Process implements raftshard.Holders.
+func (r recaller) Process(holder uint64, volume eggs.InodeID) *wire.Process {
+	return r.w.recalls.Process(holder, volume)
+}
+
 // Recall implements raftshard.Holders.
 func (r recaller) Recall(holder uint64, m *wire.Recall) {
 	w := r.w
