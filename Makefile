@@ -2,7 +2,6 @@
 
 GO        ?= go
 BIN       := bin
-TOOL      := $(GO) run -modfile=$(CURDIR)/tools/go.mod
 # The S3 gateway is a Go module of its own, which ./... leaves out.
 S3        := cmd/eggss3
 VERSION   := $(shell git describe --always --dirty 2>/dev/null || echo unknown)

@@ -13,12 +13,16 @@ TAGS      := e2e,grow,guards,measure,mutants,programs,upgrade
 # Go skips the folder in ./... for its underscore.
 PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
 RESULTS   := $(abspath $(BIN))/test
-GOTESTSUM := $(abspath $(BIN))/tools/gotestsum
+TOOLS     := $(abspath $(BIN))/tools
+GOTESTSUM := $(TOOLS)/gotestsum
+# The programs in $(TOOLS), as packages of the module in tools/.
+TOOL_PKGS := ./... gotest.tools/gotestsum honnef.co/go/tools/cmd/staticcheck mvdan.cc/gofumpt
 PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
 SUBMAKE   := $(MAKE) --no-print-directory
 
 .PHONY: test test-full explore race lint vet staticcheck golden needs
-.PHONY: compile-main compile-s3 phases phase-programs phase-packages phase-s3 phase-vet phase-staticcheck
+.PHONY: prepare download compile-std compile-programs compile-main compile-s3 compile-tools
+.PHONY: phases phase-programs phase-packages phase-s3 phase-vet phase-staticcheck
 
 # All phases use the same flags, so that each package is compiled once. No package needs C, and the one that would use
 # it takes half a minute to compile. Programs compile and link faster without debug information, and
@@ -26,9 +30,13 @@ SUBMAKE   := $(MAKE) --no-print-directory
 GCFLAGS     := -dwarf=false -c=1
 UNOPTIMIZED := aws nats-io segmentio hashicorp/vault-client-go andybalholm getsentry go-ldap gogo miekg minio/minio-go \
   prometheus/procfs rabbitmq tinylib
+# These packages of the project spend more time being compiled than running in tests, so nothing is inlined in them.
+NOT_INLINED := eggsfs/cmd eggsfs/fuse eggsfs/jepsen eggsfs/internal/maintenance eggsfs/internal/mount \
+  eggsfs/internal/node eggsfs/internal/testing
 test lint: export CGO_ENABLED = 0
 test lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -ldflags=-s '-gcflags=all=$(GCFLAGS)' \
-  $(foreach p,$(UNOPTIMIZED),'-gcflags=github.com/$(p)/...=$(GCFLAGS) -N -l')
+  $(foreach p,$(UNOPTIMIZED),'-gcflags=github.com/$(p)/...=$(GCFLAGS) -N -l') \
+  $(foreach p,$(NOT_INLINED),'-gcflags=$(p)/...=$(GCFLAGS) -l')
 test: LDFLAGS += -s
 # Compilers, linkers and linters spend much of their time collecting garbage.
 build test lint: export GOGC = 400
@@ -38,24 +46,45 @@ gotest = $(PHASE) $(1) $(GOTESTSUM) --format pkgname --format-hide-empty-pkg \
   --jsonfile $(RESULTS)/$(1).json -- -vet=off -exec $(CURDIR)/tools/test-env.sh $(TESTFLAGS) $(2) && \
   $(CURDIR)/tools/noskip.sh $(RESULTS)/$(1).json
 
-test: needs ## run the linters and every test that gates a change; a skipped test fails when root (5 minutes)
+test: ## run the linters and every test that gates a change; a skipped test fails when root (5 minutes)
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
-	+@$(PHASE) build $(SUBMAKE) build-main LDFLAGS='$(LDFLAGS)'
-	+@$(PHASE) compile $(SUBMAKE) -j2 compile-main compile-s3 LDFLAGS='$(LDFLAGS)'
+	@# go build runs git, which therefore cannot be installed while it runs.
+	@tools/needs.sh git
+	+@$(PHASE) prepare $(SUBMAKE) -j5 prepare LDFLAGS='$(LDFLAGS)'
 	+@EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_TEST_SAMPLE=$(SAMPLE) $(PHASE) all-tests $(SUBMAKE) -j5 phases
 	@echo; echo "The slowest tests:"
 	@cat $(RESULTS)/*.json | $(GOTESTSUM) tool slowest --num 20 --jsonfile -
 	@echo; cat $(RESULTS)/phases
 
-# Go commands that run at the same time share no work, so each phase would compile the libraries of the tests again.
-# These two have few packages in common that build-main has not compiled.
-compile-main:
-	@$(GO) list -export -test ./... >/dev/null
+# Debian's packages are installed and the modules are downloaded while the processors compile. Go commands that run at
+# the same time share no work, so everything is compiled before the phases start, and the targets that run together here
+# have few packages in common.
+prepare: needs download compile-main compile-s3
 
-compile-s3: build-s3
-	@$(GO) list -C $(S3) -export -test ./... >/dev/null
-	@$(GO) build -modfile=tools/go.mod -o $(GOTESTSUM) gotest.tools/gotestsum
+# Unlike go mod download, this fetches only the modules that are compiled.
+download:
+	@$(GO) list -deps -test ./... >/dev/null
+	@$(GO) list -C $(S3) -deps -test ./... >/dev/null
+	@$(GO) list -C tools -deps $(TOOL_PKGS) >/dev/null
+
+# This needs no module, so it can start at once.
+compile-std:
+	@$(PHASE) std $(GO) build net/http testing
+
+compile-programs: compile-std
+	+@$(PHASE) build $(SUBMAKE) build-main
+
+compile-main: compile-programs
+	@$(PHASE) compile $(GO) list -export -test ./... >/dev/null
+
+compile-s3: compile-programs
+	+@$(PHASE) build-s3 $(SUBMAKE) build-s3
+	@$(PHASE) compile-s3 $(GO) list -C $(S3) -export -test ./... >/dev/null
+	+@$(PHASE) build-tools $(SUBMAKE) compile-tools
+
+compile-tools:
+	@$(GO) build -C tools -o $(TOOLS)/ $(TOOL_PKGS)
 
 phases: phase-programs phase-packages phase-s3 phase-vet phase-staticcheck
 
@@ -71,7 +100,7 @@ phase-s3:
 	@cd $(S3) && $(call gotest,s3,-p 1 $$($(GO) list ./... | grep -v /blackbox))
 
 phase-vet phase-staticcheck: phase-%:
-	+@$(PHASE) $* $(SUBMAKE) $*
+	+@$(PHASE) $* $(SUBMAKE) -o compile-tools $*
 
 test-full: ## run make test with all seeds, rounds and crash points, instead of a sample
 	+@$(SUBMAKE) test SAMPLE=0
@@ -90,17 +119,20 @@ race: needs ## run the tests, or those of PKG, under the race detector (minutes)
 lint: vet staticcheck ## run vet, staticcheck and gofumpt; part of make test
 
 VET = EGGS_VET=$$($(GO) tool -n vet) $(GO) vet
-vet:
+vet: compile-tools
 	@$(VET) -vettool=$(CURDIR)/tools/vet.sh -tags $(TAGS) ./...
 	@# The planted bugs must compile.
-	@$(GO) build -overlay=$$($(PATCHED)) ./internal/node ./fuse
+	@$(TOOLS)/typecheck $$($(PATCHED))
 	@$(VET) -C $(S3) -vettool=$(CURDIR)/tools/vet.sh -tags s3 ./...
-	@out=$$($(TOOL) mvdan.cc/gofumpt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); \
+	@$(VET) -C tools -vettool=$(CURDIR)/tools/vet.sh ./...
+	@out=$$($(TOOLS)/gofumpt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); \
 	  if [ -n "$$out" ]; then echo "not gofumpt-ed:"; echo "$$out"; exit 1; fi
 
-staticcheck:
-	@$(TOOL) honnef.co/go/tools/cmd/staticcheck ./...
-	@cd $(S3) && $(TOOL) honnef.co/go/tools/cmd/staticcheck ./...
+STATICCHECK = GOPACKAGESDRIVER=$(TOOLS)/lintgraph $(TOOLS)/staticcheck
+staticcheck: compile-tools
+	@$(STATICCHECK) ./...
+	@cd $(S3) && $(STATICCHECK) ./...
+	@cd tools && $(STATICCHECK) ./...
 
 golden: ## rewrite the golden files of the script tests, docs/reference.md and the example configuration files; review the diff
 	$(GO) test ./eggs ./wire ./raftshard ./cdc ./internal/testing/arch ./internal/metrics/alerts ./cmd/eggsnode -run 'Golden|Script|Help' -update
