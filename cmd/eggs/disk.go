@@ -76,16 +76,6 @@ func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRo
 	return r
 }
 
-// classNamed is the reverse of display.Class. It returns 0 for an unknown name.
-func classNamed(name string) uint32 {
-	for _, class := range []uint8{eggs.ClassHDD, eggs.ClassFlash} {
-		if display.Class(uint32(class)) == name {
-			return uint32(class)
-		}
-	}
-	return 0
-}
-
 func diskListCommand(o *options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/membership"
+	"eggsfs/internal/model/policytags"
 	"eggsfs/wire"
 )
 
@@ -25,7 +26,7 @@ settings do not list it.
 ` + exitCodes,
 		Example: "  eggs disk add 10.0.0.2:3447 /mnt/d3",
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
-			req := &wire.AddDisk{Path: a[1], Class: classNamed(class)}
+			req := &wire.AddDisk{Path: a[1], Class: policytags.ClassNamed(class)}
 			if req.Class == 0 && class != "" {
 				return usageError{fmt.Errorf("--class %s: must be hdd or flash", class)}
 			}

@@ -5,14 +5,12 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"strconv"
 	"strings"
 
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/wire"
 )
 
 // quotaLine is a quota that applies to a directory, and what is used of it.
@@ -70,51 +68,4 @@ func quotasOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID)
 		})
 	}
 	return lines, nil
-}
-
-// limits are the limits of a quota to set. Those that are nil stay as they are.
-type limits struct{ bytes, files *uint64 }
-
-// parseLimit reads the value of quota=SIZE, stored=SIZE or files=NUMBER. The value none lifts the limit, and is 0.
-func parseLimit(tag, value string) (n uint64, err error) {
-	switch {
-	case value == "none":
-	case tag != "files":
-		n, err = humanize.ParseBytes(value)
-	default:
-		n, err = strconv.ParseUint(value, 10, 63)
-	}
-	if err != nil || value != "none" && (n == 0 || n > 1<<62) {
-		also := ""
-		if tag == "files" {
-			also = ", and files=changeable or write-once says what programs may do with them"
-		}
-		return 0, fmt.Errorf("policy: %s: %q is no limit; %s=none lifts it%s", tag, value, tag, also)
-	}
-	return n, nil
-}
-
-// parse reads the value of quota=SIZE or files=NUMBER.
-func (l *limits) parse(tag, value string) error {
-	n, err := parseLimit(tag, value)
-	if err != nil {
-		return err
-	}
-	if tag == "quota" {
-		l.bytes = &n
-	} else {
-		l.files = &n
-	}
-	return nil
-}
-
-// over returns the new quota of a directory that has an old one, or nil if nothing changes.
-func (l limits) over(old *wire.QuotaPolicy) *wire.QuotaPolicy {
-	if l.bytes == nil && l.files == nil {
-		return nil
-	}
-	return &wire.QuotaPolicy{
-		MaxBytes: *cmp.Or(l.bytes, new(old.GetMaxBytes())),
-		MaxFiles: *cmp.Or(l.files, new(old.GetMaxFiles())),
-	}
 }

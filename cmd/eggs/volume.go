@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/policytags"
 )
 
 func volumeCommand(o *options) *cobra.Command {
@@ -43,11 +44,11 @@ deleted and unfinished files.
 ` + exitCodes,
 		Example: "  eggs volume make /tenants/ann quota=1TiB files=1000000 stored=2TiB",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			policies, _, limit, err := parsePolicies(a[1:]) // TAG=inherit is what a missing tag means
+			policies, _, limit, err := policytags.Parse(a[1:]) // TAG=inherit is what a missing tag means
 			if err != nil {
 				return usageError{err}
 			}
-			policies.Quota = limit.over(nil)
+			policies.Quota = limit.Over(nil)
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				if err := o.checkSpans(c, policies.Span); err != nil {
 					return err
