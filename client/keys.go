@@ -50,10 +50,7 @@ func (c *Client) MakeKey(ctx context.Context, role, name, file string) (KeyInfo,
 // MakeVolumeKey is MakeKey for a key that is confined to a volume, which it sees as "/". Kind NotExist if there is no
 // such volume.
 func (c *Client) MakeVolumeKey(ctx context.Context, volume eggs.InodeID, role, name, file string) (KeyInfo, error) {
-	err := c.CheckVolumes(ctx)
-	if err == nil && (!volume.IsDir() || volume == eggs.Root) {
-		err = eggs.E("", eggs.NotExist, "there is no such volume")
-	}
+	err := c.checkKeyVolume(ctx, volume)
 	var k KeyInfo
 	if err == nil {
 		k, err = c.makeKey(ctx, volume, role, name, file)
@@ -61,28 +58,73 @@ func (c *Client) MakeVolumeKey(ctx context.Context, volume eggs.InodeID, role, n
 	return k, fail("MakeVolumeKey", volume, name, err)
 }
 
-func (c *Client) makeKey(ctx context.Context, volume eggs.InodeID, role, name, file string) (KeyInfo, error) {
-	if c.o.Key == nil {
-		return KeyInfo{}, eggs.E("", eggs.Unsupported, "the cluster key is required")
+// IssueVolumeKey is MakeVolumeKey for a caller that stores the key itself. It returns the content of the key file.
+func (c *Client) IssueVolumeKey(ctx context.Context, volume eggs.InodeID, role, name string) ([]byte, error) {
+	if err := c.checkKeyVolume(ctx, volume); err != nil {
+		return nil, fail("IssueVolumeKey", volume, name, err)
 	}
-	r, err := auth.ParseRole(role)
+	key, fact, err := c.signKey(volume, role, name)
+	if err == nil {
+		err = c.putKey(ctx, &wire.PutKey{Key: fact})
+	}
 	if err != nil {
-		return KeyInfo{}, err
+		return nil, fail("IssueVolumeKey", volume, name, err)
 	}
-	key, err := c.o.Key.IssueIn(volume, r, name)
+	return key.Text(), nil
+}
+
+// RenewKey takes the content of a restricted key's file. If the cluster key that signed it is being replaced, it
+// returns the renewed content, and otherwise nil. A client renews its own key file without this.
+func (c *Client) RenewKey(ctx context.Context, text []byte) ([]byte, error) {
+	key, err := auth.ParseKey(text)
+	if err != nil {
+		return nil, fail("RenewKey", 0, "", err)
+	}
+	renewed, err := c.rpc.Renewed(ctx, key)
+	if renewed == nil {
+		return nil, fail("RenewKey", 0, key.Holder().Name, err)
+	}
+	return renewed.Text(), nil
+}
+
+func (c *Client) checkKeyVolume(ctx context.Context, volume eggs.InodeID) error {
+	err := c.CheckVolumes(ctx)
+	if err == nil && (!volume.IsDir() || volume == eggs.Root) {
+		err = eggs.E("", eggs.NotExist, "there is no such volume")
+	}
+	return err
+}
+
+func (c *Client) makeKey(ctx context.Context, volume eggs.InodeID, role, name, file string) (KeyInfo, error) {
+	key, fact, err := c.signKey(volume, role, name)
 	if err != nil {
 		return KeyInfo{}, err
 	}
 	if err := key.Create(file); err != nil {
 		return KeyInfo{}, err
 	}
-	f := &wire.KeyFact{
-		Id: uint64(key.Holder().Key), Name: name, Role: role, Signer: c.o.Key.ID(), Volume: uint64(volume),
-	}
-	if err := c.putKey(ctx, &wire.PutKey{Key: f}); err != nil {
+	if err := c.putKey(ctx, &wire.PutKey{Key: fact}); err != nil {
 		return KeyInfo{}, errors.Join(err, os.Remove(file)) // no node would accept it
 	}
-	return keyInfoOf(f, KeyValid), nil
+	return keyInfoOf(fact, KeyValid), nil
+}
+
+// signKey creates a restricted key. The nodes accept it once the coordinator has its fact.
+func (c *Client) signKey(volume eggs.InodeID, role, name string) (*auth.Key, *wire.KeyFact, error) {
+	if c.o.Key == nil {
+		return nil, nil, eggs.E("", eggs.Unsupported, "the cluster key is required")
+	}
+	r, err := auth.ParseRole(role)
+	if err != nil {
+		return nil, nil, err
+	}
+	key, err := c.o.Key.IssueIn(volume, r, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	return key, &wire.KeyFact{
+		Id: uint64(key.Holder().Key), Name: name, Role: role, Signer: c.o.Key.ID(), Volume: uint64(volume),
+	}, nil
 }
 
 func (c *Client) putKey(ctx context.Context, put *wire.PutKey) error {

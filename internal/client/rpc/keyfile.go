@@ -60,26 +60,32 @@ func (f *KeyFile) reload() {
 // RenewKey has the cluster sign the certificate in f again if its signing key is being rotated out. If the file cannot
 // be written, the new certificate lasts until the program exits.
 func (c *Client) RenewKey(f *KeyFile) {
-	old := f.Key.Outdated(c.Map().Routes.GetKey())
-	if old == nil {
-		return
-	}
-	var next *auth.Key
-	msg, err := c.CallNode(c.ctx, c.Map().anyNode(0), wire.MethodRenewKey, &wire.RenewKey{Certificate: old},
-		func() wire.Message { return &wire.RenewKeyReply{} })
-	if err == nil {
-		r := msg.(*wire.RenewKeyReply)
-		if err = r.Error.AsError(); err == nil {
-			next, err = f.Key.Renewed(r.Certificate, r.Authority)
-		}
-	}
-	if err == nil {
+	next, err := c.Renewed(c.ctx, f.Key)
+	if next != nil {
 		err = next.Save(f.Path)
 		f.Key.Replace(next)
 	}
 	if err != nil {
 		c.cfg.Logger.Warn("the cluster's key is being replaced, and the file of this one is not renewed", "err", err)
 	}
+}
+
+// Renewed returns a restricted key with a new certificate, or nil if its signing key is not being rotated out.
+func (c *Client) Renewed(ctx context.Context, key *auth.Key) (*auth.Key, error) {
+	old := key.Outdated(c.Map().Routes.GetKey())
+	if old == nil {
+		return nil, nil
+	}
+	msg, err := c.CallNode(ctx, c.Map().anyNode(0), wire.MethodRenewKey, &wire.RenewKey{Certificate: old},
+		func() wire.Message { return &wire.RenewKeyReply{} })
+	if err != nil {
+		return nil, err
+	}
+	r := msg.(*wire.RenewKeyReply)
+	if err := r.Error.AsError(); err != nil {
+		return nil, err
+	}
+	return key.Renewed(r.Certificate, r.Authority)
 }
 
 // Dial is a DialFunc.
