@@ -5,22 +5,22 @@ import (
 	"testing"
 )
 
-// TestSameLibraries keeps the two modules at the same versions. One small library that differs has everything above it
+// TestSameLibraries keeps the modules at the same versions. One small library that differs has everything above it
 // compiled and linted twice, which takes minutes.
 func TestSameLibraries(t *testing.T) {
 	required := regexp.MustCompile(`(?m)^\t(\S+) (v\S+)`)
 	versions, shared := map[string]string{}, 0
-	for _, file := range []string{"go.mod", "cmd/eggss3/go.mod"} {
+	for _, file := range []string{"go.mod", "cmd/eggss3/go.mod", "cmd/eggscsi/go.mod"} {
 		for _, m := range required.FindAllStringSubmatch(read(t, file), -1) {
 			if other, ok := versions[m[1]]; ok {
 				if shared++; other != m[2] {
-					t.Errorf("%s is %s in go.mod, and %s in %s", m[1], other, m[2], file)
+					t.Errorf("%s is %s in another go.mod, and %s in %s", m[1], other, m[2], file)
 				}
 			}
 			versions[m[1]] = m[2]
 		}
 	}
 	if shared == 0 {
-		t.Error("no library was found in both modules")
+		t.Error("no library was found in two modules")
 	}
 }

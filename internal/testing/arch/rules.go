@@ -16,10 +16,10 @@ var Subsystems = []string{"node", "maintenance", "mount", "client", "metadata", 
 var Layers = []Layer{
 	{
 		"testing",
-		[]string{"internal/testing/...", "jepsen/...", "cmd/eggsjepsen"},
+		[]string{"internal/testing/...", "jepsen/...", "cmd/eggsjepsen", "cmd/eggscsi/secrets/secretstest"},
 		[]string{
 			"node", "maintenance", "mount", "client", "metadata", "raft", "blockstore", "model", "libraries",
-			"protocol",
+			"protocol", "cmd/eggscsi/plugin",
 		},
 		"test support may use any subsystem",
 	},
@@ -122,7 +122,8 @@ var Bans = []Ban{
 		Reason: "a mount's semantics run in tests without a kernel",
 	},
 	{
-		Packages: []string{"cmd/eggs/...", "cmd/eggsfuse", "cmd/eggss3/..."}, Imports: []string{"internal/node"},
-		Reason: "only eggsnode contains the server",
+		Packages: []string{"cmd/eggs/...", "cmd/eggsfuse", "cmd/eggss3/...", "cmd/eggscsi/..."},
+		Imports:  []string{"internal/node"},
+		Reason:   "only eggsnode contains the server",
 	},
 }

@@ -1,0 +1,135 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggscsi/secrets"
+	"eggsfs/eggs"
+	"eggsfs/internal/model/auth"
+)
+
+// provideKey makes the Secret of a volume hold a valid key for it. A key that was issued but not stored is revoked.
+func (c *Controller) provideKey(ctx context.Context, id string, root eggs.InodeID) error {
+	secret, err := c.Secrets.Get(ctx, id)
+	if errors.Is(err, secrets.ErrForeign) {
+		return status.Error(codes.AlreadyExists, err.Error())
+	} else if err != nil {
+		return err
+	}
+	keys, err := c.client.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	if k := keyIn(secret, keys); k != nil && k.Volume == root && k.Revoked == 0 && k.State != client.KeyExpired {
+		return nil
+	}
+	foreign := func(k client.KeyInfo) bool { return k.Name == id && k.Revoked == 0 && k.Volume != root }
+	if slices.ContainsFunc(keys, foreign) {
+		return status.Errorf(codes.AlreadyExists, "the key %s exists, and is not confined to this volume", id)
+	}
+	if err := c.revokeKeys(ctx, func(k client.KeyInfo) bool { return k.Name == id && k.Volume == root }); err != nil {
+		return err
+	}
+	if secret.Key, err = c.client.IssueVolumeKey(ctx, root, auth.Client.String(), id); err != nil {
+		return err
+	}
+	return c.Secrets.Put(ctx, secret)
+}
+
+// keyIn returns the entry of the cluster's list for the key in a Secret, or nil.
+func keyIn(secret secrets.Secret, keys []client.KeyInfo) *client.KeyInfo {
+	key, err := auth.ParseKey(secret.Key)
+	if err != nil {
+		return nil
+	}
+	id := key.Holder().Key.String()
+	if i := slices.IndexFunc(keys, func(k client.KeyInfo) bool { return k.ID == id }); i >= 0 {
+		return &keys[i]
+	}
+	return nil
+}
+
+func (c *Controller) revokeKeys(ctx context.Context, matches func(client.KeyInfo) bool) error {
+	keys, err := c.client.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	for _, k := range keys {
+		if k.Revoked != 0 || !matches(k) {
+			continue
+		}
+		if err := ignoreNotExist(c.client.RevokeKey(ctx, k.ID)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RenewKeys keeps the Secrets of all volumes usable through a rotation of the cluster key. A mount renews only its own
+// copy of a key. A key that has expired, because no controller ran during the rotation, is replaced. So is a key that
+// was removed from its Secret. A key that an administrator has revoked stays revoked.
+func (c *Controller) RenewKeys(ctx context.Context) error {
+	all, err := c.Secrets.List(ctx)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	keys, err := c.client.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, secret := range all {
+		var err error
+		switch k := keyIn(secret, keys); {
+		case len(secret.Key) == 0, k != nil && k.State == client.KeyExpired:
+			err = c.replaceKey(ctx, secret)
+		case k != nil && k.Revoked == 0:
+			err = c.renewKey(ctx, secret)
+		}
+		failures = append(failures, failure("renew the key of volume", secret.Name, err))
+	}
+	return errors.Join(failures...)
+}
+
+func (c *Controller) renewKey(ctx context.Context, secret secrets.Secret) (err error) {
+	if secret.Key, err = c.client.RenewKey(ctx, secret.Key); secret.Key == nil {
+		return err
+	}
+	if err := c.Secrets.Put(ctx, secret); err != nil {
+		return err
+	}
+	c.Logger.Info("renewed the key of a volume", "volume", secret.Name)
+	return nil
+}
+
+func (c *Controller) replaceKey(ctx context.Context, secret secrets.Secret) error {
+	ctx, cancel := context.WithTimeout(ctx, renewInterval) // a long deletion must not delay the other keys
+	defer cancel()
+	unlock, err := c.lock(ctx, secret.Name, "the replacement of the volume's key")
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	_, root, err := c.records.loadReady(ctx, secret.Name)
+	if err != nil {
+		return err
+	}
+	// The Secret is emptied first. After an interruption it would otherwise hold a revoked key, and be left alone.
+	if len(secret.Key) > 0 {
+		secret.Key = []byte{}
+		if err := c.Secrets.Put(ctx, secret); err != nil {
+			return err
+		}
+	}
+	if err := c.provideKey(ctx, secret.Name, root.ID); err != nil {
+		return err
+	}
+	c.Logger.Info("replaced the key of a volume", "volume", secret.Name)
+	return nil
+}
