@@ -2,8 +2,9 @@
 
 GO        ?= go
 BIN       := bin
-# The S3 gateway is a Go module of its own, which ./... leaves out.
+# The S3 gateway and the CSI driver are Go modules of their own, which ./... leaves out.
 S3        := cmd/eggss3
+CSI       := cmd/eggscsi
 VERSION   := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS   := -X eggsfs/eggs.BuildVersion=$(VERSION)
 PREFIX    ?= /usr/local
@@ -11,7 +12,7 @@ PREFIX    ?= /usr/local
 RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
-.PHONY: help build build-main build-s3 cluster release install uninstall deb deb-test image module proto clean
+.PHONY: help build build-main build-s3 build-csi cluster release install uninstall deb deb-test image module proto clean
 
 help: ## list the targets
 	@echo "EggsFS: make TARGET"
@@ -23,13 +24,16 @@ help: ## list the targets
 	@echo "New here?  make cluster    a three-node cluster, mounted at run/mnt, until Ctrl-C"
 	@echo "           make test       everything that must be green before a change lands"
 
-build: build-main build-s3 ## build the binaries into bin/
+build: build-main build-s3 build-csi ## build the binaries into bin/
 
 build-main:
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
 
 build-s3:
 	$(GO) build -C $(S3) -ldflags '$(LDFLAGS)' -o $(abspath $(BIN))/ .
+
+build-csi:
+	$(GO) build -C $(CSI) -ldflags '$(LDFLAGS)' -o $(abspath $(BIN))/ .
 
 cluster: ## start three nodes on loopback under run/, mount at run/mnt, stop on Ctrl-C
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
@@ -59,6 +63,7 @@ deb-test: ## install the package in dist/ on a bare Debian, in a container: a cl
 image: ## build the container image localhost/eggsfs, by buildah, podman or docker
 	$(GO) build -trimpath -tags netgo,osusergo -ldflags '-s -w -extldflags -static $(LDFLAGS)' -o $(BIN)/image/ $(RELEASED)
 	$(GO) build -C $(S3) -trimpath -tags netgo,osusergo -ldflags '-s -w -extldflags -static $(LDFLAGS)' -o $(abspath $(BIN))/image/ .
+	$(GO) build -C $(CSI) -trimpath -tags netgo,osusergo -ldflags '-s -w -extldflags -static $(LDFLAGS)' -o $(abspath $(BIN))/image/ .
 	@tools/image.sh $(BIN)/image
 
 module: ## export a git repository to OUT with the module path MODULE (github.com/you/eggsfs), for publishing

@@ -23,7 +23,7 @@ install -D -m 644 packaging/plocate.conf "$STAGE/usr/lib/systemd/system/plocate-
 doc=$STAGE/usr/share/doc/eggsfs
 mkdir -p "$doc"
 gzip -9nc CHANGELOG.md >"$doc/changelog.gz"
-tools/licences.sh >"$doc/copyright"
+tools/licences.sh cmd/eggss3 >"$doc/copyright"
 find "$STAGE" -exec touch -hd "@$SOURCE_DATE_EPOCH" {} +
 mkdir -p dist
 go run -modfile=tools/go.mod github.com/goreleaser/nfpm/v2/cmd/nfpm package --config packaging/nfpm.yaml \

@@ -3,6 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 mkdir -p "$1"/volumes/{data,key}
+cp LICENSE "$1"/
+tools/licences.sh cmd/eggss3 cmd/eggscsi >"$1/copyright"
 for builder in buildah podman docker; do
   command -v $builder >/dev/null && exec $builder build ${BUILDFLAGS:-} -t localhost/eggsfs -f packaging/Containerfile "$1"
 done

@@ -45,8 +45,9 @@ NEW=$module FOLDERS=${folders%|} perl -pi -e '
 
 echo "Compiling and vetting $module. The first time this takes minutes"
 go vet ./...
-echo "Compiling and vetting the S3 gateway"
+echo "Compiling and vetting the S3 gateway and the CSI driver"
 go vet -C cmd/eggss3 ./...
+go vet -C cmd/eggscsi ./...
 git add -A
 git diff --cached --quiet || git commit -q -m "EggsFS $from"
 echo "$out is $module. To publish it:"
