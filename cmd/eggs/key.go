@@ -15,7 +15,7 @@ import (
 
 func keyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "key", Short: "create and revoke restricted keys, and rotate the cluster key",
+		Use: "key", Short: "create and revoke restricted keys, and create or rotate the cluster key",
 		Args: args(cobra.NoArgs),
 		Long: `The cluster key has full access. Restricted keys are for mounts and programs that need
 less: a client key reads and writes files, a reader key only reads them. Neither can
@@ -23,7 +23,7 @@ administer the cluster. Pass the key file with --key-file or EGGS_KEY_FILE.
 
 ` + exitCodes,
 	}
-	cmd.AddCommand(keyMakeCommand(o), keyListCommand(o), keyRevokeCommand(o), keyRotateCommand(o))
+	cmd.AddCommand(keyNewCommand(o), keyMakeCommand(o), keyListCommand(o), keyRevokeCommand(o), keyRotateCommand(o))
 	return cmd
 }
 
