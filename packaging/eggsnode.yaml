@@ -25,6 +25,12 @@
 # cluster key file (default DATA/cluster.key)
 #key-file: /etc/eggsfs/cluster.key
 
+# file from which the cluster key is copied if the key file is missing
+#key-from: /run/secrets/cluster.key
+
+# let the first node in --join create the cluster, once all others confirm that they have none
+#create-cluster: false
+
 # number of disks simulated as folders DATA/blocks/00 …
 #block-services: 10
 

@@ -62,6 +62,8 @@ func check(w io.Writer, cfg *node.Config, s *settings) error {
 	}
 	does := "A start makes a new cluster."
 	switch {
+	case preview.MayFound:
+		does = "A start makes a new cluster if all other nodes in --join confirm that they have none, or joins theirs."
 	case known != nil:
 		does = fmt.Sprintf("A start goes on as node %s of cluster %s.", known["node"], cmp.Or(known["cluster"], "-"))
 	case !preview.Founds:
@@ -80,7 +82,10 @@ func valuesOf(c *node.Config) map[string]string {
 		"repair-rate": rateText(c.RepairRate), "scrub-rate": rateText(c.ScrubRate), "test-clock-file": c.TestClockFile,
 		"unsafe-test-knobs": strconv.FormatBool(c.UnsafeTestKnobs), "roles": node.RolesText(c.Roles),
 	}
-	v["backup-dir"] = c.BackupDir
+	v["backup-dir"], v["create-cluster"] = c.BackupDir, strconv.FormatBool(c.Bootstrap.CreateCluster)
+	if source := c.Bootstrap.KeyFrom; source != nil {
+		v["key-from"] = source.Path
+	}
 	if c.BackupInterval != 0 {
 		v["backup-interval"] = display.Duration(c.BackupInterval)
 	}

@@ -23,7 +23,9 @@ import (
 
 const long = `eggsnode is the EggsFS server. The first node creates a cluster; the others
 join it with the same key. The data folder then stores the node's identity,
-its address and its peers, so later starts need only --data.
+its address and its peers, so later starts need only --data. To start all nodes
+with the same settings, create the key with 'eggs key new', list each node in
+--join, and add --create-cluster.
 
 It prints one line that begins with "ready" when every replica assigned to it
 is a caught-up voter and its disks are online. SIGTERM transfers leadership and
@@ -61,6 +63,10 @@ func addFlags(f *pflag.FlagSet) {
 		node.DefaultHTTP+")")
 	add("strings", "join", "", "addresses of cluster nodes, starting with the first node; only a hint after joining")
 	add("string", "key-file", "", "cluster key file (default DATA/cluster.key)")
+	add("string", "key-from", "", "file from which the cluster key is copied if the key file is missing")
+	add("bool", "create-cluster", "false",
+		"let the first node in --join create the cluster, once all others confirm that they have none")
+	f.Lookup("create-cluster").NoOptDefVal = "true"
 	add("int", "block-services", strconv.Itoa(node.DefaultBlockServices),
 		"number of disks simulated as folders DATA/blocks/00 …")
 	add("strings", "disk", "", "a real disk, PATH[,class=hdd|flash]; repeat for each disk; replaces --block-services")
@@ -117,6 +123,10 @@ func (s *settings) config() (node.Config, error) {
 		Pprof: r.address("pprof"), TestClockFile: r.text("test-clock-file"),
 		UnsafeTestKnobs: r.boolean("unsafe-test-knobs"), BackupDir: r.path("backup-dir"),
 		BackupInterval: r.duration("backup-interval"), BackupKeep: r.integer("backup-keep"),
+	}
+	cfg.Bootstrap.CreateCluster = r.boolean("create-cluster")
+	if path := r.path("key-from"); path != "" {
+		cfg.Bootstrap.KeyFrom = node.ReadKeySource(path) // before dropRoot: a secret may be readable only by root
 	}
 	for _, seed := range r.words("join") {
 		cfg.Join = append(cfg.Join, withPort(seed))
@@ -196,6 +206,9 @@ func (s *settings) firstStart(cfg *node.Config) error {
 	}
 	if set := s.given["join"]; set != nil && len(cfg.Join) == 0 {
 		key := cmp.Or(cfg.KeyFile, filepath.Join(cfg.Data, "cluster.key"))
+		if source := cfg.Bootstrap.KeyFrom; source != nil {
+			key = source.Path
+		}
 		if _, err := os.Stat(key); err == nil {
 			return fmt.Errorf("%s is an empty list, but %s is there, so there is a cluster: name a node of it",
 				set.from, key)

@@ -31,6 +31,9 @@ const (
 // ParseDisk reads "PATH[,class=hdd|flash]".
 func ParseDisk(s string) (Disk, error) { return config.ParseDisk(s) }
 
+// ReadKeySource reads the file of --key-from. The start reports an error, if it needs the key.
+func ReadKeySource(path string) *config.KeySource { return datadir.ReadKeySource(path) }
+
 // ParseRoles reads "meta,block,upkeep".
 func ParseRoles(s string) (uint32, error) { return config.ParseRoles(s) }
 

@@ -17,11 +17,13 @@ import (
 	"eggsfs/wire"
 )
 
-// joinRetry is the time between rounds over the seeds.
-const joinRetry = 250 * time.Millisecond
+const (
+	joinRetry    = 250 * time.Millisecond // between rounds over the seeds
+	joinLogEvery = 5 * time.Second        // between log lines while they fail
+)
 
-// learnCluster asks the seeds for the cluster's id at the first start. At later ones it only refuses seeds that
-// belong to another cluster.
+// learnCluster asks the seeds for the cluster's id at the first start, or creates the cluster: see newcomer. At later
+// starts it only refuses seeds that belong to another cluster.
 func (n *Node) learnCluster() error {
 	if n.dir.Identity().Cluster != "" {
 		return n.sameCluster()
@@ -30,33 +32,25 @@ func (n *Node) learnCluster() error {
 		return config.Invalid("%s is the data folder of a node that has not joined its cluster yet: give --join; "+
 			"a new cluster needs a new data folder", n.cfg.Data)
 	}
-	for round := 0; ; round++ {
-		seeds := n.dir.Identity().OtherSeeds(n.ctx, n.cfg.Join) // a name may resolve to other nodes later
-		if len(seeds) == 0 && round%20 == 0 {
-			n.log.Info("waiting for a node to join, but --join names only this one; the first node of a cluster is " +
-				"started without --join, or without a key")
+	c := &newcomer{n: n}
+	defer c.done.Store(true)
+	c.listen()
+	var logged time.Time
+	for {
+		answers, err := n.trySeeds(c.seeds())
+		if err != nil || n.dir.Identity().Cluster != "" {
+			return err
 		}
-		for _, addr := range seeds {
-			cluster, err := n.askCluster(n.ctx, addr)
-			if err == nil {
-				err = n.checkSeedsAgree(seeds, addr, cluster)
-			}
-			var lineage *datadir.Lineage
-			if err == nil {
-				lineage, err = n.askLineage(addr, cluster)
-			}
-			switch {
-			case err == nil:
-				return n.dir.Update(func(id *datadir.Identity) bool {
-					id.Cluster, id.Lineage = cluster.String(), lineage
-					return true
-				})
-			case errors.Is(err, eggs.Permission), errors.Is(err, eggs.Version), errors.Is(err, eggs.WrongCluster):
-				return err
-			case round%20 == 0:
-				n.log.Info("waiting for a node to join; the first node of a cluster is started without --join",
-					"addr", addr, "err", err)
-			}
+		why := c.obstacle(answers)
+		if why == "" {
+			return n.createCluster()
+		}
+		if n.web != nil {
+			n.web.SetWaiting(why)
+		}
+		if time.Since(logged) >= joinLogEvery {
+			n.log.Info(why)
+			logged = time.Now()
 		}
 		select {
 		case <-n.ctx.Done():
@@ -64,6 +58,40 @@ func (n *Node) learnCluster() error {
 		case <-time.After(joinRetry):
 		}
 	}
+}
+
+// trySeeds joins the cluster of the first seed that has one. Otherwise it returns the answers of all. It fails only if
+// another attempt would not help.
+func (n *Node) trySeeds(seeds []string) (answers []seedAnswer, err error) {
+	for _, addr := range seeds {
+		a := n.askSeed(n.ctx, addr)
+		if a.cluster != 0 {
+			var lineage *datadir.Lineage
+			if a.err = n.checkSeedsAgree(seeds, addr, a.cluster); a.err == nil {
+				lineage, a.err = n.askLineage(addr, a.cluster)
+			}
+			if a.err == nil {
+				return nil, n.dir.Update(func(id *datadir.Identity) bool {
+					id.Cluster, id.Lineage = a.cluster.String(), lineage
+					return true
+				})
+			}
+		}
+		if errors.Is(a.err, eggs.Permission) || errors.Is(a.err, eggs.Version) || errors.Is(a.err, eggs.WrongCluster) {
+			return nil, a.err
+		}
+		answers = append(answers, a)
+	}
+	return answers, nil
+}
+
+func (n *Node) createCluster() error {
+	if err := n.dir.CreateCluster(); err != nil {
+		return err
+	}
+	n.events.add("info", fmt.Sprintf("created cluster %s, since no other node in --join has one; "+
+		"--create-cluster is no longer needed", n.dir.Identity().Cluster))
+	return nil
 }
 
 // checkSeedsAgree fails with Kind WrongCluster if a seed accepts the key and belongs to another cluster than source
@@ -77,7 +105,7 @@ func (n *Node) checkSeedsAgree(seeds []string, source string, cluster eggs.Clust
 			continue
 		}
 		asking.Go(func() error {
-			if other, err := n.askCluster(ctx, addr); err == nil && other != cluster {
+			if other := n.askSeed(ctx, addr).cluster; other != 0 && other != cluster {
 				return eggs.E("node.Join", eggs.WrongCluster, fmt.Sprintf("--join names two clusters: %s is a node of "+
 					"cluster %s, and %s of cluster %s; name the nodes of one only", source, cluster, addr, other))
 			}
@@ -94,7 +122,7 @@ func (n *Node) sameCluster() error {
 	answers := make(chan error, len(seeds))
 	for _, addr := range seeds {
 		go func() {
-			_, err := n.askCluster(n.ctx, addr)
+			err := n.askSeed(n.ctx, addr).err
 			if errors.Is(err, eggs.WrongCluster) {
 				err = cmp.Or(n.supersededBy(addr), err)
 			}
@@ -122,19 +150,15 @@ func (n *Node) sameCluster() error {
 	return nil
 }
 
-func (n *Node) askCluster(ctx context.Context, addr string) (eggs.ClusterID, error) {
+func (n *Node) askSeed(ctx context.Context, addr string) seedAnswer {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := n.dialRPC(ctx, addr)
 	if err != nil {
-		return 0, err
+		return seedAnswer{addr: addr, err: err}
 	}
 	defer conn.Close()
-	cluster := eggs.ClusterID(conn.Peer().Cluster)
-	if cluster == 0 {
-		return 0, eggs.E("node.Join", eggs.Unavailable, addr+" has not joined a cluster itself yet")
-	}
-	return cluster, nil
+	return seedAnswer{addr: addr, node: eggs.NodeID(conn.Peer().Node), cluster: eggs.ClusterID(conn.Peer().Cluster)}
 }
 
 func (n *Node) hello() *wire.Hello {

@@ -110,11 +110,13 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	stop := context.AfterFunc(ctx, n.cancel)
 	for _, step := range []func() error{
 		n.openDataDir,
+		n.listenWeb, // the following steps may wait for other nodes
 		n.refuseClone,
 		n.beginEpoch,
 		n.listen,
 		n.findAddress,
 		n.learnCluster, // a joining node asks a seed which cluster it is
+		n.copyKey,
 		n.bindGeneration,
 		n.findDisks,
 		n.openClient, // our own way to the cluster, ourselves included

@@ -21,9 +21,11 @@ import (
 	"eggsfs/wire"
 )
 
+func (n *Node) setup() datadir.Setup { return datadir.Setup{Config: &n.cfg, Event: n.events.add} }
+
 // openDataDir locks the data directory, reads or makes the node's identity, and makes the parts that need only that.
 func (n *Node) openDataDir() (err error) {
-	if n.dir, n.key, err = (datadir.Setup{Config: &n.cfg, Event: n.events.add}).Open(n.ctx); err != nil {
+	if n.dir, n.key, err = n.setup().Open(n.ctx); err != nil {
 		return err
 	}
 	n.id = n.dir.Identity().NodeID()
@@ -35,6 +37,9 @@ func (n *Node) openDataDir() (err error) {
 	n.disks = &diskSet{id: n.id, dir: n.dir, peers: peers, enrolment: n.enrolment, log: n.log, event: n.events.add}
 	return nil
 }
+
+// copyKey stores the key of --key-from.
+func (n *Node) copyKey() error { return n.setup().CopyKey(n.dir.Identity()) }
 
 // findDisks records which disk is at which path.
 func (n *Node) findDisks() error { return n.disks.find(n.ctx) }
@@ -194,8 +199,8 @@ func (n *Node) openPprof() error {
 	return nil
 }
 
-// openWeb opens the status page.
-func (n *Node) openWeb() error {
+// listenWeb begins to answer /healthz and /readyz.
+func (n *Node) listenWeb() error {
 	if n.dir.Identity().HTTP == "off" {
 		return nil
 	}
@@ -204,8 +209,17 @@ func (n *Node) openWeb() error {
 		n.events.add("warn", fmt.Sprintf("there is no status page: %v; choose another address with --http", err))
 		return nil
 	}
-	n.web = web.Serve(ln, n, n.log)
+	n.web = web.Listen(ln, n.log)
 	n.onClose(func() { n.web.Close() })
+	return nil
+}
+
+// openWeb opens the status page.
+func (n *Node) openWeb() error {
+	if n.web != nil {
+		n.web.Open(n)
+		n.onClose(func() { n.web.Close() }) // before the parts that it shows
+	}
 	return nil
 }
 

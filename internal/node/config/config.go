@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
 
@@ -45,6 +46,21 @@ type Disk struct {
 	Class uint8
 }
 
+// Bootstrap has the settings with which all nodes of a new cluster can be started alike.
+type Bootstrap struct {
+	// CreateCluster lets the first seed create the cluster although it has a key, if no other seed has a cluster.
+	CreateCluster bool
+	// KeyFrom has the key for a node whose key file is missing; nil for none.
+	KeyFrom *KeySource
+}
+
+// KeySource is a key file that was read in advance, since the process may lose access to it when it changes its user.
+type KeySource struct {
+	Path string
+	Key  *auth.Key
+	Err  error // why the file can't be used
+}
+
 // Config has all settings of a node. The zero value of a field stands for the value that the data directory remembers
 // or, at the first start, for the default.
 type Config struct {
@@ -54,6 +70,7 @@ type Config struct {
 	HTTP          string
 	Join          []string
 	KeyFile       string
+	Bootstrap     Bootstrap
 	BlockServices int // -1: none
 	Disks         []Disk
 	FailureDomain string

@@ -2,9 +2,7 @@ package datadir
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,11 +14,9 @@ import (
 
 // foundsCluster reports whether a node with a new data directory and seeds creates a cluster instead of joining one. It
 // does if it is the first seed and nothing indicates that the cluster exists, so all nodes can have the same seeds.
+// With --create-cluster the node decides later, when it listens: see Dir.CreateCluster.
 func (s Setup) foundsCluster(ctx context.Context, id *Identity) bool {
-	if !s.isFirstSeed(ctx, id) {
-		return false
-	}
-	if _, err := os.Stat(id.KeyFile); !errors.Is(err, fs.ErrNotExist) {
+	if b := s.Config.Bootstrap; b.CreateCluster || b.KeyFrom != nil || !keyFileMissing(id) || !s.isFirstSeed(ctx, id) {
 		return false
 	}
 	return !slices.ContainsFunc(id.OtherSeeds(ctx, s.Config.Join), func(seed string) bool {
@@ -37,12 +33,39 @@ func (id *Identity) OtherSeeds(ctx context.Context, seeds []string) []string {
 	return slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool { return id.IsOwnAddress(ctx, seed) })
 }
 
+// CreateCluster makes a node that has not joined a cluster the first node of a new one.
+func (d *Dir) CreateCluster() error {
+	first := d.Identity().clone()
+	if err := first.newCluster(); err != nil {
+		return err
+	}
+	if err := refuseSecondCluster(first); err != nil {
+		return err
+	}
+	return d.Update(func(id *Identity) bool {
+		id.First, id.Cluster, id.Groups = true, first.Cluster, first.Groups
+		return true
+	})
+}
+
 // refuseSecondCluster fails if this node is about to create a cluster while one of its disks belongs to another. Its
 // data directory is then lost or not mounted, and clients would find an empty file system at the old address.
 func refuseSecondCluster(id *Identity) error {
 	if !id.First || id.LogExists {
 		return nil
 	}
+	path, cluster := id.DiskOfOtherCluster()
+	if path == "" {
+		return nil
+	}
+	return &eggs.Error{Op: "node.Start", Name: id.Data, Kind: eggs.WrongCluster, Err: fmt.Errorf(
+		"refusing to create a new cluster, because disk %s belongs to cluster %s: mount the data folder if it "+
+			"is missing; if it is lost, rejoin with --join and the cluster's --key-file, or, if no node is "+
+			"left, use 'eggs restore'", path, cluster)}
+}
+
+// DiskOfOtherCluster returns the path and the cluster of a disk that belongs to another cluster than this node, or "".
+func (id *Identity) DiskOfOtherCluster() (string, eggs.ClusterID) {
 	paths := id.DiskPaths()
 	simulated, _ := os.ReadDir(filepath.Join(id.Data, "blocks")) // it is missing in most new directories
 	for _, entry := range simulated {
@@ -50,11 +73,8 @@ func refuseSecondCluster(id *Identity) error {
 	}
 	for _, path := range paths {
 		if d, err := disk.ReadIdentity(path); err == nil && d.Cluster != 0 && d.Cluster != id.ClusterID() {
-			return &eggs.Error{Op: "node.Start", Name: id.Data, Kind: eggs.WrongCluster, Err: fmt.Errorf(
-				"refusing to create a new cluster, because disk %s belongs to cluster %s: mount the data folder if it "+
-					"is missing; if it is lost, rejoin with --join and the cluster's --key-file, or, if no node is "+
-					"left, use 'eggs restore'", path, d.Cluster)}
+			return path, d.Cluster
 		}
 	}
-	return nil
+	return "", 0
 }

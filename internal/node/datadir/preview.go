@@ -10,6 +10,7 @@ import (
 type Preview struct {
 	Remembered map[string]string // as by the function of that name, with the given settings applied
 	Founds     bool              // a new cluster is created
+	MayFound   bool              // it is created if no other seed has one
 	Warnings   []string
 }
 
@@ -34,6 +35,12 @@ func Check(cfg config.Config) (*Preview, error) {
 		return nil, err
 	}
 	p.Founds = known == nil && id.First
+	p.MayFound = cfg.Bootstrap.CreateCluster && id.Cluster == "" && setup.isFirstSeed(context.Background(), id)
+	if cfg.Bootstrap.KeyFrom != nil { // then no key is created
+		if _, err := setup.TakeKey(id); err != nil {
+			return nil, err
+		}
+	}
 	if known != nil {
 		p.Remembered = id.settings()
 	}

@@ -3,10 +3,7 @@ package datadir
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -158,7 +155,7 @@ func (s Setup) Apply(ctx context.Context, id *Identity) error {
 		id.Roles = c.Roles
 	}
 	if c.Replicas != 0 {
-		if !id.First && len(c.Join) > 0 && id.Cluster == "" && !s.isFirstSeed(ctx, id) {
+		if !id.First && len(c.Join) > 0 && id.Cluster == "" && !c.Bootstrap.CreateCluster && !s.isFirstSeed(ctx, id) {
 			return config.Invalid("--replicas is the first node's to say; leave it out with --join")
 		}
 		id.Replicas = c.Replicas
@@ -249,26 +246,4 @@ func (s Setup) leaveDisks(id *Identity, old []Disk) {
 		s.Event("info", fmt.Sprintf("%d simulated disks in %s serve on beside those of --disk; 'eggs disk drain' "+
 			"empties them", kept, filepath.Join(s.Config.Data, "blocks")))
 	}
-}
-
-// TakeKey reads the cluster's key; the first node makes one where there is none.
-func (s Setup) TakeKey(id *Identity) (*auth.Key, error) {
-	key, err := auth.LoadKey(id.KeyFile)
-	if err == nil {
-		return key, nil
-	}
-	if _, serr := os.Stat(id.KeyFile); !errors.Is(serr, fs.ErrNotExist) {
-		return nil, err
-	}
-	if !id.First || id.LogExists {
-		return nil, &eggs.Error{
-			Op: "node.Start", Name: id.KeyFile, Kind: eggs.Permission,
-			Err: errors.New("the cluster's key is not there: copy it from another node and name it with --key-file"),
-		}
-	}
-	key, err = auth.CreateKey(id.KeyFile)
-	if err == nil {
-		s.Event("info", "made the cluster's key at "+id.KeyFile)
-	}
-	return key, err
 }

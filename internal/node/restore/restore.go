@@ -53,6 +53,9 @@ func Run(cfg config.Config, file string, o Options, event datadir.EventFunc) (*R
 	if len(cfg.Join) > 0 {
 		return nil, config.Invalid("--restore makes the first node; the others --join it")
 	}
+	if o.Drill { // it has a key of its own
+		cfg.Bootstrap.KeyFrom = nil
+	}
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &eggs.Error{Op: "node.Restore", Name: file, Kind: eggs.NotExist, Err: err}
@@ -154,14 +157,20 @@ func (r *restorer) restoredKeyFile() string {
 	return cmp.Or(r.cfg.KeyFile, filepath.Join(r.cfg.Data, "cluster.key"))
 }
 
-// loadProbeKey sets the key with which the old nodes are asked, and returns its id. If there is no key file, it is a
-// throwaway key and the id is "": a node that refuses it still shows that it runs.
+// loadProbeKey sets the key with which the old nodes are asked, and returns its id. Without a key file and
+// --key-from, it is a throwaway key and the id is "": a node that refuses it still shows that it runs.
 func (r *restorer) loadProbeKey(file string) (id string, err error) {
-	if _, err = os.Stat(file); errors.Is(err, fs.ErrNotExist) {
+	_, err = os.Stat(file)
+	switch source := r.cfg.Bootstrap.KeyFrom; {
+	case !errors.Is(err, fs.ErrNotExist):
+		r.key, err = auth.LoadKey(file)
+	case source != nil:
+		r.key, err = source.Key, source.Err
+	default:
 		r.key, err = auth.NewKey()
 		return "", err
 	}
-	if r.key, err = auth.LoadKey(file); err != nil {
+	if err != nil {
 		return "", err
 	}
 	return r.key.ID(), nil
@@ -205,8 +214,10 @@ func (r *restorer) restoredIdentity(plan *restorePlan) error {
 	if err := setup.Apply(r.ctx, id); err != nil {
 		return err
 	}
-	_, err = setup.TakeKey(id)
-	return err
+	if _, err := setup.TakeKey(id); err != nil {
+		return err
+	}
+	return setup.CopyKey(id)
 }
 
 // stores are the files of a node's groups, below its data directory.

@@ -10,7 +10,7 @@
 //	/disk/ID      a disk
 //	/groups       who leads each group, and how far its replicas are behind
 //	/runbook/     the runbook of this version
-//	/healthz      200 as long as the process answers
+//	/healthz      200 as long as the process answers, also while the node starts or waits to join
 //	/readyz       200 when the node is ready, else 503 with what is missing, in words
 //	/metrics      Prometheus text
 //	/api/status   the status of all nodes (client.ClusterStatus)

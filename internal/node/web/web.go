@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/client"
@@ -47,6 +48,9 @@ type Server struct {
 	http   *http.Server
 	ln     net.Listener
 
+	open    atomic.Bool            // report is set
+	waiting atomic.Pointer[string] // what the node waits for until then
+
 	mu     sync.Mutex
 	status *client.ClusterStatus // of the last query
 	asked  time.Time             // when that was
@@ -56,12 +60,13 @@ type Server struct {
 	estimator estimator
 }
 
-// Serve answers on ln until Close.
-func Serve(ln net.Listener, r Reporter, log *slog.Logger) *Server {
-	s := &Server{report: r, log: log, ln: ln}
+// Listen answers on ln until Close. Until Open, /healthz succeeds and all other requests fail with 503.
+func Listen(ln net.Listener, log *slog.Logger) *Server {
+	s := &Server{log: log, ln: ln}
+	s.SetWaiting("the node is starting")
 	s.http = &http.Server{
-		Handler: s.routes(), ReadTimeout: readTimeout, WriteTimeout: writeTimeout, MaxHeaderBytes: maxHeader,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		Handler: s.whenOpen(s.routes()), ReadTimeout: readTimeout, WriteTimeout: writeTimeout,
+		MaxHeaderBytes: maxHeader, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	go func() {
 		if err := s.http.Serve(ln); err != nil && !errors.Is(err, http.ErrServerClosed) {
@@ -69,6 +74,25 @@ func Serve(ln net.Listener, r Reporter, log *slog.Logger) *Server {
 		}
 	}()
 	return s
+}
+
+// SetWaiting sets the reason with which requests fail until Open.
+func (s *Server) SetWaiting(why string) { s.waiting.Store(&why) }
+
+// Open begins to serve all routes. It must be called at most once.
+func (s *Server) Open(r Reporter) {
+	s.report = r
+	s.open.Store(true)
+}
+
+func (s *Server) whenOpen(routes http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !s.open.Load() && r.URL.Path != "/healthz" {
+			http.Error(w, "not ready: "+*s.waiting.Load(), http.StatusServiceUnavailable)
+			return
+		}
+		routes.ServeHTTP(w, r)
+	})
 }
 
 // Addr returns the address that it listens on.
