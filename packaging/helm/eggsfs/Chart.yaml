@@ -1,0 +1,7 @@
+apiVersion: v2
+name: eggsfs
+description: The nodes, S3 gateway and CSI driver of EggsFS, a distributed file system
+type: application
+version: 0.1.0
+kubeVersion: ">=1.29.0-0"
+keywords: [storage, csi, s3]

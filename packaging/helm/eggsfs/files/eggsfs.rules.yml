@@ -1,0 +1,1 @@
+../../../prometheus/eggsfs.rules.yml

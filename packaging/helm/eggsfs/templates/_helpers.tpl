@@ -1,0 +1,158 @@
+{{/*
+The prefix of all names. It starts with a letter, as a Service's name must, and leaves room for the longest suffix
+within the 52 characters of a StatefulSet's name.
+*/}}
+{{- define "eggsfs.name" -}}
+{{- $name := .Release.Name -}}
+{{- if not (hasPrefix "eggsfs" $name) }}{{ $name = print "eggsfs-" $name }}{{ end -}}
+{{- if or (gt (len $name) 40) (contains "." $name) -}}
+{{- $name = printf "%s-%s" ($name | replace "." "-" | trunc 31) (sha256sum .Release.Name | trunc 8) -}}
+{{- end -}}
+{{- $name -}}
+{{- end }}
+
+{{/* The templates that take a list get the root context and a component. */}}
+{{- define "eggsfs.selector" -}}
+app.kubernetes.io/name: eggsfs
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{- define "eggsfs.labels" -}}
+{{ include "eggsfs.selector" . }}
+app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
+{{- end }}
+
+{{- define "eggsfs.metadata" -}}
+name: {{ include "eggsfs.name" (first .) }}-{{ last . }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels:
+  {{- include "eggsfs.labels" . | nindent 2 }}
+{{- end }}
+
+{{/* A pod's metadata. Takes the root context, a component and its values. */}}
+{{- define "eggsfs.podMetadata" -}}
+labels:
+  {{- include "eggsfs.selector" (initial .) | nindent 2 }}
+  {{- with (last .).podLabels }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- with (last .).podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all pods have. Takes the root context, a component's values and whether it has hostNetwork. */}}
+{{- define "eggsfs.podSpec" -}}
+{{- $values := (first .).Values }}{{ $own := index . 1 -}}
+enableServiceLinks: false
+{{- if last . }}
+hostNetwork: true
+dnsPolicy: ClusterFirstWithHostNet
+{{- end }}
+nodeSelector: {{- merge (dict) ($own.nodeSelector | default dict) (dict "kubernetes.io/os" "linux") | toYaml | nindent 2 }}
+{{- with $own.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with $own.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with $values.hostAliases }}
+hostAliases: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with $values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "eggsfs.image" -}}
+{{- with .Values.image -}}
+image: {{ printf "%s/%s:%s" .registry .repository .tag | quote }}
+imagePullPolicy: {{ .pullPolicy }}
+{{- end }}
+{{- end }}
+
+{{/* Without OnRootMismatch, the kubelet would make a node's key file group-writable, and the node would reject it. */}}
+{{- define "eggsfs.unprivilegedPod" -}}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+{{- end }}
+
+{{- define "eggsfs.unprivilegedContainer" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The volume `key`. Takes the name of a Secret. */}}
+{{- define "eggsfs.keyVolume" -}}
+- name: key
+  secret:
+    secretName: {{ quote . }}
+    defaultMode: 0440
+    items: [{key: key, path: key}]
+{{- end }}
+
+{{- define "eggsfs.nodeService" -}}
+{{ include "eggsfs.name" . }}-node.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* The addresses that clients get. They do not depend on the number of nodes. */}}
+{{- define "eggsfs.addresses" -}}
+{{- if .Values.nodes.enabled -}}
+{{ include "eggsfs.nodeService" . }}:{{ .Values.nodes.port }}
+{{- else -}}
+{{ join "," .Values.cluster.addresses }}
+{{- end -}}
+{{- end }}
+
+{{- define "eggsfs.disruptionBudget" -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "eggsfs.metadata" . | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "eggsfs.selector" . | nindent 6 }}
+{{- end }}
+
+{{/* Not empty if the release has a controller. */}}
+{{- define "eggsfs.hasController" -}}
+{{ if and .Values.driver.enabled .Values.driver.controller.enabled }}true{{ end }}
+{{- end }}
+
+{{/* The parameters of a StorageClass. Takes the root context and an entry of driver.storageClasses. */}}
+{{- define "eggsfs.classParameters" -}}
+csi.storage.k8s.io/node-publish-secret-name: ${pv.name}
+csi.storage.k8s.io/node-publish-secret-namespace: {{ (first .).Release.Namespace | quote }}
+{{- with (last .).parameters }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* A node's claims. Their labels have no version, since a StatefulSet's claim templates are immutable. */}}
+{{- define "eggsfs.claims" -}}
+{{- $claims := list (merge (dict "name" "data") .Values.nodes.data) -}}
+{{- range .Values.nodes.disks }}{{ $claims = append $claims (merge (dict "name" (print "disk-" .name)) .) }}{{ end -}}
+{{- range $claims }}
+- metadata:
+    name: {{ .name }}
+  spec:
+    accessModes: [ReadWriteOnce]
+    {{- with .storageClass }}
+    storageClassName: {{ quote . }}
+    {{- end }}
+    resources:
+      requests:
+        storage: {{ .size }}
+{{- end }}
+{{- end }}
