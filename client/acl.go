@@ -5,9 +5,8 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
+	"eggsfs/internal/lru"
 	"eggsfs/internal/model/acl"
 	"eggsfs/wire"
 )
@@ -81,7 +80,7 @@ func (c *Client) defaultACL(ctx context.Context, dir eggs.InodeID) (acl.ACL, err
 // defaultACLs has the default ACLs of the directories that were in recent replies.
 type defaultACLs struct {
 	mu    sync.Mutex // makes the comparison in add atomic
-	byDir *lru.Cache[eggs.InodeID, seenACL]
+	byDir lru.Cache[eggs.InodeID, seenACL]
 }
 
 type seenACL struct {

@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/blocklease"
@@ -23,6 +21,7 @@ import (
 	"eggsfs/internal/client/quota"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/lru"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/delta"
 	"eggsfs/internal/model/erasure"
@@ -196,8 +195,8 @@ func New(o Options) (*Client, error) {
 	}
 	c.files.writers = map[*writer]struct{}{}
 	c.policy = policyCache{
-		newLRU[eggs.InodeID, ownTags](maxPolicies), newLRU[eggs.InodeID, effective](maxPolicies),
-		&defaultACLs{byDir: newLRU[eggs.InodeID, seenACL](maxPolicies)},
+		lru.New[eggs.InodeID, ownTags](maxPolicies), lru.New[eggs.InodeID, effective](maxPolicies),
+		&defaultACLs{byDir: lru.New[eggs.InodeID, seenACL](maxPolicies)},
 	}
 	c.quotas = c.newQuotaCaches()
 	c.rpc = rpc.New(rpc.Config{
@@ -342,13 +341,4 @@ func fail(op string, inode eggs.InodeID, name string, err error) error {
 		return nil
 	}
 	return &eggs.Error{Op: "client." + op, Inode: inode, Name: name, Err: err}
-}
-
-// newLRU returns a cache of at most size entries.
-func newLRU[K comparable, V any](size int) *lru.Cache[K, V] {
-	cache, err := lru.New[K, V](size)
-	if err != nil {
-		panic(err) // size is not positive
-	}
-	return cache
 }

@@ -5,9 +5,8 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
+	"eggsfs/internal/lru"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
@@ -23,13 +22,13 @@ type holder struct {
 	mu      sync.Mutex
 	nodes   map[eggs.NodeID]*leaseNode
 	subdirs subdirScan
-	misses  *lru.Cache[eggs.InodeID, *missedDir]
+	misses  lru.Cache[eggs.InodeID, *missedDir]
 }
 
 func newHolder(l *leased) *holder {
 	return &holder{
 		c: l.c, layer: l, id: l.c.o.Random() | 1, nodes: map[eggs.NodeID]*leaseNode{},
-		misses: newLRU[eggs.InodeID, *missedDir](maxMissedDirs),
+		misses: lru.New[eggs.InodeID, *missedDir](maxMissedDirs),
 		cache:  lease.NewCache(l.c.o.Clock, func(a *Attr) int64 { return int64(a.orderTime()) }),
 	}
 }

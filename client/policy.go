@@ -5,10 +5,9 @@ import (
 	"context"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/client/quota"
+	"eggsfs/internal/lru"
 	"eggsfs/wire"
 )
 
@@ -32,8 +31,8 @@ const (
 
 // policyCache caches each directory's own tags and parent, and the effective policies that follow from them.
 type policyCache struct {
-	own       *lru.Cache[eggs.InodeID, ownTags]
-	effective *lru.Cache[eggs.InodeID, effective]
+	own       lru.Cache[eggs.InodeID, ownTags]
+	effective lru.Cache[eggs.InodeID, effective]
 	acls      *defaultACLs
 }
 

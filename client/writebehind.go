@@ -10,11 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/lru"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
@@ -52,10 +51,10 @@ type writeBehind struct {
 	running       bool
 	renewing      bool
 	bytes         int
-	overdue       map[eggs.GroupID]int                // operations that were not committed in time
-	finished      chan struct{}                       // closed and replaced when an operation ends
-	waiting       chan struct{}                       // holds a token when a caller waits for next; filled under mu
-	leaseRequests *lru.Cache[eggs.InodeID, time.Time] // time of the last one; zero: the directory is new
+	overdue       map[eggs.GroupID]int               // operations that were not committed in time
+	finished      chan struct{}                      // closed and replaced when an operation ends
+	waiting       chan struct{}                      // holds a token when a caller waits for next; filled under mu
+	leaseRequests lru.Cache[eggs.InodeID, time.Time] // time of the last one; zero: the directory is new
 
 	acknowledged, failed atomic.Uint64
 }
@@ -98,7 +97,7 @@ func newWriteBehind(below *leased) *writeBehind {
 	b := &writeBehind{
 		leased: below, all: map[*pendingOp]struct{}{}, last: map[lease.Touch]*pendingOp{},
 		overdue: map[eggs.GroupID]int{}, finished: make(chan struct{}), waiting: make(chan struct{}, 1),
-		leaseRequests: newLRU[eggs.InodeID, time.Time](maxPendingOps),
+		leaseRequests: lru.New[eggs.InodeID, time.Time](maxPendingOps),
 		uploads:       backlog.NewUploads(), buffers: backlog.NewBuffers(),
 		uploadSlots: make(chan struct{}, maxUploads), uploading: map[eggs.InodeID]*pendingFile{},
 	}

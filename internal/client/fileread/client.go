@@ -9,11 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/lru"
 	"eggsfs/wire"
 )
 
@@ -46,8 +45,8 @@ type Client struct {
 	budget  atomic.Int64 // bytes of read-ahead that may still be held
 	inline  inlineFiles
 	reports badReports
-	spans   *spanCache                      // nil without Config.Cache
-	scans   *lru.Cache[eggs.InodeID, *scan] // by directory
+	spans   *spanCache                     // nil without Config.Cache
+	scans   lru.Cache[eggs.InodeID, *scan] // by directory
 
 	wholeReads atomic.Int32 // consecutive files of up to wholeFile bytes that were read from start to end
 
@@ -60,12 +59,12 @@ type Client struct {
 func New(cfg Config) *Client {
 	c := &Client{cfg: cfg, rpc: cfg.RPC, blocks: cfg.Blocks, readers: map[*Reader]struct{}{}}
 	c.budget.Store(readAheadBudget)
-	c.scans, c.prefetched = newLRU[eggs.InodeID, *scan](maxScans), map[eggs.InodeID]*prefetched{}
+	c.scans, c.prefetched = lru.New[eggs.InodeID, *scan](maxScans), map[eggs.InodeID]*prefetched{}
 	if cfg.Cache {
 		c.spans = newSpanCache()
 	}
-	c.reports.reported = newLRU[uint64, time.Time](maxReported)
-	c.inline.contents = newLRU[eggs.InodeID, []byte](inlineMemory/inlineOverhead + 1)
+	c.reports.reported = lru.New[uint64, time.Time](maxReported)
+	c.inline.contents = lru.New[eggs.InodeID, []byte](inlineMemory/inlineOverhead + 1)
 	return c
 }
 
@@ -116,13 +115,4 @@ func isClosed(c <-chan struct{}) bool {
 	default:
 		return false
 	}
-}
-
-// newLRU returns a cache of at most size entries.
-func newLRU[K comparable, V any](size int) *lru.Cache[K, V] {
-	cache, err := lru.New[K, V](size)
-	if err != nil {
-		panic(err) // size is not positive
-	}
-	return cache
 }

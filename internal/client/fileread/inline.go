@@ -4,10 +4,9 @@ import (
 	"bytes"
 	"sync"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/lru"
 	"eggsfs/internal/model/erasure"
 )
 
@@ -18,7 +17,7 @@ const inlineMemory = 32 << 20
 // inlineFiles caches the content of small files that this client has written. It needs no invalidation, since a
 // finished file is immutable.
 type inlineFiles struct {
-	contents *lru.Cache[eggs.InodeID, []byte]
+	contents lru.Cache[eggs.InodeID, []byte]
 
 	mu    sync.Mutex // serializes put
 	bytes int

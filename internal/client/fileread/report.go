@@ -5,10 +5,9 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/lru"
 	"eggsfs/wire"
 )
 
@@ -23,7 +22,7 @@ const (
 // badReports remembers which bad blocks were reported.
 type badReports struct {
 	mu       sync.Mutex
-	reported *lru.Cache[uint64, time.Time] // by block
+	reported lru.Cache[uint64, time.Time] // by block
 	sending  int
 	idle     chan struct{} // closed when sending is 0 again
 }

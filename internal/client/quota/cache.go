@@ -10,9 +10,8 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"eggsfs/eggs"
+	"eggsfs/internal/lru"
 )
 
 // MaxAge is the age from which a check refreshes a quota's usage in the background. It costs each writing client one
@@ -51,16 +50,12 @@ type Source struct {
 type Caches struct {
 	source Source
 	mu     sync.Mutex
-	all    *lru.Cache[eggs.InodeID, *Cache] // open files keep their references to evicted ones
+	all    lru.Cache[eggs.InodeID, *Cache] // open files keep their references to evicted ones
 }
 
 // NewCaches returns caches for at most size directories, which must be positive.
 func NewCaches(source Source, size int) *Caches {
-	all, err := lru.New[eggs.InodeID, *Cache](size)
-	if err != nil {
-		panic(err)
-	}
-	return &Caches{source: source, all: all}
+	return &Caches{source: source, all: lru.New[eggs.InodeID, *Cache](size)}
 }
 
 // Linked returns what the client has linked under a directory's quota so far.

@@ -4,9 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
-
 	"eggsfs/eggs"
+	"eggsfs/internal/lru"
 	"eggsfs/wire"
 )
 
@@ -20,8 +19,8 @@ const maxLost = wire.DefaultMaxConns
 // Streams are the connections over which a node recalls leases.
 type Streams struct {
 	mu   sync.Mutex
-	all  map[uint64]map[eggs.InodeID]*stream     // by holder, and by the volume of its key
-	lost *simplelru.LRU[streamID, *wire.Process] // that have ended, though the holder has not closed them
+	all  map[uint64]map[eggs.InodeID]*stream // by holder, and by the volume of its key
+	lost lru.Cache[streamID, *wire.Process]  // that have ended, though the holder has not closed them
 }
 
 type stream struct {
@@ -112,7 +111,7 @@ func (s *Streams) add(id streamID, open *stream) {
 	defer s.mu.Unlock()
 	if s.all == nil {
 		s.all = map[uint64]map[eggs.InodeID]*stream{}
-		s.lost, _ = simplelru.NewLRU[streamID, *wire.Process](maxLost, nil) // it fails only for a size below 1
+		s.lost = lru.New[streamID, *wire.Process](maxLost)
 	}
 	if s.all[id.holder] == nil {
 		s.all[id.holder] = map[eggs.InodeID]*stream{}

@@ -81,7 +81,7 @@ var Layers = []Layer{
 		"libraries",
 		[]string{
 			"internal/backoff", "internal/coredump", "internal/display", "internal/metrics/...", "internal/procs",
-			"internal/gate", "internal/spill", "internal/timerslack",
+			"internal/gate", "internal/lru", "internal/spill", "internal/timerslack",
 		},
 		[]string{"eggs"},
 		"a library knows no subsystem and no message",

@@ -5,11 +5,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/semaphore"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru"
 	"eggsfs/internal/maintenance/treesync"
 )
 
@@ -41,7 +41,7 @@ type Content struct {
 	cfg    Config
 	limit  limiter
 	memory *semaphore.Weighted
-	dirs   *lru.Cache[string, eggs.InodeID] // of ReplicaBase, by path
+	dirs   lru.Cache[string, eggs.InodeID] // of ReplicaBase, by path
 
 	transferred, shared atomic.Int64
 }
@@ -50,7 +50,7 @@ var _ treesync.Recognizer = (*Content)(nil)
 
 // New returns the Content of a round.
 func New(cfg Config) *Content {
-	dirs, _ := lru.New[string, eggs.InodeID](cachedDirs) // it fails only for a size of 0
+	dirs := lru.New[string, eggs.InodeID](cachedDirs)
 	return &Content{cfg: cfg, limit: newLimiter(cfg.Rate), memory: semaphore.NewWeighted(totalMemory), dirs: dirs}
 }
 
