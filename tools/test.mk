@@ -21,21 +21,22 @@ PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
 SUBMAKE   := $(MAKE) --no-print-directory
 
 .PHONY: test test-full explore race lint vet staticcheck golden needs
-.PHONY: prepare download compile-std compile-programs compile-main compile-s3 compile-tools
-.PHONY: phases phase-programs phase-packages phase-s3 phase-vet phase-staticcheck
+.PHONY: prepare download compile-std compile-programs compile-main compile-s3 compile-csi compile-tools
+.PHONY: phases phase-programs phase-packages phase-s3 phase-csi phase-vet phase-staticcheck
 
 # All phases use the same flags, so that each package is compiled once. No package needs C, and the one that would use
 # it takes half a minute to compile. Programs compile and link faster without debug information, and
 # with one thread a package while others compile too. The large libraries that tests hardly run are not optimized.
 GCFLAGS     := -dwarf=false -c=1
-UNOPTIMIZED := aws nats-io segmentio hashicorp/vault-client-go andybalholm getsentry go-ldap gogo miekg minio/minio-go \
-  prometheus/procfs rabbitmq tinylib
+UNOPTIMIZED := $(addprefix github.com/,aws nats-io segmentio hashicorp/vault-client-go andybalholm getsentry go-ldap gogo \
+  miekg minio/minio-go prometheus/procfs rabbitmq tinylib onsi kubernetes-csi container-storage-interface) \
+  google.golang.org/grpc gopkg.in/yaml.v2 k8s.io
 # These packages of the project spend more time being compiled than running in tests, so nothing is inlined in them.
 NOT_INLINED := eggsfs/cmd eggsfs/fuse eggsfs/jepsen eggsfs/internal/maintenance eggsfs/internal/mount \
   eggsfs/internal/node eggsfs/internal/testing
 test lint: export CGO_ENABLED = 0
 test lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -ldflags=-s '-gcflags=all=$(GCFLAGS)' \
-  $(foreach p,$(UNOPTIMIZED),'-gcflags=github.com/$(p)/...=$(GCFLAGS) -N -l') \
+  $(foreach p,$(UNOPTIMIZED),'-gcflags=$(p)/...=$(GCFLAGS) -N -l') \
   $(foreach p,$(NOT_INLINED),'-gcflags=$(p)/...=$(GCFLAGS) -l')
 test: LDFLAGS += -s
 # Compilers, linkers and linters spend much of their time collecting garbage.
@@ -60,12 +61,13 @@ test: ## run the linters and every test that gates a change; a skipped test fail
 # Debian's packages are installed and the modules are downloaded while the processors compile. Go commands that run at
 # the same time share no work, so everything is compiled before the phases start, and the targets that run together here
 # have few packages in common.
-prepare: needs download compile-main compile-s3
+prepare: needs download compile-main compile-s3 compile-csi
 
 # Unlike go mod download, this fetches only the modules that are compiled.
 download:
 	@$(GO) list -deps -test ./... >/dev/null
 	@$(GO) list -C $(S3) -deps -test ./... >/dev/null
+	@$(GO) list -C $(CSI) -deps -test ./... >/dev/null
 	@$(GO) list -C tools -deps $(TOOL_PKGS) >/dev/null
 
 # This needs no module, so it can start at once.
@@ -83,10 +85,14 @@ compile-s3: compile-programs
 	@$(PHASE) compile-s3 $(GO) list -C $(S3) -export -test ./... >/dev/null
 	+@$(PHASE) build-tools $(SUBMAKE) compile-tools
 
+compile-csi: compile-main
+	+@$(PHASE) build-csi $(SUBMAKE) build-csi
+	@$(PHASE) compile-csi $(GO) list -C $(CSI) -export -test ./... >/dev/null
+
 compile-tools:
 	@$(GO) build -C tools -o $(TOOLS)/ $(TOOL_PKGS)
 
-phases: phase-programs phase-packages phase-s3 phase-vet phase-staticcheck
+phases: phase-programs phase-packages phase-s3 phase-vet phase-staticcheck phase-csi
 
 phase-programs:
 	@$(call gotest,programs,$(RUN_PROGRAMS))
@@ -98,6 +104,9 @@ phase-packages:
 phase-s3:
 	@cd $(S3) && $(call gotest,s3-clients,./blackbox)
 	@cd $(S3) && $(call gotest,s3,-p 1 $$($(GO) list ./... | grep -v /blackbox))
+
+phase-csi:
+	@cd $(CSI) && $(call gotest,csi,-p 1 ./...)
 
 phase-vet phase-staticcheck: phase-%:
 	+@$(PHASE) $* $(SUBMAKE) -o compile-tools $*
@@ -115,6 +124,7 @@ explore: ## run test-full ROUNDS (10) times, each with a new seed and in a new o
 race: needs ## run the tests, or those of PKG, under the race detector (minutes)
 	$(GO) test -race -p 2 $(TESTFLAGS) $(or $(PKG),./...)
 	$(if $(PKG),,$(GO) test -C $(S3) -race $(TESTFLAGS) ./...)
+	$(if $(PKG),,$(GO) test -C $(CSI) -race $(TESTFLAGS) ./...)
 
 lint: vet staticcheck ## run vet, staticcheck and gofumpt; part of make test
 
@@ -124,6 +134,7 @@ vet: compile-tools
 	@# The planted bugs must compile.
 	@$(TOOLS)/typecheck $$($(PATCHED))
 	@$(VET) -C $(S3) -vettool=$(CURDIR)/tools/vet.sh -tags s3 ./...
+	@$(VET) -C $(CSI) -vettool=$(CURDIR)/tools/vet.sh -tags kubernetes ./...
 	@$(VET) -C tools -vettool=$(CURDIR)/tools/vet.sh ./...
 	@out=$$($(TOOLS)/gofumpt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); \
 	  if [ -n "$$out" ]; then echo "not gofumpt-ed:"; echo "$$out"; exit 1; fi
@@ -132,6 +143,7 @@ STATICCHECK = GOPACKAGESDRIVER=$(TOOLS)/lintgraph $(TOOLS)/staticcheck
 staticcheck: compile-tools
 	@$(STATICCHECK) ./...
 	@cd $(S3) && $(STATICCHECK) ./...
+	@cd $(CSI) && $(STATICCHECK) ./...
 	@cd tools && $(STATICCHECK) ./...
 
 golden: ## rewrite the golden files of the script tests, docs/reference.md and the example configuration files; review the diff

@@ -170,6 +170,8 @@ func reference(t *testing.T, bin string, names []string, help map[string]string)
 	w()
 	gateway(t, bin, &b)
 	w()
+	driver(t, bin, &b)
+	w()
 	measures(&b)
 	return b.String()
 }
@@ -229,6 +231,17 @@ func gateway(t *testing.T, bin string, p *page) {
 	p.subcommands("eggss3", names, help)
 }
 
+// driver writes what eggscsi says of itself.
+func driver(t *testing.T, bin string, p *page) {
+	t.Helper()
+	names, help := manual(t, bin, "eggscsi")
+	p.line("## eggscsi")
+	p.line()
+	p.line("The Helm chart runs these commands. They read no variables and no configuration file.")
+	p.line()
+	p.subcommands("eggscsi", names, help)
+}
+
 // measures writes the metrics that Prometheus gets.
 func measures(p *page) {
 	p.line("## Metrics")
@@ -248,7 +261,8 @@ func measures(p *page) {
 // TestReferenceHelp: docs/reference.md lists every flag, variable and command as the programs have them now, and every
 // command in the docs is one that the programs, or make, understand.
 func TestReferenceHelp(t *testing.T) {
-	bin, release, err := programs.Build(filepath.Join(root(t), "cmd"), filepath.Join(root(t), "cmd/eggss3"))
+	cmd := filepath.Join(root(t), "cmd")
+	bin, release, err := programs.Build(cmd, filepath.Join(cmd, "eggss3"), filepath.Join(cmd, "eggscsi"))
 	require.NoError(t, err)
 	defer release()
 	file := filepath.Join(root(t), "docs/reference.md")
@@ -263,9 +277,11 @@ func TestReferenceHelp(t *testing.T) {
 	for _, p := range []string{"eggsnode", "eggsfuse"} {
 		help[p] = output(t, bin, p, "--help")
 	}
-	names, more := manual(t, bin, "eggss3")
-	for _, name := range names {
-		help[strings.TrimSpace("eggss3 "+name)] = more[name]
+	for _, p := range []string{"eggss3", "eggscsi"} {
+		names, more := manual(t, bin, p)
+		for _, name := range names {
+			help[strings.TrimSpace(p+" "+name)] = more[name]
+		}
 	}
 	targets := read(t, "Makefile") + read(t, "tools/test.mk") + read(t, "tools/suites.mk")
 	seen := 0
@@ -284,7 +300,8 @@ func TestReferenceHelp(t *testing.T) {
 
 var (
 	// command is one in a code block or between backquotes, without what a shell does with it.
-	command  = regexp.MustCompile("(?m)(?:^ {4,}|`|&& )(?:bin/)?((?:eggs|eggsnode|eggsfuse|eggss3|make) [^`\n#&|]*)")
+	command = regexp.MustCompile(
+		"(?m)(?:^ {4,}|`|&& )(?:bin/)?((?:eggs|eggsnode|eggsfuse|eggss3|eggscsi|make) [^`\n#&|]*)")
 	longFlag = regexp.MustCompile(`^--[a-z0-9-]+`)
 )
 
@@ -317,7 +334,7 @@ func misunderstood(help map[string]string, makefile, command string) string {
 		}
 		text, rest = help[strings.Join(rest[:n], " ")], rest[n:]
 	}
-	if words[0] == "eggss3" {
+	if words[0] == "eggss3" || words[0] == "eggscsi" {
 		for name := words[0]; len(rest) > 0 && help[name+" "+rest[0]] != ""; rest = rest[1:] {
 			name += " " + rest[0]
 			text = help[name]
