@@ -54,6 +54,9 @@ type ApplyOptions struct {
 	// tag files is copied, and volumes are flattened. A fenced writer, an outage or a removed snapshot ends Apply
 	// without a call of Failed.
 	Mirror bool
+	// Clone is for a new volume that nobody uses yet. Its root gets no policy of the source's, and the entries of the
+	// S3 gateway are copied like any other.
+	Clone bool
 
 	// Planned gets the number of files that will be examined, and their bytes, before the first action.
 	Planned func(files, bytes int64)
@@ -137,7 +140,7 @@ func (a *applier) plan() (displaced, surplus bool) {
 
 func (a *applier) relevantChanges(yield func(Change) bool) {
 	for record := range a.changes.sorted.Sorted() {
-		if c := decode(record); !BelongsToGateway(c.Path) && !yield(c) {
+		if c := decode(record); (a.Clone || !BelongsToGateway(c.Path)) && !yield(c) {
 			return
 		}
 	}

@@ -34,6 +34,6 @@
 //
 // A directory that is not the source's own gets the policies and the quota of the source's; in a mirror, only the
 // tag files, which the root gets even if the source's only inherits it. Object locks are not copied. Apply creates no
-// volume, and enters none but the one that the source has at that path. It leaves the S3 gateway's own entries
-// alone.
+// volume, and enters none but the one that the source has at that path. Except in a clone, it leaves the S3
+// gateway's own entries alone.
 package treesync

@@ -60,7 +60,7 @@ func changedTag[T any, P interface {
 // policiesFor is policyChanges for a directory that the destination has. Except in a mirror, the source's own keeps
 // its present ones, and so does a root that the caller has chosen.
 func (a *applier) policiesFor(d *directory, have *client.Attr) (common, reserved *policyChange) {
-	if a.isOriginal(have, d.source) && !a.Mirror {
+	if a.isOriginal(have, d.source) && !a.Mirror || a.Clone && d.Path == "" {
 		return &policyChange{}, &policyChange{}
 	}
 	onlyAdd := !a.Mirror && d.Path == "" && (a.Name == "" || have.IsVolume())
