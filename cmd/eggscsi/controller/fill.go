@@ -76,7 +76,7 @@ func (c *Controller) copySnapshot(ctx context.Context, s client.NamedSnapshot, r
 	if err == nil {
 		defer changes.Close()
 		err = treesync.Apply(ctx, changes, treesync.Destination{Client: c.client, Dir: root}, treesync.ApplyOptions{
-			Source: c.client, Content: treesync.SharedSpans{Client: c.client}, FlattenVolumes: true,
+			Source: c.client, Content: treesync.SharedSpans{Client: c.client}, FlattenVolumes: true, Clone: true,
 			Planned: func(_, bytes int64) { // the quota alone lags by seconds
 				if bytes > capacity {
 					cancel(status.Errorf(codes.OutOfRange, "the source holds %s, more than the capacity of %s",
