@@ -49,7 +49,7 @@ type Controller struct {
 
 	mu       sync.Mutex
 	closed   bool
-	refusals map[string]error // by volume id: why a creation was undone after its caller had left
+	refusals map[string]error // by volume id or deletionOf: why work was refused after its caller had left
 	copies   map[string]int   // by snapshot id: how many volumes are being filled from it
 }
 
@@ -143,14 +143,6 @@ func (c *Controller) ControllerGetCapabilities(context.Context, *csi.ControllerG
 	return reply, nil
 }
 
-// lock precedes every use of the cluster by a call.
-func (c *Controller) lock(ctx context.Context, name, activity string) (unlock func(), err error) {
-	if err := c.Ready(ctx); err != nil {
-		return nil, err
-	}
-	return c.locks.Lock(ctx, name, activity)
-}
-
 // spawn runs f in the background, unless the controller is closed.
 func (c *Controller) spawn(f func()) bool {
 	c.mu.Lock()
@@ -163,14 +155,18 @@ func (c *Controller) spawn(f func()) bool {
 
 // outlast runs work with a volume's lock, and continues it in the background if ctx ends first.
 func (c *Controller) outlast(ctx context.Context, id, activity string, work func(context.Context) error) error {
-	unlock, err := c.lock(ctx, id, activity)
+	if err := c.Ready(ctx); err != nil {
+		return err
+	}
+	held, unlock, err := c.lockFor(ctx, c.life, id, activity)
 	if err != nil {
 		return err
 	}
 	done := make(chan error, 1)
 	if !c.spawn(func() {
-		defer unlock()
-		done <- work(c.life)
+		err := work(held)
+		unlock()
+		done <- err
 	}) {
 		unlock()
 		return status.Error(codes.Unavailable, "the controller is stopping")
@@ -212,23 +208,29 @@ func (c *Controller) Resume(ctx context.Context) error {
 	ids, err := c.records.list(ctx)
 	failures := []error{err}
 	for _, id := range ids {
-		err := c.outlast(ctx, id, "an operation of an earlier controller", func(ctx context.Context) error {
-			r, err := c.records.load(ctx, id)
-			switch {
-			case r == nil || r.State == ready:
-				return err
-			case r.State == deleting:
-				return c.remove(ctx, r)
-			}
-			return c.build(ctx, r)
-		})
-		if err = toStatus(err); isTemporary(err) {
+		if err := toStatus(c.resume(ctx, id)); isTemporary(err) {
 			failures = append(failures, plugin.Failure("resume volume", id, err))
 		} else if err != nil {
 			c.Logger.Warn("cannot resume a volume", "volume", id, "err", err)
 		}
 	}
 	return errors.Join(failures...)
+}
+
+func (c *Controller) resume(ctx context.Context, id string) error {
+	if r, err := c.records.load(ctx, id); r == nil || r.State == ready { // a lock would cost two commits
+		return err
+	}
+	return c.outlast(ctx, id, "an operation of an earlier controller", func(ctx context.Context) error {
+		r, err := c.records.load(ctx, id)
+		switch {
+		case r == nil || r.State == ready:
+			return err
+		case r.State == deleting:
+			return c.remove(ctx, r)
+		}
+		return c.build(ctx, r)
+	})
 }
 
 // failure is the error that a call returns.

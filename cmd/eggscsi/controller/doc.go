@@ -13,6 +13,12 @@
 // Each step looks at what exists before it acts, so any sequence can be interrupted and repeated. The controller
 // touches no directory that has no record.
 //
+// # Locks
+//
+// Two controllers may run at once, as when the host of an old pod is partitioned. Each changes a volume only while it
+// has a file lock on DIR/NAME. It stops when the cluster has not confirmed its locks for 20 s, and another controller
+// can take them after 30 s. Until then calls for these volumes fail with ABORTED, also if the holder has crashed.
+//
 // # Calls
 //
 // Creating and deleting may outlast a call. They then continue in the background, and the call fails with ABORTED. A

@@ -34,7 +34,7 @@ func (c *Controller) expand(ctx context.Context, req *csi.ControllerExpandVolume
 	if err != nil {
 		return 0, err
 	}
-	unlock, err := c.lock(ctx, req.VolumeId, "an expansion of the volume")
+	ctx, unlock, err := c.lock(ctx, req.VolumeId, "an expansion of the volume")
 	if err != nil {
 		return 0, err
 	}

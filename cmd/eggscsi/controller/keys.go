@@ -111,7 +111,7 @@ func (c *Controller) renewKey(ctx context.Context, secret secrets.Secret) (err e
 func (c *Controller) replaceKey(ctx context.Context, secret secrets.Secret) error {
 	ctx, cancel := context.WithTimeout(ctx, renewInterval) // a long deletion must not delay the other keys
 	defer cancel()
-	unlock, err := c.lock(ctx, secret.Name, "the replacement of the volume's key")
+	ctx, unlock, err := c.lock(ctx, secret.Name, "the replacement of the volume's key")
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (c *Controller) createSnapshot(ctx context.Context, req *csi.CreateSnapshot
 		return s, invalid("the parameter %q is not supported: a VolumeSnapshotClass has none", names[0])
 	}
 	name := snapshotPrefix + idOf(req.Name)
-	unlock, err := c.lock(ctx, snapshotID("", name), "the creation of the snapshot")
+	unlock, err := c.lockLocally(ctx, snapshotID("", name), "the creation of the snapshot")
 	if err != nil {
 		return s, err
 	}
@@ -74,7 +74,7 @@ func (c *Controller) createSnapshot(ctx context.Context, req *csi.CreateSnapshot
 func (c *Controller) snapshotOf(ctx context.Context, volume, name string) (
 	s client.NamedSnapshot, created bool, err error,
 ) {
-	unlock, err := c.lock(ctx, volume, "the creation of a snapshot of the volume")
+	ctx, unlock, err := c.lock(ctx, volume, "the creation of a snapshot of the volume")
 	if err != nil {
 		return s, false, err
 	}
