@@ -33,13 +33,16 @@ func (c *Controller) DeleteVolume(ctx context.Context, req *csi.DeleteVolumeRequ
 		}
 		return c.remove(ctx, r)
 	})
-	if err != nil {
+	if err = toStatus(err); err != nil {
+		if !isTemporary(err) {
+			c.setRefusal(deletionOf(req.VolumeId), nil) // it is reported now
+		}
 		return nil, failure("delete volume", req.VolumeId, err)
 	}
 	return &csi.DeleteVolumeResponse{}, nil
 }
 
-// checkRemovable finds what would make the last step fail, while the volume is still intact.
+// checkRemovable finds what would make the last step fail or do harm, while the volume is still intact.
 func (c *Controller) checkRemovable(ctx context.Context, r *record) error {
 	root, err := c.records.root(ctx, r)
 	if root == nil {
@@ -73,8 +76,17 @@ func (c *Controller) checkRemovable(ctx context.Context, r *record) error {
 				"it has a snapshot schedule: see 'eggs snapshot list %s/%s'", c.Dir, r.id)
 		}
 	}
-	return nil
+	if err = c.refusal(deletionOf(r.id)); err != nil {
+		return err
+	}
+	if err = c.checkObjectLocks(ctx, root.ID); status.Code(err) == codes.FailedPrecondition {
+		c.setRefusal(deletionOf(r.id), err) // the search may outlast each call
+	}
+	return err
 }
+
+// deletionOf is the key under which the refusal to delete a volume is kept.
+func deletionOf(id string) string { return id + "/delete" }
 
 // remove deletes everything of a record in the state deleting, and then the record.
 func (c *Controller) remove(ctx context.Context, r *record) error {
