@@ -4,9 +4,12 @@ import (
 	"context"
 	"io/fs"
 	"log/slog"
+	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -16,9 +19,15 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggscsi/secrets"
 	"eggsfs/cmd/eggscsi/secrets/secretstest"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
+	"eggsfs/wire"
 )
 
 // fixture is a cluster, an API server and a controller without background work.
@@ -29,10 +38,28 @@ type fixture struct {
 	admin *client.Client
 	files *eggsfs.FS // of the driver's directory
 	api   *secretstest.Server
+
+	network *memnet.Network // in a bubble
 }
 
-func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, world: memcluster.New(t, memcluster.Config{}), api: secretstest.New(t)}
+func newFixture(t *testing.T) *fixture { return fixtureOn(t, nil) }
+
+// inBubble runs a test on a fake clock. Timeouts, and the coordinator's rest after each snapshot, then take no time.
+func inBubble(t *testing.T, test func(*testing.T, *fixture)) {
+	bubble.Run(t, func(t *testing.T) {
+		network := memnet.New(seed.Get(t))
+		f := fixtureOn(t, network.Host(clusterHost))
+		f.network = network
+		test(t, f)
+	})
+}
+
+const clusterHost = "127.0.0.1"
+
+// fixtureOn makes a cluster of one node, since each new client pays a TLS handshake for each node.
+func fixtureOn(t *testing.T, network wire.Network) *fixture {
+	world := memcluster.New(t, memcluster.Config{Nodes: 1, Disks: 6, Network: network})
+	f := &fixture{t: t, world: world, api: secretstest.InMemory(t)}
 	f.admin = f.world.Client()
 	f.restart()
 	t.Cleanup(func() { f.Close() })
@@ -48,10 +75,13 @@ func (f *fixture) restart() {
 		f.Close()
 		f.client.Close()
 	}
-	store, err := secrets.Open(f.api.URL, f.api.AccountDir)
-	require.NoError(f.t, err)
-	f.Controller = New(Config{Dir: "/k8s", Secrets: store, Logger: slog.New(slog.DiscardHandler)})
+	f.Controller = f.newController(f.api)
 	require.NoError(f.t, f.open(f.t.Context(), f.world.Client()))
+}
+
+func (f *fixture) newController(toAPI http.RoundTripper) *Controller {
+	store := secrets.New(toAPI, f.api.URL, secretstest.Namespace, filepath.Join(f.api.AccountDir, "token"))
+	return New(Config{Dir: "/k8s", Secrets: store, Logger: slog.New(slog.DiscardHandler)})
 }
 
 func capability(flags ...string) *csi.VolumeCapability {
@@ -114,12 +144,18 @@ func (f *fixture) populated(id string) {
 	require.NoError(f.t, f.files.Symlink("d/a", id+"/s"))
 }
 
-// checkPopulated reads the content of populated with the key in a volume's Secret.
-func (f *fixture) checkPopulated(id string) {
+// pod returns a client that is confined like the key in a volume's Secret.
+func (f *fixture) pod(id string, o client.Options) *client.Client {
 	f.t.Helper()
 	key, err := auth.ParseKey([]byte(f.api.Key(id)))
 	require.NoError(f.t, err)
-	pod := f.world.ConfinedClient(key.Holder().Volume, client.Options{})
+	return f.world.ConfinedClient(key.Holder().Volume, o)
+}
+
+// checkPopulated reads the content of populated with the key in a volume's Secret.
+func (f *fixture) checkPopulated(id string) {
+	f.t.Helper()
+	pod := f.pod(id, client.Options{})
 	defer pod.Close()
 	var names []string
 	require.NoError(f.t, fs.WalkDir(eggsfs.New(pod), ".", func(name string, e fs.DirEntry, err error) error {
@@ -161,6 +197,22 @@ func (f *fixture) checkOnly(snapshots int, ids ...string) {
 			f.t.Fatalf("the Secret %s has the key %v", id, k)
 		}
 	}
+}
+
+// checkNothingLeft lets all retention pass, and checks that the collector alone frees every inode and block.
+func (f *fixture) checkNothingLeft() {
+	f.t.Helper()
+	f.checkOnly(0)
+	require.NoError(f.t, f.admin.Rmdir(f.t.Context(), eggs.Root, "k8s"))
+	for range 6 { // each level of removed directories may take a round
+		f.world.Advance(400 * 24 * time.Hour)
+		_, err := gc.NewCollector(gc.Config{Client: f.admin}).CollectAll(f.t.Context())
+		require.NoError(f.t, err)
+		if n := memcluster.Count(f.t, f.admin); n.Directories == 1 && n.Files+n.Transient+n.SnapshotEdges+n.Anchors == 0 {
+			break
+		}
+	}
+	f.world.NothingLeft(f.admin)
 }
 
 func refused(t *testing.T, err error, code codes.Code, text string) {

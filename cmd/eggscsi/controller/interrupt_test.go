@@ -55,49 +55,53 @@ func eachInterruption(t *testing.T, atLeast int64, round func(n int64) bool) {
 func TestInterruptedCreate(t *testing.T) {
 	for name, source := range map[string]string{"empty": "", "clone": "a", "restore": "a/csi-s"} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f, ctx := newFixture(t), t.Context()
-			f.populated("a")
-			require.NoError(t, f.snapshot(ctx, "a", "s"))
-			create := func(ctx context.Context) error { return f.createVolume(ctx, claim("b", 1<<20, source)) }
-			remove := func(ctx context.Context) error { return f.deleteVolume(ctx, "b") }
-			eachInterruption(t, 5, func(n int64) bool {
-				interrupted := f.interrupt(n, create)
-				require.NoError(t, create(ctx))
-				f.checkOnly(1, "a", "b")
-				if source != "" {
-					f.checkPopulated("b")
-				}
-				interrupted = f.interrupt(n, remove) || interrupted
-				require.NoError(t, remove(ctx))
-				f.checkOnly(1, "a")
-				if source != "" && n%int64(seed.Sample(6, 1)) != 0 { // each snapshot takes a commit in all shards
-					return interrupted
-				}
-
-				f.interrupt(n, create)
-				require.NoError(t, f.Resume(ctx))
-				if len(f.api.Names()) == 1 { // it had no record yet
-					f.checkOnly(1, "a")
-				} else {
-					f.checkOnly(1, "a", "b")
-				}
-				require.NoError(t, remove(ctx))
-
-				f.interrupt(n, create) // and is never repeated
-				require.NoError(t, remove(ctx))
-				f.checkOnly(1, "a")
-				return interrupted
-			})
-			f.checkPopulated("a")
+			inBubble(t, func(t *testing.T, f *fixture) { testInterruptedCreate(t, f, source) })
 		})
 	}
 }
 
+func testInterruptedCreate(t *testing.T, f *fixture, source string) {
+	ctx := t.Context()
+	f.populated("a")
+	require.NoError(t, f.snapshot(ctx, "a", "s"))
+	create := func(ctx context.Context) error { return f.createVolume(ctx, claim("b", 1<<20, source)) }
+	remove := func(ctx context.Context) error { return f.deleteVolume(ctx, "b") }
+	eachInterruption(t, 5, func(n int64) bool {
+		interrupted := f.interrupt(n, create)
+		require.NoError(t, create(ctx))
+		f.checkOnly(1, "a", "b")
+		if source != "" {
+			f.checkPopulated("b")
+		}
+		interrupted = f.interrupt(n, remove) || interrupted
+		require.NoError(t, remove(ctx))
+		f.checkOnly(1, "a")
+		if source != "" && n%int64(seed.Sample(6, 1)) != 0 { // each snapshot takes a commit in all shards
+			return interrupted
+		}
+
+		f.interrupt(n, create)
+		require.NoError(t, f.Resume(ctx))
+		if len(f.api.Names()) == 1 { // it had no record yet
+			f.checkOnly(1, "a")
+		} else {
+			f.checkOnly(1, "a", "b")
+		}
+		require.NoError(t, remove(ctx))
+
+		f.interrupt(n, create) // and is never repeated
+		require.NoError(t, remove(ctx))
+		f.checkOnly(1, "a")
+		return interrupted
+	})
+	f.checkPopulated("a")
+}
+
 // TestResumedDelete: a deletion that has begun is completed without another call.
-func TestResumedDelete(t *testing.T) {
-	t.Parallel()
-	f, ctx := newFixture(t), t.Context()
+func TestResumedDelete(t *testing.T) { inBubble(t, testResumedDelete) }
+
+func testResumedDelete(t *testing.T, f *fixture) {
+	ctx := t.Context()
 	eachInterruption(t, 6, func(n int64) bool {
 		f.populated("a")
 		interrupted := f.interrupt(n, func(ctx context.Context) error { return f.deleteVolume(ctx, "a") })
@@ -112,9 +116,10 @@ func TestResumedDelete(t *testing.T) {
 }
 
 // TestInterruptedRefusal: a clone that is too small is undone, also if that is interrupted.
-func TestInterruptedRefusal(t *testing.T) {
-	t.Parallel()
-	f, ctx := newFixture(t), t.Context()
+func TestInterruptedRefusal(t *testing.T) { inBubble(t, testInterruptedRefusal) }
+
+func testInterruptedRefusal(t *testing.T, f *fixture) {
+	ctx := t.Context()
 	f.populated("a")
 	create := func(ctx context.Context) error { return f.createVolume(ctx, claim("b", 1000, "a")) }
 	eachInterruption(t, 10, func(n int64) bool {
@@ -126,8 +131,11 @@ func TestInterruptedRefusal(t *testing.T) {
 }
 
 func TestInterruptedSnapshotAndExpansion(t *testing.T) {
-	t.Parallel()
-	f, ctx := newFixture(t), t.Context()
+	inBubble(t, testInterruptedSnapshotAndExpansion)
+}
+
+func testInterruptedSnapshotAndExpansion(t *testing.T, f *fixture) {
+	ctx := t.Context()
 	f.populated("a")
 	eachInterruption(t, 1, func(n int64) (interrupted bool) {
 		for _, step := range []struct {
@@ -150,9 +158,10 @@ func TestInterruptedSnapshotAndExpansion(t *testing.T) {
 }
 
 // TestInterruptedKeyReplacement: a Secret whose key was removed ends with the only valid key.
-func TestInterruptedKeyReplacement(t *testing.T) {
-	t.Parallel()
-	f, ctx := newFixture(t), t.Context()
+func TestInterruptedKeyReplacement(t *testing.T) { inBubble(t, testInterruptedKeyReplacement) }
+
+func testInterruptedKeyReplacement(t *testing.T, f *fixture) {
+	ctx := t.Context()
 	for _, id := range []string{"a", "b", "c"} { // more than a page of the list
 		require.NoError(t, f.createVolume(ctx, claim(id, 1, "")))
 	}

@@ -52,11 +52,7 @@ func InCluster(accountDir string) (*Store, error) {
 	if host == "" || port == "" {
 		return nil, errors.New("find the API server: KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set")
 	}
-	return Open("https://"+net.JoinHostPort(host, port), accountDir)
-}
-
-// Open is InCluster for the API server at a URL.
-func Open(server, accountDir string) (*Store, error) {
+	server := "https://" + net.JoinHostPort(host, port)
 	namespace, err := os.ReadFile(filepath.Join(accountDir, "namespace"))
 	if err != nil {
 		return nil, fmt.Errorf("read the service account: %w", err)
@@ -69,13 +65,16 @@ func Open(server, accountDir string) (*Store, error) {
 	if !roots.AppendCertsFromPEM(authority) {
 		return nil, fmt.Errorf("read the service account: %s/ca.crt has no certificate", accountDir)
 	}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}
+	return New(transport, server, strings.TrimSpace(string(namespace)), filepath.Join(accountDir, "token")), nil
+}
+
+// New returns a Store that sends its requests through a transport.
+func New(transport http.RoundTripper, server, namespace, tokenFile string) *Store {
 	return &Store{
-		url:       server + "/api/v1/namespaces/" + url.PathEscape(strings.TrimSpace(string(namespace))) + "/secrets",
-		tokenFile: filepath.Join(accountDir, "token"),
-		http: &http.Client{
-			Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}, Timeout: requestLimit,
-		},
-	}, nil
+		url: server + "/api/v1/namespaces/" + url.PathEscape(namespace) + "/secrets", tokenFile: tokenFile,
+		http: &http.Client{Transport: transport, Timeout: requestLimit},
+	}
 }
 
 // Secret is the key of one volume.

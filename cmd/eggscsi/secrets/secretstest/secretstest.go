@@ -20,8 +20,11 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
+// Namespace is the only one that the server has.
+const Namespace = "test"
+
 const (
-	collection = "/api/v1/namespaces/test/secrets"
+	collection = "/api/v1/namespaces/" + Namespace + "/secrets"
 	token      = "test-token"
 	pageSize   = 2 // a server may return fewer than the limit
 )
@@ -49,14 +52,36 @@ type Server struct {
 	afterChange func()
 }
 
-// New starts a server, which stops when the test ends.
+// InMemory returns a server without a port, which also works in a bubble. It is an http.RoundTripper.
+func InMemory(t testing.TB) *Server {
+	s := &Server{URL: "https://kubernetes.invalid", AccountDir: t.TempDir(), objects: map[string]object{}}
+	require.NoError(t, os.WriteFile(filepath.Join(s.AccountDir, "token"), []byte(token), 0o600))
+	return s
+}
+
+// RoundTrip implements http.RoundTripper.
+func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	w := httptest.NewRecorder()
+	s.serve(w, r)
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	response := w.Result()
+	response.Request = r
+	return response, nil
+}
+
+// New starts a server with TLS, which stops when the test ends.
 func New(t testing.TB) *Server {
-	s := &Server{AccountDir: t.TempDir(), objects: map[string]object{}}
+	s := InMemory(t)
 	server := httptest.NewTLSServer(http.HandlerFunc(s.serve))
 	t.Cleanup(server.Close)
 	s.URL = server.URL
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	for name, content := range map[string]string{"namespace": "test", "token": token, "ca.crt": string(authority)} {
+	for name, content := range map[string]string{"namespace": Namespace, "ca.crt": string(authority)} {
 		require.NoError(t, os.WriteFile(filepath.Join(s.AccountDir, name), []byte(content), 0o600))
 	}
 	return s
