@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dustin/go-humanize"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -79,8 +78,8 @@ func (c *Controller) copySnapshot(ctx context.Context, s client.NamedSnapshot, r
 			Source: c.client, Content: treesync.SharedSpans{Client: c.client}, FlattenVolumes: true, Clone: true,
 			Planned: func(_, bytes int64) { // the quota alone lags by seconds
 				if bytes > capacity {
-					cancel(status.Errorf(codes.OutOfRange, "the source holds %s, more than the capacity of %s",
-						humanize.IBytes(uint64(bytes)), humanize.IBytes(uint64(capacity))))
+					cancel(status.Errorf(codes.OutOfRange, "the source holds %d bytes, more than the capacity of %d",
+						bytes, capacity))
 				}
 			},
 		})

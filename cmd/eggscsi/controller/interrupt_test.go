@@ -124,7 +124,7 @@ func testInterruptedRefusal(t *testing.T, f *fixture) {
 	create := func(ctx context.Context) error { return f.createVolume(ctx, claim("b", 1000, "a")) }
 	eachInterruption(t, 10, func(n int64) bool {
 		interrupted := f.interrupt(n, create)
-		refused(t, create(ctx), codes.OutOfRange, "more than the capacity of 1000 B")
+		refused(t, create(ctx), codes.OutOfRange, "holds 200003 bytes, more than the capacity of 1000")
 		f.checkOnly(0, "a")
 		return interrupted
 	})
