@@ -18,6 +18,7 @@ import (
 func (f *fileSystem) Create(
 	cancel <-chan struct{}, in *gofuse.CreateIn, name string, out *gofuse.CreateOut,
 ) gofuse.Status {
+	f.checkCaller(&in.InHeader)
 	return f.mutate(opCreate, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
 		ctx, done := f.interruptible(cancel, in.Pid)
 		defer done()
@@ -34,6 +35,7 @@ func (f *fileSystem) Create(
 
 // Open opens a file.
 func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
+	f.checkCaller(&in.InHeader)
 	return f.gated(opOpen, func() gofuse.Status {
 		if !f.passthrough.begin(in.NodeId, in.Flags, in.Pid) {
 			f.vfs.BeforeRetry(callerOf(&in.InHeader, false), f.inode(in.NodeId))

@@ -40,6 +40,7 @@ type fileSystem struct {
 	passthrough    passthrough
 	measures       measures
 	acls           acls
+	unknownCaller  sync.Once // see checkCaller
 
 	releases chan struct{} // has an element for each handle that is being released
 
