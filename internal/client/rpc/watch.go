@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -28,11 +29,16 @@ const (
 	spreadAfter = 30 * time.Second
 )
 
+// nodesBeforeSeeds is how many live nodes of the cluster map are tried before the seeds. If all nodes have moved, each
+// costs DialTimeout, and only the name of a seed leads to them.
+const nodesBeforeSeeds = 3
+
 // Watcher is the Router of mounts and commands. It subscribes to one node's cluster map, and switches to another node
 // as soon as the subscription fails.
 type Watcher struct {
-	seeds []string
-	ready chan struct{} // closed when there is a cluster map
+	seeds  []string
+	lookup func(ctx context.Context, host string) ([]string, error)
+	ready  chan struct{} // closed when there is a cluster map
 
 	follower delta.Follower // belongs to run
 
@@ -51,7 +57,7 @@ type Watcher struct {
 // NewWatcher returns a Watcher that first contacts the given addresses. Client.Watch starts it.
 func NewWatcher(seeds []string) *Watcher {
 	return &Watcher{
-		seeds: seeds, ready: make(chan struct{}),
+		seeds: seeds, lookup: net.DefaultResolver.LookupHost, ready: make(chan struct{}),
 		changed: make(chan struct{}), refused: make(chan struct{}),
 	}
 }
@@ -117,7 +123,7 @@ func (w *Watcher) run(c *Client) {
 		got, refusals, tried := false, 0, w.candidates()
 		var last, denial error
 		for _, addr := range tried {
-			ok, err := w.subscribe(c, addr)
+			ok, err := w.subscribeByName(c, addr)
 			if c.ctx.Err() != nil {
 				return
 			}
@@ -223,8 +229,8 @@ func addresses(r *wire.Routes) (leading, alive, dead []string) {
 	return leading, alive, dead
 }
 
-// candidates lists the addresses to try: nodes that lead groups, which hear of elections first, other live nodes, the
-// seeds, then dead nodes. The node of the last subscription comes last.
+// candidates lists the addresses to try: nodes that lead groups, which hear of elections first, other live nodes, then
+// dead nodes. The seeds follow the first few live nodes. The node of the last subscription comes last.
 func (w *Watcher) candidates() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -235,8 +241,10 @@ func (w *Watcher) candidates() []string {
 	seeds := append([]string(nil), w.seeds...)
 	shuffle(seeds)
 	seen := map[string]bool{"": true, w.current: true}
+	live := slices.DeleteFunc(slices.Concat(leading, alive), func(a string) bool { return seen[a] })
+	few := min(len(live), nodesBeforeSeeds)
 	var out []string
-	for _, list := range [][]string{leading, alive, seeds, dead} {
+	for _, list := range [][]string{live[:few], seeds, live[few:], dead} {
 		for _, a := range list {
 			if !seen[a] {
 				seen[a] = true
