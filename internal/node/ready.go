@@ -60,7 +60,7 @@ func (n *Node) Waiting() string {
 	if n.tasks.searcher != nil && n.tasks.searcher.Starting() {
 		return "its disks are searched for blocks that have moved since the backup"
 	}
-	return ""
+	return n.missedEntries(facts)
 }
 
 // noMajority returns which nodes the CDC waits for, or "" when enough of them answer. After a power cut, the first
@@ -172,16 +172,25 @@ func (n *Node) waitingFor(g *wire.PutReplicas) string {
 func (n *Node) watchReady(ctx context.Context) {
 	every := readyEvery
 	for {
-		now := n.Waiting() == ""
+		why, pause := n.Waiting(), every
+		if why == asksLeaders {
+			err := n.askLeaders(ctx)
+			if err == nil {
+				continue
+			}
+			n.log.Debug("the leaders' commit indexes are not known yet", "err", err)
+			pause = askLeadersRetry
+		}
+		now := why == ""
 		if was := n.isReady.Swap(now); now && !was && every == readyEvery {
 			n.events.add("info", fmt.Sprintf("ready after %s", time.Since(n.started).Round(time.Millisecond)))
 			close(n.ready)
-			every = readyRecheck
+			every, pause = readyRecheck, readyRecheck
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(every):
+		case <-time.After(pause):
 		}
 	}
 }

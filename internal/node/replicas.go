@@ -22,6 +22,7 @@ type replicas struct {
 	cdcState *cdc.Machine  // is there without a replica of the coordinator, too
 	holders  lease.Streams // of the leases of all shards
 	changing chan struct{} // holds a token while replicas are started or deleted
+	catchUp  catchUp
 }
 
 func newReplicas() *replicas {

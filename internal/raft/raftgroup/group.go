@@ -153,6 +153,9 @@ func (g *Group) HashOf(v statestore.View) (index uint64, hash uint32) {
 // AppliedIndex returns the index of the last entry that changed this replica's state.
 func (g *Group) AppliedIndex() uint64 { return g.replica.state.AppliedIndex() }
 
+// LastIndex returns the index of the last entry that this replica has stored, whether or not it is committed.
+func (g *Group) LastIndex() uint64 { return g.raft.LastIndex() }
+
 // Status tells how the group looks from here.
 func (g *Group) Status() *wire.GroupStatus {
 	m := g.members()
