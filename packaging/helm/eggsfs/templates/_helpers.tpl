@@ -48,7 +48,8 @@ enableServiceLinks: false
 hostNetwork: true
 dnsPolicy: ClusterFirstWithHostNet
 {{- end }}
-nodeSelector: {{- merge (dict) ($own.nodeSelector | default dict) (dict "kubernetes.io/os" "linux") | toYaml | nindent 2 }}
+nodeSelector:
+  {{- merge (dict) ($own.nodeSelector | default dict) (dict "kubernetes.io/os" "linux") | toYaml | nindent 2 }}
 {{- with $own.tolerations }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -100,14 +101,21 @@ securityContext:
     items: [{key: key, path: key}]
 {{- end }}
 
-{{- define "eggsfs.nodeService" -}}
-{{ include "eggsfs.name" . }}-node.{{ .Release.Namespace }}.svc
+{{/* The addresses of the first nodes. Takes the root context and their number. */}}
+{{- define "eggsfs.seeds" -}}
+{{- $root := first . }}{{ $name := print (include "eggsfs.name" $root) "-node" -}}
+{{- range until (int (last .)) -}}
+{{ if . }},{{ end }}{{ $name }}-{{ . }}.{{ $name }}.{{ $root.Release.Namespace }}.svc:{{ $root.Values.nodes.port }}
+{{- end -}}
 {{- end }}
 
-{{/* The addresses that clients get. They do not depend on the number of nodes. */}}
+{{/*
+The addresses that clients get: three nodes, so that scaling restarts no client. The Service's name would not do. It
+also resolves to dead hosts, and a client's attempt to connect can time out at the first of them.
+*/}}
 {{- define "eggsfs.addresses" -}}
 {{- if .Values.nodes.enabled -}}
-{{ include "eggsfs.nodeService" . }}:{{ .Values.nodes.port }}
+{{ include "eggsfs.seeds" (list . (min 3 .Values.nodes.replicas)) }}
 {{- else -}}
 {{ join "," .Values.cluster.addresses }}
 {{- end -}}
@@ -139,20 +147,22 @@ csi.storage.k8s.io/node-publish-secret-namespace: {{ (first .).Release.Namespace
 {{- end }}
 {{- end }}
 
-{{/* A node's claims. Their labels have no version, since a StatefulSet's claim templates are immutable. */}}
+{{/* A node's claims, as NAME=CLASS:SIZE,… */}}
 {{- define "eggsfs.claims" -}}
-{{- $claims := list (merge (dict "name" "data") .Values.nodes.data) -}}
-{{- range .Values.nodes.disks }}{{ $claims = append $claims (merge (dict "name" (print "disk-" .name)) .) }}{{ end -}}
-{{- range $claims }}
+data={{ .Values.nodes.data.storageClass }}:{{ .Values.nodes.data.size }}
+{{- range .Values.nodes.disks }},disk-{{ .name }}={{ .storageClass }}:{{ .size }}{{ end }}
+{{- end }}
+
+{{/* Takes a name, and values with storageClass and size. */}}
+{{- define "eggsfs.claimTemplate" -}}
 - metadata:
-    name: {{ .name }}
+    name: {{ first . }}
   spec:
     accessModes: [ReadWriteOnce]
-    {{- with .storageClass }}
+    {{- with (last .).storageClass }}
     storageClassName: {{ quote . }}
     {{- end }}
     resources:
       requests:
-        storage: {{ .size }}
-{{- end }}
+        storage: {{ (last .).size }}
 {{- end }}

@@ -2,14 +2,19 @@
 {{- $driver := .Values.driver }}
 {{- $controller := $driver.controller }}
 {{- $id := list . "csi-controller" }}
-{{- $sidecars := dict "provisioner" (list "--extra-create-metadata") "resizer" (list "--handle-volume-inuse-error=false") }}
+{{- $sidecars := dict "resizer" (list "--handle-volume-inuse-error=false") }}
 {{- if $driver.snapshots.enabled }}
+{{- $_ := set $sidecars "provisioner" (list "--extra-create-metadata") }}
 {{- $_ := set $sidecars "snapshotter" (list "--feature-gates=CSIVolumeGroupSnapshot=false") }}
+{{- else }}
+{{- $_ := set $sidecars "provisioner" (list "--extra-create-metadata" "--snapshot-orphan-sweep-interval=0") }}
 {{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   {{- include "eggsfs.metadata" $id | nindent 2 }}
+  annotations:
+    eggsfs/dir: {{ quote $controller.dir }} # for check-upgrade.yaml
 spec:
   replicas: 1
   strategy:

@@ -113,7 +113,6 @@ spec:
         - {name: fuse, hostPath: {path: /dev/fuse, type: CharDevice}}
         - {name: fusectl, hostPath: {path: /sys/fs/fuse/connections, type: Directory}}
         {{- with $driver.mounter.cacheDir }}
-        # A subdirectory, since the mounter deletes old caches in it.
-        - {name: cache, hostPath: {path: {{ . }}/eggsfs.csi, type: DirectoryOrCreate}}
+        - {name: cache, hostPath: {path: {{ . }}, type: DirectoryOrCreate}}
         {{- end }}
 {{- end }}

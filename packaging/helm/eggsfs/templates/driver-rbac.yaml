@@ -35,16 +35,14 @@ rules:
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, update]}
   - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [patch]}
   - {apiGroups: [""], resources: [events], verbs: [create, patch]}
-  - {apiGroups: [storage.k8s.io], resources: [storageclasses, volumeattributesclasses], verbs: [get, list, watch]}
-  {{- $snapshots := "apiGroups: [snapshot.storage.k8s.io]" }}
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get, list, watch]}
   {{- if .Values.driver.snapshots.enabled }}
-  - { {{- $snapshots }}, resources: [volumesnapshots], verbs: [get, list, watch, update]}
-  - { {{- $snapshots }}, resources: [volumesnapshotclasses], verbs: [get, list, watch]}
-  - { {{- $snapshots }}, resources: [volumesnapshotcontents], verbs: [get, list, watch, update, patch]}
-  - { {{- $snapshots }}, resources: [volumesnapshotcontents/status], verbs: [update, patch]}
-  {{- else }}
-  # The provisioner watches snapshots wherever their CRDs exist.
-  - { {{- $snapshots }}, resources: [volumesnapshots], verbs: [list, watch]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots], verbs: [get, list, watch, update]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotclasses], verbs: [get, list, watch]}
+  - apiGroups: [snapshot.storage.k8s.io]
+    resources: [volumesnapshotcontents]
+    verbs: [get, list, watch, update, patch]
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents/status], verbs: [update, patch]}
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -6,17 +6,13 @@
 {{- $loopback := and $nodes.hostNetwork $nodes.onePerHost (not $nodes.http.expose) }}
 {{- $httpHost := "[$(POD_IP)]" }}
 {{- if $sharedNetwork }}{{ $httpHost = $nodes.address }}{{ else if $loopback }}{{ $httpHost = "127.0.0.1" }}{{ end }}
-{{- $seeds := list }}
-{{- range until (int $nodes.replicas) }}
-{{- $seeds = append $seeds (printf "%s-%d.%s:%d" $name . (include "eggsfs.nodeService" $) (int $nodes.port)) }}
-{{- end }}
 # These settings matter only when a node starts. They are not in the pod template, so that a change restarts no node.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "eggsfs.metadata" $id | nindent 2 }}
 data:
-  EGGS_JOIN: {{ join "," $seeds | quote }}
+  EGGS_JOIN: {{ include "eggsfs.seeds" (list . $nodes.replicas) | quote }}
   EGGS_CREATE_CLUSTER: {{ quote $nodes.createCluster }}
 ---
 apiVersion: v1
@@ -38,6 +34,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "eggsfs.metadata" $id | nindent 2 }}
+  annotations:
+    eggsfs/claims: {{ include "eggsfs.claims" . | quote }} # for check-upgrade.yaml
 spec:
   replicas: {{ $nodes.replicas }}
   serviceName: {{ $name }}
@@ -62,7 +60,8 @@ spec:
       {{- $peers := dict "matchLabels" (include "eggsfs.selector" $id | fromYaml) }}
       {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $peers }}
       {{- $anti := $affinity.podAntiAffinity | default dict }}
-      {{- $_ := set $affinity "podAntiAffinity" (set $anti $required (append (get $anti $required | default list) $term)) }}
+      {{- $_ := set $anti $required (append (get $anti $required | default list) $term) }}
+      {{- $_ := set $affinity "podAntiAffinity" $anti }}
       {{- end }}
       {{- with $affinity }}
       affinity: {{- toYaml . | nindent 8 }}
@@ -131,7 +130,10 @@ spec:
         - {name: tmp, emptyDir: {}}
         {{- with $nodes.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
-    {{- include "eggsfs.claims" . | trim | nindent 4 }}
+    {{- include "eggsfs.claimTemplate" (list "data" $nodes.data) | nindent 4 }}
+    {{- range $nodes.disks }}
+    {{- include "eggsfs.claimTemplate" (list (print "disk-" .name) .) | nindent 4 }}
+    {{- end }}
 {{- if $nodes.disruptionBudget }}
 ---
 {{ include "eggsfs.disruptionBudget" $id }}

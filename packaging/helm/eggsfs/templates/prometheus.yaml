@@ -53,7 +53,7 @@ spec:
 {{- /* The file is a symbolic link to packaging/prometheus. `helm package` stores its content. */}}
 {{- $rules := .Files.Get "files/eggsfs.rules.yml" }}
 {{- if not (fromYaml $rules).groups }}
-{{- fail "prometheus.rules: files/eggsfs.rules.yml has no rules: use a checkout with symbolic links, or `helm package`" }}
+{{- fail "prometheus.rules: files/eggsfs.rules.yml has no rules: use a checkout with symbolic links" }}
 {{- end }}
 {{- with $prometheus.runbookPrefix }}
 {{- $rules = replace "docs/runbook/" (print (trimSuffix "/" .) "/docs/runbook/") $rules }}
