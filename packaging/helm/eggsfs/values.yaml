@@ -44,6 +44,7 @@ nodes:
   #  - {name: d1, storageClass: local-hdd, size: 16Ti, class: hdd}
   # OnDelete lets you restart each node yourself, after `eggs node ok-to-stop`.
   updateStrategy: RollingUpdate
+  minReadySeconds: 30 # the pause between two nodes of a rolling update, for repair
   disruptionBudget: true # a drain of hosts evicts one node at a time
   extraArgs: [] # flags of eggsnode
   extraEnv: []

@@ -150,7 +150,7 @@ csi.storage.k8s.io/node-publish-secret-namespace: {{ (first .).Release.Namespace
 {{/* A node's claims, as NAME=CLASS:SIZE,… */}}
 {{- define "eggsfs.claims" -}}
 data={{ .Values.nodes.data.storageClass }}:{{ .Values.nodes.data.size }}
-{{- range .Values.nodes.disks }},disk-{{ .name }}={{ .storageClass }}:{{ .size }}{{ end }}
+{{- range .Values.nodes.disks }},disk-{{ .name }}={{ .storageClass | default "" }}:{{ .size }}{{ end }}
 {{- end }}
 
 {{/* Takes a name, and values with storageClass and size. */}}

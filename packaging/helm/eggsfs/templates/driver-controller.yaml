@@ -68,7 +68,7 @@ spec:
             - --csi-address=/csi/csi.sock
             - --timeout=60s
             - --retry-interval-max=30s # only a retry notices that a long copy or deletion has finished
-            {{- range concat $args $own.extraArgs }}
+            {{- range concat $args ($own.extraArgs | default list) }}
             - {{ quote . }}
             {{- end }}
           {{- with $controller.extraEnv }}

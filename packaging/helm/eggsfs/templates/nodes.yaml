@@ -40,7 +40,7 @@ spec:
   replicas: {{ $nodes.replicas }}
   serviceName: {{ $name }}
   podManagementPolicy: Parallel # readiness needs a majority
-  minReadySeconds: 10
+  minReadySeconds: {{ $nodes.minReadySeconds }}
   updateStrategy:
     type: {{ $nodes.updateStrategy }}
   selector:
