@@ -95,8 +95,8 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 		return err
 	}
 	id := n.dir.Identity()
-	if facts.Cluster != 0 && facts.Cluster != uint64(id.ClusterID()) {
-		return eggs.E("node.Enrol", eggs.WrongCluster, "this data folder belongs to cluster "+id.Cluster)
+	if err := mayEnrol(id, facts); err != nil {
+		return err
 	}
 	if id.First && facts.Cluster == 0 {
 		if err := n.record(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{
@@ -133,6 +133,18 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 			Protocol: announces(facts.Protocol), Host: hostName(),
 		},
 	}}})
+}
+
+// mayEnrol fails if the facts are of another cluster, or lack the first node. Its record sets the cluster's protocol,
+// which others must know before they announce theirs.
+func mayEnrol(id *datadir.Identity, facts *wire.Facts) error {
+	switch {
+	case facts.Cluster != 0 && facts.Cluster != uint64(id.ClusterID()):
+		return eggs.E("node.Enrol", eggs.WrongCluster, "this data folder belongs to cluster "+id.Cluster)
+	case !id.First && len(facts.Nodes) == 0:
+		return eggs.E("node.Enrol", eggs.Unavailable, "the first node is not a member yet")
+	}
+	return nil
 }
 
 // removedFromCluster returns an error if this node was removed or declared lost, and nil if it is a member or may join.
