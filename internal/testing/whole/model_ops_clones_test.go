@@ -21,7 +21,7 @@ import (
 // Clones and deletions of whole volumes, with the steps of the CSI controller (cmd/eggscsi/controller).
 func init() {
 	features = append(features, feature{operations: []operation{
-		{name: "clone-volumes", by: operator, cost: 3, do: (*model).cloneAndDeleteVolumes},
+		{name: "clone-volumes", by: operator, weight: 2, cost: 2, do: (*model).cloneAndDeleteVolumes},
 	}})
 }
 
