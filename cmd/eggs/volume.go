@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/policytags"
 )
 
@@ -181,7 +182,7 @@ func volumeRemoveCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use: "remove PATH", Short: "remove an empty volume", Args: args(cobra.ExactArgs(1)),
 		Long: `remove removes a volume that is empty, and whose keys are all revoked. A removed volume
-cannot be undeleted.
+cannot be undeleted, so it is refused while an object lock protects a deleted file in it.
 
 ` + exitCodes,
 		Example: "  eggs key revoke ann\n  eggs volume remove /tenants/ann",
@@ -190,7 +191,14 @@ cannot be undeleted.
 			if err != nil {
 				return err
 			}
-			if err := c.RemoveVolume(ctx, dir, name); err != nil {
+			e, err := c.Lookup(ctx, dir, name)
+			if err == nil && e.Attr.IsVolume() {
+				err = treewalk.CheckObjectLocks(ctx, c, e.Target)
+			}
+			if err == nil {
+				err = c.RemoveVolume(ctx, dir, name)
+			}
+			if err != nil {
 				return errorAt(a[0], err)
 			}
 			o.say("volume %s is removed", quoted(a[0]))

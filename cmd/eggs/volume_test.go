@@ -67,6 +67,19 @@ func TestVolumeCommands(t *testing.T) {
 	s.run(exitOK, "key list -o json", `"volume_id"`)
 }
 
+// TestVolumeRemoveWithObjectLock: the removal left a locked version where nobody could restore or release it.
+func TestVolumeRemoveWithObjectLock(t *testing.T) {
+	s, ctx := newCommandScript(t), t.Context()
+	dir := memcluster.Mkdir(t, s.c, memcluster.MakeVolume(t, s.c, eggs.Root, "v", nil), "bucket")
+	w, err := s.c.Create(ctx, dir, "held", client.CreateOptions{ObjectLock: eggs.ObjectLock{LegalHold: true}})
+	require.NoError(t, err)
+	_, err = w.Close(ctx)
+	require.NoError(t, err)
+	s.run(exitOK, "rm -r /v/bucket")
+	s.run(exitPermission, "volume remove /v", `"bucket/held" has a legal hold`)
+	s.run(exitOK, "volume list", "/v")
+}
+
 // TestEachFileFollowsNoSymlink: a directory is replaced by a symlink during the walk. eachFile resolved each path
 // again, and so visited the files that the symlink led to.
 func TestEachFileFollowsNoSymlink(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"eggsfs/client"
+	"eggsfs/internal/maintenance/treewalk"
 )
 
 // DeleteVolume implements csi.ControllerServer.
@@ -79,7 +80,7 @@ func (c *Controller) checkRemovable(ctx context.Context, r *record) error {
 	if err = c.refusal(deletionOf(r.id)); err != nil {
 		return err
 	}
-	if err = c.checkObjectLocks(ctx, root.ID); status.Code(err) == codes.FailedPrecondition {
+	if err = toStatus(treewalk.CheckObjectLocks(ctx, c.client, root.ID)); status.Code(err) == codes.FailedPrecondition {
 		c.setRefusal(deletionOf(r.id), err) // the search may outlast each call
 	}
 	return err

@@ -25,6 +25,8 @@ type Entry struct {
 	Attr     *client.Attr // set for snapshots and links, and with Walker.Attrs unless the inode was removed meanwhile
 	Snapshot bool         // the entry is deleted or replaced, and only a snapshot keeps its inode
 
+	ObjectLock eggs.ObjectLock
+
 	// Of a version of a file with hard links, which is visited once for each of its names. ID is never a stub.
 	Anchor eggs.InodeID
 	Stub   eggs.InodeID // identifies the name; 0: see Walker.Unnamed
@@ -51,7 +53,8 @@ func (w Walker) Below(ctx context.Context, dir eggs.InodeID, path string) error 
 		}
 		for i := 0; err == nil && i < len(page); i++ {
 			e := page[i]
-			err = w.name(ctx, Entry{ID: e.Target, Dir: dir, Path: prefix + e.Name, Attr: e.Attr}, e.Anchor)
+			found := Entry{ID: e.Target, Dir: dir, Path: prefix + e.Name, Attr: e.Attr, ObjectLock: e.ObjectLock}
+			err = w.name(ctx, found, e.Anchor)
 		}
 		if err != nil {
 			return err
@@ -70,7 +73,7 @@ func (w Walker) Below(ctx context.Context, dir eggs.InodeID, path string) error 
 func (w Walker) Versions(ctx context.Context, dir eggs.InodeID, path string, versions []client.Version) error {
 	for _, v := range versions {
 		if Keeps(dir, v) {
-			e := Entry{ID: v.Target, Dir: dir, Path: path, Attr: v.Attr, Snapshot: v.To != 0}
+			e := Entry{ID: v.Target, Dir: dir, Path: path, Attr: v.Attr, Snapshot: v.To != 0, ObjectLock: v.ObjectLock}
 			if err := w.name(ctx, e, v.Anchor); err != nil {
 				return err
 			}
