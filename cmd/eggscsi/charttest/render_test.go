@@ -91,8 +91,7 @@ const (
 		"PodDisruptionBudget/eggsfs-node "
 	gatewayObjects = "Service/eggsfs-gateway Deployment/eggsfs-gateway PodDisruptionBudget/eggsfs-gateway "
 
-	sharedHost = "nodes.onePerHost=false,nodes.address=127.0.1.1$(POD_INDEX)"
-	external   = "nodes.enabled=false,cluster.addresses={192.0.2.1,[2001:db8::1]:4000}"
+	external = "nodes.enabled=false,cluster.addresses={192.0.2.1,[2001:db8::1]:4000}"
 )
 
 var (
@@ -137,8 +136,10 @@ func combinations() (all []setting) {
 		}
 	}
 	return append(all,
-		setting{"nodes.hostNetwork=false", nodeObjects + controllerObjects + "NetworkPolicy/eggsfs-node"},
-		setting{sharedHost, nodeObjects + controllerObjects},
+		setting{
+			"nodes.hostNetwork=false,nodes.onePerHost=false,nodes.replicas=1",
+			nodeObjects + controllerObjects + "NetworkPolicy/eggsfs-node",
+		},
 		setting{
 			"nodes.resources=null,nodes.disks=null,driver.tolerations=null,driver.storageClasses=null " +
 				"driver.sidecars.resizer.extraArgs=null,driver.mounter.resources=null",

@@ -33,7 +33,7 @@ func TestUnknownKeys(t *testing.T) {
 	visit = func(path string, o object) {
 		s.refuse(t, "misspelled", template("eggsfs", path+"misspelled=1")...)
 		for key := range o {
-			if inner := at[object](o, key); len(inner) > 0 {
+			if inner := at[object](o, key); len(inner) > 0 && key != "requests" { // the API server checks those
 				visit(path+key+".", inner)
 			}
 		}
@@ -86,7 +86,6 @@ func TestBadValues(t *testing.T) {
 		{"nodes.onePerHost=false", "would share the ports of a host"},
 		{"nodes.extraArgs={--join=a}", "nodes.extraArgs has --join,"},
 		{"prometheus.serviceMonitor=true", "needs nodes.http.expose=true"},
-		{sharedHost + ",prometheus.serviceMonitor=true", "needs an IP address for each node"},
 		{external + ",prometheus.serviceMonitor=true", "the driver has no metrics"},
 		{gateway + "gateway.keySecret=", "gateway.keySecret is required"},
 		{gateway + "gateway.keySecret=eggsfs-cluster-key", "names the Secret of the cluster key"},

@@ -25,10 +25,9 @@ nodes:
   createCluster: false
   # Clients connect to every node, so those outside Kubernetes need the host's network.
   hostNetwork: true
-  # false lets nodes share a host, for a trial. With hostNetwork each then needs its own `address`.
+  # false lets nodes share a host, for a trial. It needs hostNetwork: false.
   onePerHost: true
-  # The address that a node listens on and advertises. It may contain $(POD_IP), $(POD_NAME) and $(POD_INDEX).
-  # For IPv6, write "[$(POD_IP)]".
+  # The address that a node listens on and advertises. For IPv6, write "[$(POD_IP)]".
   address: $(POD_IP)
   port: 3447
   # The status page and the metrics. They need no key, and name all volumes.
@@ -50,7 +49,8 @@ nodes:
   extraEnv: []
   extraVolumes: [] # for --backup-dir, for example
   extraVolumeMounts: []
-  resources: {}
+  # Without a request, busy pods can starve the nodes until they lose their majority. See docs/guide/sizing.md.
+  resources: {requests: {cpu: 250m, memory: 1Gi}}
   affinity: {}
   nodeSelector: {}
   tolerations: []
@@ -74,7 +74,7 @@ gateway:
   disruptionBudget: true
   extraArgs: [] # flags of eggss3
   extraEnv: []
-  resources: {}
+  resources: {requests: {cpu: 100m, memory: 256Mi}}
   affinity: {}
   nodeSelector: {}
   tolerations: []
@@ -92,14 +92,15 @@ driver:
   priorityClassName: system-node-critical
 
   node:
-    resources: {}
+    resources: {requests: {cpu: 10m, memory: 32Mi}}
 
   # Runs the mount daemons. A change takes effect on a host when you delete its mounter's pod, after a drain.
   mounter:
     cacheDir: "" # a directory of the host for the mount option cache_size; by default in kubeletDir
     cacheMax: 16GiB # total size of the caches of volumes that are not mounted
     extraEnv: []
-    resources: {} # a memory limit is rejected: exceeding it would end all mounts of the host
+    # For all mounts of a host. A memory limit is rejected, since exceeding it would end them all.
+    resources: {requests: {cpu: 100m, memory: 512Mi}}
 
   # Creates volumes and snapshots. Without it, the driver mounts only static volumes, and needs no cluster key.
   controller:
@@ -107,7 +108,7 @@ driver:
     dir: /kubernetes # holds the volumes. Each Kubernetes cluster needs its own.
     hostNetwork: false
     extraEnv: [] # also of the sidecars
-    resources: {}
+    resources: {requests: {cpu: 50m, memory: 128Mi}}
     affinity: {}
     nodeSelector: {}
     tolerations: []

@@ -48,13 +48,7 @@
   {{- if eq (first $ports) (last $ports) }}{{ fail "nodes.port and nodes.http.port must differ" }}{{ end }}
   {{- if $nodes.hostNetwork }}{{ $hostPorts = $ports }}{{ end }}
   {{- if and $nodes.hostNetwork (not $nodes.onePerHost) }}
-    {{- if not (regexMatch `\$\(POD_(INDEX|NAME)\)` $nodes.address) }}
-      {{- fail (print "nodes.onePerHost is false, so nodes would share the ports of a host: "
-        "set nodes.hostNetwork=false, or use $(POD_INDEX) in nodes.address") }}
-    {{- end }}
-    {{- if $monitor }}
-      {{- fail "prometheus.serviceMonitor needs an IP address for each node: set nodes.onePerHost=true" }}
-    {{- end }}
+    {{- fail "nodes.onePerHost=false needs nodes.hostNetwork=false: the nodes would share the ports of a host" }}
   {{- end }}
   {{- if and $monitor (not $nodes.http.expose) }}
     {{- fail "prometheus.serviceMonitor needs nodes.http.expose=true, which lets every pod read the status page" }}

@@ -2,10 +2,8 @@
 {{- $nodes := .Values.nodes }}
 {{- $id := list . "node" }}
 {{- $name := print (include "eggsfs.name" .) "-node" }}
-{{- $sharedNetwork := and $nodes.hostNetwork (not $nodes.onePerHost) }}
-{{- $loopback := and $nodes.hostNetwork $nodes.onePerHost (not $nodes.http.expose) }}
-{{- $httpHost := "[$(POD_IP)]" }}
-{{- if $sharedNetwork }}{{ $httpHost = $nodes.address }}{{ else if $loopback }}{{ $httpHost = "127.0.0.1" }}{{ end }}
+{{- $loopback := and $nodes.hostNetwork (not $nodes.http.expose) }}
+{{- $httpHost := ternary "127.0.0.1" "[$(POD_IP)]" $loopback }}
 # These settings matter only when a node starts. They are not in the pod template, so that a change restarts no node.
 apiVersion: v1
 kind: ConfigMap
@@ -87,21 +85,10 @@ spec:
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: POD_INDEX
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             # The node's own copy of the key, which a rotation rewrites. `eggs` uses both variables.
             - {name: EGGS_KEY_FILE, value: /data/cluster.key}
             - {name: EGGS_CLUSTER, value: {{ printf "%s:%d" $nodes.address (int $nodes.port) | quote }}}
             {{- with $nodes.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
-          {{- if $sharedNetwork }}
-          # The pods have one IP address, so an HTTP probe can't tell them apart, and declared ports would conflict.
-          readinessProbe:
-            exec: {command: [eggs, --timeout=5s, stat, /]}
-            periodSeconds: 5
-            timeoutSeconds: 10
-          {{- else }}
           ports: # with hostNetwork, the scheduler avoids hosts on which another pod has them
             - {name: eggsfs, containerPort: {{ $nodes.port }}}
             - {name: gossip, containerPort: {{ $nodes.port }}, protocol: UDP}
@@ -115,7 +102,6 @@ spec:
             httpGet: {path: /readyz, port: http{{ $host }}}
             periodSeconds: 5
             timeoutSeconds: 5
-          {{- end }}
           resources: {{- toYaml $nodes.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
