@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os/user"
 	"strconv"
 	"strings"
 	"syscall"
@@ -49,8 +48,8 @@ func parseOwner(text string) (uid, gid *uint32, err error) {
 	}
 	if name != "" {
 		own := ""
-		if u, uerr := user.Lookup(name); uerr == nil {
-			name, own = u.Uid, u.Gid
+		if id, loginGroup, found := lookupUser(name); found {
+			name, own = id, loginGroup
 		}
 		if uid, err = parseID("user", name); err != nil {
 			return nil, nil, err
@@ -62,8 +61,8 @@ func parseOwner(text string) (uid, gid *uint32, err error) {
 		}
 	}
 	if group != "" {
-		if g, gerr := user.LookupGroup(group); gerr == nil {
-			group = g.Gid
+		if id, found := lookupGroup(group); found {
+			group = id
 		}
 		gid, err = parseID("group", group)
 	}
