@@ -31,6 +31,7 @@ const (
 	boltMeta       = 0x04
 	boltNoFreelist = ^uint64(0)
 	boltMaxDepth   = 32
+	boltMinPage    = 4096 // bytes
 )
 
 var errBolt = fmt.Errorf("damaged bolt file: %w", eggs.Corrupt)
@@ -95,7 +96,6 @@ func checkFile(path string) (used, size int64, err error) {
 // metas checks both meta pages and returns the root page of the newer one.
 func (w *boltWalk) metas() (uint64, error) {
 	var root, txid uint64
-	w.page = int64(os.Getpagesize()) // what bbolt makes files with
 	for i := range int64(2) {
 		b := make([]byte, 128)
 		if _, err := w.file.ReadAt(b, i*w.page); err != nil {
@@ -109,10 +109,12 @@ func (w *boltWalk) metas() (uint64, error) {
 			binary.LittleEndian.Uint64(m[56:]) != h.Sum64() {
 			return 0, fmt.Errorf("%w: meta page %d, offset %d: wrong checksum", errBolt, i, i*w.page)
 		}
-		if size := int64(binary.LittleEndian.Uint32(m[8:])); size != w.page {
-			return 0, fmt.Errorf("%w: made with pages of %d bytes, this system has %d", eggs.Unsupported,
-				size, w.page)
+		// A file keeps the page size of the kernel that created it, and arm64 kernels have 4, 16 or 64 KiB.
+		size := int64(binary.LittleEndian.Uint32(m[8:]))
+		if size < boltMinPage || i > 0 && size != w.page {
+			return 0, fmt.Errorf("%w: meta page %d: pages of %d bytes", errBolt, i, size)
 		}
+		w.page = size
 		if id := binary.LittleEndian.Uint64(m[48:]); id >= txid {
 			txid, root, w.pages = id, binary.LittleEndian.Uint64(m[16:]), binary.LittleEndian.Uint64(m[40:])
 			if free := binary.LittleEndian.Uint64(m[32:]); free != boltNoFreelist {
