@@ -5,14 +5,17 @@ BIN       := bin
 # The S3 gateway and the CSI driver are Go modules of their own, which ./... leaves out.
 S3        := cmd/eggss3
 CSI       := cmd/eggscsi
-VERSION   := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
+VERSION   := $(shell git describe --always --abbrev=8 --dirty 2>/dev/null || echo unknown)
 LDFLAGS   := -X eggsfs/eggs.BuildVersion=$(VERSION)
 PREFIX    ?= /usr/local
 # The programs that users get, beside the S3 gateway.
 RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
+# The architectures of make release.
+ARCHES    := amd64 arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help build build-main build-s3 build-csi cluster release install uninstall deb deb-test image module proto clean
+.PHONY: help build build-main build-s3 build-csi cluster module proto clean
+.PHONY: build-release release install uninstall deb rpm deb-test package-test image
 
 help: ## list the targets
 	@echo "EggsFS: make TARGET"
@@ -42,25 +45,47 @@ cluster: ## start three nodes on loopback under run/, mount at run/mnt, stop on 
 
 include tools/test.mk tools/suites.mk
 
-release:
-	$(GO) build -trimpath -ldflags '-s -w $(LDFLAGS)' -o $(BIN)/release/ $(RELEASED)
-	$(GO) build -C $(S3) -trimpath -ldflags '-s -w $(LDFLAGS)' -o $(abspath $(BIN))/release/ .
+# $(call programs,DIRECTORY,ENVIRONMENT) builds the programs that users get.
+RELEASE_FLAGS = -trimpath -buildvcs=false -ldflags '-s -w $(LDFLAGS)'
+define programs
+$(2) $(GO) build $(RELEASE_FLAGS) -o $(1)/ $(RELEASED)
+$(2) $(GO) build -C $(S3) $(RELEASE_FLAGS) -o $(abspath $(1))/ .
+endef
 
-install: release ## install programs, manual pages, completion and units below PREFIX (/usr/local) and DESTDIR
+# For this machine. With a C compiler Go links the programs to its C library, which then resolves host names.
+build-release:
+	$(call programs,$(BIN)/release)
+
+# For other machines, whose C library may be older.
+static-%:
+	$(call programs,$(BIN)/static/$*,CGO_ENABLED=0 GOARCH=$*)
+
+release: $(ARCHES:%=static-%) ## build Debian packages and RPMs of static programs for amd64 and arm64 in dist/
+	$(call programs,$(BIN)/release,CGO_ENABLED=0)
+	@tools/release.sh $(BIN)/release $(ARCHES:%=$(BIN)/static/%)
+
+install: build-release ## install programs, manual pages, completion and units below PREFIX (/usr/local) and DESTDIR
 	@DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' tools/install.sh $(BIN)/release
 
-uninstall: release ## remove the installed files, except the configuration
+uninstall: build-release ## remove the installed files, except the configuration
 	@DESTDIR='$(abspath $(BIN))/uninstall' PREFIX='$(PREFIX)' tools/install.sh $(BIN)/release $(BIN)/installed
 	@rm -rf $(BIN)/uninstall && sed 's|^|$(DESTDIR)|' $(BIN)/installed | xargs -d '\n' rm -f
 
-deb: release ## build a Debian package in dist/
-	@tools/deb.sh $(BIN)/release
+deb: build-release ## build a Debian package for this machine in dist/
+	@tools/package.sh $(BIN)/release deb >/dev/null
+
+rpm: build-release ## build an RPM for this machine in dist/
+	@tools/package.sh $(BIN)/release rpm >/dev/null
 
 deb-test: ## install the package in dist/ on a bare Debian, in a container: a cluster, a mount by fstab, purge (as root)
 	@tools/needs.sh debootstrap systemd-nspawn
-	@tools/deb-test.sh
+	@tools/install-test.sh "$$(ls -t dist/eggsfs_*_$$($(GO) env GOHOSTARCH).deb | head -1)"
 
-image: ## build the container image localhost/eggsfs, by buildah, podman or docker
+package-test: release ## compare the RPMs with the Debian packages, install one, and run arm64 under qemu (as root)
+	@tools/needs.sh debootstrap systemd-nspawn rpm rpm2archive dpkg-deb qemu-aarch64 fusermount3 curl
+	@tools/package-test.sh
+
+image: ## build the container image localhost/eggsfs for GOARCH, by buildah, podman or docker
 	$(GO) build -trimpath -tags netgo,osusergo -ldflags '-s -w -extldflags -static $(LDFLAGS)' -o $(BIN)/image/ $(RELEASED)
 	$(GO) build -C $(S3) -trimpath -tags netgo,osusergo -ldflags '-s -w -extldflags -static $(LDFLAGS)' -o $(abspath $(BIN))/image/ .
 	$(GO) build -C $(CSI) -trimpath -tags netgo,osusergo -ldflags '-s -w -extldflags -static $(LDFLAGS)' -o $(abspath $(BIN))/image/ .

@@ -1,7 +1,8 @@
-# nfpm makes the Debian package of this; tools/deb.sh gives it the variables.
+# nfpm makes the Debian package and the RPM of this; tools/package.sh gives it the variables.
 name: eggsfs
 arch: ${ARCH}
-version: ${DEB_VERSION}
+version: ${VERSION}
+release: ${RELEASE}
 version_schema: none
 section: admin
 priority: optional
@@ -13,10 +14,22 @@ description: |
   deleted for a day, and says in words what is wrong. The package has the
   server (eggsnode), the mount (eggsfuse), an S3 gateway (eggss3) and the
   command line (eggs).
-depends:
-  - libc6 (>= ${GLIBC})
-  - fuse3
-  - systemd | systemd-standalone-sysusers | systemd-sysusers
+overrides:
+  deb:
+    depends:
+      - ${LIBC}
+      - fuse3
+      - systemd | systemd-standalone-sysusers | systemd-sysusers
+  rpm:
+    depends:
+      - ${LIBC}
+      - fuse3
+      - systemd
+      # The scripts use these, which every Debian system has.
+      - findutils
+      - gawk
+      - grep
+      - sed
 suggests:
   - rclone
   - jq
@@ -26,21 +39,30 @@ contents:
     dst: /usr
     type: tree
     expand: true
+  - src: ${STAGE}/system-generators/eggsfs-generator
+    dst: /usr/lib/systemd/system-generators/eggsfs-generator
+    expand: true
+  - dst: /etc/eggsfs
+    type: dir
   - src: ${STAGE}/etc/eggsfs/eggsnode.yaml
     dst: /etc/eggsfs/eggsnode.yaml
-    type: config
+    type: config|noreplace
     expand: true
   - src: ${STAGE}/etc/eggsfs/eggss3.yaml
     dst: /etc/eggsfs/eggss3.yaml
-    type: config
+    type: config|noreplace
     expand: true
   - src: ${STAGE}/etc/eggsfs/rclone-example.conf
     dst: /etc/eggsfs/rclone-example.conf
-    type: config
+    type: config|noreplace
     expand: true
 scripts:
-  postinstall: packaging/deb/postinst
-  preremove: packaging/deb/prerm
-  postremove: packaging/deb/postrm
+  postinstall: packaging/scripts/postinst
+  preremove: packaging/scripts/prerm
+  postremove: packaging/scripts/postrm
 deb:
   compression: xz
+rpm:
+  summary: Distributed file system for large write-once files
+  # The default is this machine's name, which would make the package differ between machines.
+  buildhost: localhost

@@ -2,10 +2,11 @@
 # install.sh BIN [FILE]: installs the programs of folder BIN, with manual pages, docs, completion, units, alert rules and
 # examples of the settings, below $DESTDIR$PREFIX. FILE gets the names of what was installed, but for the settings. Only
 # for the system's own PREFIX are there files outside of it: the settings in /etc, and mount.eggs in /usr/sbin, where
-# mount(8) looks.
+# mount(8) looks. If the programs are for another architecture, those in HOST_BIN make the manual pages and completion.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bin=$(realpath "$1") list=${2:-/dev/null} dest=${DESTDIR:-} prefix=$(realpath -ms "${PREFIX:-/usr/local}")
+host=$(realpath "${HOST_BIN:-$bin}")
 case $prefix in
   /usr | /usr/local) etc=/etc helpers=/usr/sbin ;;
   *) etc=$prefix/etc helpers=$prefix/sbin ;;
@@ -30,7 +31,7 @@ trap 'rm -rf "$tmp"' EXIT
 for p in eggs eggsnode eggsfuse eggsfs eggss3; do put 755 "$bin/$p" "$prefix/bin/$p"; done
 link "$(realpath -ms --relative-to="$helpers" "$prefix/bin/eggsfuse")" "$helpers/mount.eggs"
 
-go run ./packaging/tools/man "$bin" "$tmp/man"
+go run ./packaging/tools/man "$host" "$tmp/man"
 gzip -9n "$tmp"/man/*
 for f in "$tmp"/man/*; do
   section=${f%.gz} section=${section##*.}
@@ -39,9 +40,9 @@ done
 link eggsfuse.8.gz "$prefix/share/man/man8/mount.eggs.8.gz"
 
 for p in eggs eggsnode eggsfuse eggss3; do
-  "$bin/$p" completion bash >"$tmp/bash"
-  "$bin/$p" completion zsh >"$tmp/zsh"
-  "$bin/$p" completion fish >"$tmp/fish"
+  "$host/$p" completion bash >"$tmp/bash"
+  "$host/$p" completion zsh >"$tmp/zsh"
+  "$host/$p" completion fish >"$tmp/fish"
   put 644 "$tmp/bash" "$prefix/share/bash-completion/completions/$p"
   put 644 "$tmp/zsh" "$zsh/_$p"
   put 644 "$tmp/fish" "$prefix/share/fish/vendor_completions.d/$p.fish"

@@ -6,7 +6,7 @@ declare -A package=(
   [fusermount3]=fuse3 [rsync]=rsync [git]=git [tar]=tar [setfattr]=attr [setfacl]=acl
   [protoc]=protobuf-compiler [ip]=iproute2 [nft]=nftables [curl]=curl
   [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [promtool]=prometheus
-  [systemd-analyze]=systemd [smbd]=samba [setfacl]=acl
+  [systemd-analyze]=systemd [smbd]=samba [qemu-aarch64]=qemu-user [dpkg-deb]=dpkg [rpm2archive]=rpm2cpio
 )
 missing=()
 for c in "$@"; do

@@ -1,10 +1,27 @@
 #!/bin/bash
-# deb-test-inside.sh runs in the container of deb-test.sh, and prints "passed" at the end.
+# install-test-inside.sh FORMAT runs in the container of install-test.sh, and prints "passed" at the end.
 set -e
 trap 'echo "failed at line $LINENO: $BASH_COMMAND"; journalctl -b --no-pager -n 60' ERR
 say() { printf '\n== %s\n' "$*"; }
 not() { if "$@"; then return 1; fi; }
 settings=/etc/eggsfs/eggsnode.yaml
+
+if [ "$1" = deb ]; then
+  install_package() { dpkg -i /eggsfs.deb; }
+  upgrade_package() { dpkg -i /newer.deb; }
+  remove_package() { dpkg -r eggsfs; }
+  purge_package() { dpkg -P eggsfs; }
+else
+  # The dependencies are in dpkg's database, not in this one.
+  rpm() { command rpm --dbpath /tmp/rpmdb --nodeps "$@"; }
+  install_package() { rpm -i /eggsfs.rpm && rpm -V eggsfs; }
+  upgrade_package() { rpm -U /newer.rpm && [ "$(rpm -V eggsfs | grep -vc ' c /etc/eggsfs/')" = 0 ]; }
+  remove_package() { rpm -e eggsfs; }
+  # Erasing has done the rest, and has kept the changed settings under these names.
+  purge_package() { rm /etc/eggsfs/{eggsnode,eggss3}.yaml.rpmsave; }
+  # Directories of the system, which the RPM uses and does not own.
+  mkdir -p /usr/share/{licenses,fish/vendor_completions.d,zsh/site-functions}
+fi
 
 await() {
   for _ in {1..600}; do
@@ -33,10 +50,11 @@ files() {
     -prune -o -print | sort
 }
 new_files() { files | comm -13 /tmp/files -; }
+mkdir -p /etc/systemd/system/remote-fs.target.wants # systemctl enable would create it
 files >/tmp/files
 
 say "installed, nothing runs, and nothing starts without settings"
-dpkg -i /eggsfs.deb
+install_package
 [ "$(systemctl is-enabled eggsnode)" = disabled ]
 not systemctl start eggsnode
 [ "$(systemctl is-active eggsnode)" = failed ]
@@ -70,12 +88,23 @@ umount /mnt/eggs
 systemctl start mnt-eggs.mount
 diff -r --no-dereference /usr/share/doc /mnt/eggs/doc
 
-say "updatedb stays out"
-systemctl start plocate-updatedb
-locate -c /usr/share/doc
-[ "$(locate -c /mnt/eggs/doc/ || true)" = 0 ]
-updatedb # by hand it has only its own settings
-[ "$(locate -c /mnt/eggs/doc/)" -gt 100 ]
+say "eggs chown finds accounts that only NSS knows"
+mkdir -p /run/userdb
+echo '{"userName": "remote", "uid": 70001, "gid": 70002}' >/run/userdb/remote.user
+echo '{"groupName": "lab", "gid": 70003}' >/run/userdb/lab.group
+eggs mkdir /owned /shared
+eggs chown remote: /owned
+eggs chown remote:lab /shared
+[ "$(stat -c %u:%g /mnt/eggs/{owned,shared} | xargs)" = '70001:70002 70001:70003' ]
+
+if [ "$1" = deb ]; then
+  say "updatedb stays out"
+  systemctl start plocate-updatedb
+  locate -c /usr/share/doc
+  [ "$(locate -c /mnt/eggs/doc/ || true)" = 0 ]
+  updatedb # by hand it has only its own settings
+  [ "$(locate -c /mnt/eggs/doc/)" -gt 100 ]
+fi
 
 say "a node that was killed, or has crashed, comes back"
 for restart in 1:KILL 2:QUIT; do # Go ends at SIGQUIT as in a crash
@@ -266,7 +295,7 @@ systemctl stop eggsnode
 cp /tmp/settings "$settings"
 systemctl start eggsnode
 
-say "an upgrade leaves the node, a mirror and a copy running"
+say "an upgrade leaves the node, a mount, the gateway, a mirror and a copy running"
 eggs volume make /dr/other
 eggs mirror follow /dr/other 127.0.0.1:3547/
 sed 's|^VOLUME=.*|VOLUME=/dr/other|' mirror.conf >/etc/eggsfs/mirror-other.conf
@@ -274,17 +303,28 @@ systemctl enable --now eggs-mirror@other
 await eggs stat /dr/other/after-a-resync
 start_slow_run during-the-removal
 systemctl enable --now $job.timer
-pids=$(systemctl show -P MainPID eggsnode eggs-mirror@other $job.service)
-dpkg -i /eggsfs.deb >upgrade.log
+sed -i '/^key-file:/d' /etc/eggsfs/eggss3.yaml
+systemctl daemon-reload
+systemctl enable --now eggsfuse@mnt-eggs eggss3
+units=(eggsnode eggsfuse@mnt-eggs eggss3 eggs-mirror@other $job.service)
+state() { systemctl show -p MainPID,UnitFileState "${units[@]}" && cat /etc/eggsfs/*.yaml; }
+before=$(state)
+exec 3</mnt/eggs/data/during-the-removal
+upgrade_package >upgrade.log 3<&-
+grep 'the old eggsnode goes on' upgrade.log
 grep 'the old mirrors go on' upgrade.log
-[ "$(systemctl show -P MainPID eggsnode eggs-mirror@other $job.service)" = "$pids" ]
+[ "$(state)" = "$before" ]
+cmp - slow <&3
+exec 3<&-
 
 say "removed and purged: only data stays"
 systemctl stop second
 rm /etc/eggsfs/{mnt-eggs.conf,mirror-{ann,other}.conf,ann.key,rclone-data.conf}
-dpkg -r eggsfs
-not grep -E '^(eggs|rclone)' <(cat /proc/[0-9]*/comm)
-dpkg -P eggsfs
+remove_package >remove.log
+grep "the node's data stays: /var/lib/eggsfs" remove.log
+not mountpoint -q /mnt/eggs
+await not grep -E '^(eggs|rclone)' /proc/[0-9]*/comm -qs # the mount's watchdog exits by itself
+purge_package
 not grep . <(systemctl list-units --no-legend 'eggs*.service' 'eggs*.timer')
 not grep . <(find /var/lib/systemd -name '*eggs*')
 left=$(new_files | sed 's|^\(/var/lib/eggsfs\)/.*|\1|' | uniq)
@@ -295,8 +335,12 @@ getent passwd eggsfs
 
 say "without data only the users stay"
 rm -r /etc/eggsfs /var/lib/eggsfs
-dpkg -i /eggsfs.deb
-dpkg -P eggsfs
+sed -i 's/^hosts:.*/& nis/' /etc/nsswitch.conf
+install_package >install.log
+# Only static programs ignore NIS, and the package says so.
+if ldd /usr/bin/eggsnode; then not grep nsswitch.conf install.log; else grep nsswitch.conf install.log; fi
+remove_package
+[ "$1" = rpm ] || purge_package
 left=$(new_files)
 [ -z "$left" ] || { echo "$left"; false; }
 getent passwd eggsfs eggss3

@@ -1,13 +1,16 @@
 #!/bin/bash
-# deb-test.sh: installs the newest package of dist/ on a bare Debian in a container that systemd boots, and does there
-# what an operator does: tools/deb-test-inside.sh. The container has no network but loopback. BASE=FOLDER names a
-# system made by debootstrap before, with the packages below, which is copied.
+# install-test.sh PACKAGE [NEWER]: installs a Debian package or an RPM on a bare Debian in a container that systemd
+# boots, and does there what an operator does: tools/install-test-inside.sh. That includes an upgrade to NEWER, or to
+# PACKAGE again. The container has no network but loopback. BASE=FOLDER names a system made by debootstrap before, which
+# is copied, and gets the packages below that it lacks.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-deb=$(ls -t dist/eggsfs_*.deb | head -1)
-dir=$(mktemp -d /var/tmp/eggsfs-deb-test.XXXXXX)
+format=${1##*.}
+[ -f "$1" ] || { echo "no package to test: run make deb" >&2; exit 2; }
+dir=$(mktemp -d /var/tmp/eggsfs-install-test.XXXXXX)
 root=$dir/root
-packages=systemd,systemd-sysv,fuse3,plocate,rclone,jq,attr
+packages=systemd,systemd-sysv,libnss-systemd,fuse3,plocate,rclone,jq,attr
+[ "$format" = deb ] || packages+=,rpm
 own=()
 cleanup() {
   rm -rf --one-file-system "$dir"
@@ -22,23 +25,26 @@ trap cleanup EXIT
 
 if [ -n "${BASE:-}" ]; then
   cp -a "$BASE" "$root"
+  DEBIAN_FRONTEND=noninteractive chroot "$root" apt-get install -y --no-install-recommends --no-upgrade \
+    ${packages//,/ } >"$dir/apt" 2>&1 || { tail "$dir/apt"; exit 1; }
 else
   debootstrap --variant=minbase --include=$packages bookworm "$root" >"$dir/debootstrap" ||
     { tail "$dir/debootstrap"; exit 1; }
 fi
-cp "$deb" "$root/eggsfs.deb"
-cp tools/deb-test-inside.sh "$root/test.sh"
-cat >"$root/etc/systemd/system/deb-test.service" <<END
+cp "$1" "$root/eggsfs.$format"
+cp "${2:-$1}" "$root/newer.$format"
+cp tools/install-test-inside.sh "$root/test.sh"
+cat >"$root/etc/systemd/system/install-test.service" <<END
 [Unit]
 After=multi-user.target
 [Service]
-ExecStart=/bin/bash /test.sh
+ExecStart=/bin/bash /test.sh $format
 StandardOutput=file:/test.log
 StandardError=inherit
 ExecStopPost=systemctl exit
 END
 mkdir -p "$root/etc/systemd/system/default.target.wants"
-ln -s ../deb-test.service "$root/etc/systemd/system/default.target.wants/"
+ln -s ../install-test.service "$root/etc/systemd/system/default.target.wants/"
 
 timeout --kill-after=30 "${LIMIT:-900}" systemd-nspawn --quiet --directory="$root" --boot --private-network \
   "${own[@]}" --bind=/dev/fuse --console=pipe </dev/null >"$dir/console" 2>&1 || true

@@ -1,0 +1,69 @@
+#!/bin/bash
+# package.sh BIN FORMAT...: makes a package in each FORMAT (deb, rpm) of the programs in directory BIN, and prints its
+# path. The same commit and programs give the same bytes.
+#
+#   DIST             where the packages go (dist)
+#   HOST_BIN         the same programs for this machine, if those of BIN are for another architecture
+#   PACKAGE_VERSION  RELEASE or RELEASE+SNAPSHOT, instead of the version that git gives
+#   MAINTAINER       the packager's name and address
+set -euo pipefail
+cd "$(dirname "$0")/.."
+umask 022
+export LC_ALL=C
+bin=$1 dist=${DIST:-dist}
+
+# The newest numbered entry of the changelog says which release this is, or comes after, unless a tag does. Both formats
+# sort 1.0~rc1 before 1.0.
+commit_version() {
+  git describe --tags --abbrev=8 --match 'v[0-9]*' 2>/dev/null | sed 's/^v//; s/-\([0-9]*\)-g/+\1.g/; s/-/~/g' && return
+  sed -n '/^## [0-9]/ { s/^## //p; q }' CHANGELOG.md | tr '\n' +
+  TZ=UTC git log -1 --abbrev=8 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h
+}
+build_setting() { go version -m "$bin/eggsnode" | sed -n "s/^\tbuild\t$1=//p"; }
+
+version=${PACKAGE_VERSION:-$(commit_version)}
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+ARCH=$(build_setting GOARCH)
+MAINTAINER=${MAINTAINER:-EggsFS <root@localhost>}
+# The newest symbol of the C library that a program uses. Programs built without cgo use none.
+glibc=$(grep -aoh 'GLIBC_[0-9.]*' "$bin"/* | sort -uV | tail -1 | cut -d_ -f2) || glibc=
+tmp=$(mktemp -d)
+trap 'rm -rf "$tmp"' EXIT
+STAGE=$tmp/stage
+export SOURCE_DATE_EPOCH ARCH MAINTAINER STAGE VERSION RELEASE LIBC
+
+DESTDIR=$tmp/common PREFIX=/usr ZSHDIR= tools/install.sh "$bin"
+doc=$tmp/common/usr/share/doc/eggsfs
+gzip -9nc CHANGELOG.md >"$doc/changelog.gz"
+GOARCH=$ARCH CGO_ENABLED=$(build_setting CGO_ENABLED) tools/licences.sh cmd/eggss3 >"$doc/copyright"
+# As part of the tree, its directory would belong to the RPM instead of systemd.
+mv "$tmp/common/usr/lib/systemd/system-generators" "$tmp/common/"
+
+# Each of these adapts the staged tree, and sets the package's variables and file name.
+prepare_deb() {
+  mv "$STAGE"/usr/share/zsh/{site-functions,vendor-completions}
+  # Other systems start updatedb by another name.
+  install -D -m 644 packaging/plocate.conf "$STAGE/usr/lib/systemd/system/plocate-updatedb.service.d/eggsfs.conf"
+  VERSION=$version RELEASE= LIBC=${glibc:+libc6 (>= $glibc)}
+  name=eggsfs_${VERSION}_$ARCH.deb
+}
+prepare_rpm() {
+  install -D -m 644 LICENSE "$STAGE/usr/share/licenses/eggsfs/LICENSE"
+  # RPM compares + like a dot, so 0.1+2 would sort after 0.1.1. The snapshot therefore goes into the release field.
+  VERSION=${version%%+*} RELEASE=1 LIBC=${glibc:+glibc >= $glibc}
+  [ "$VERSION" = "$version" ] || RELEASE=1.${version#*+}
+  name=eggsfs-$VERSION-$RELEASE.$(sed 's/amd64/x86_64/; s/arm64/aarch64/' <<<"$ARCH").rpm
+}
+
+mkdir -p "$dist"
+for format in "${@:2}"; do
+  rm -rf "$STAGE"
+  cp -al "$tmp/common" "$STAGE"
+  "prepare_$format"
+  find "$STAGE" -exec touch -hd "@$SOURCE_DATE_EPOCH" {} +
+  # The checksums of an earlier make release would no longer match.
+  if grep -qsF "  $name" "$dist/SHA256SUMS"; then rm "$dist/SHA256SUMS"; fi
+  go run -modfile=tools/go.mod github.com/goreleaser/nfpm/v2/cmd/nfpm package --config packaging/nfpm.yaml \
+    --packager "$format" --target "$dist/$name" >&2
+  echo "$dist/$name"
+done
