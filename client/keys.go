@@ -118,6 +118,9 @@ func (c *Client) signKey(volume eggs.InodeID, role, name string) (*auth.Key, *wi
 	if err != nil {
 		return nil, nil, err
 	}
+	if c.keyFile != nil { // connections outlast a rotation, so no dial may have read the new cluster key
+		c.keyFile.Reload()
+	}
 	key, err := c.o.Key.IssueIn(volume, r, name)
 	if err != nil {
 		return nil, nil, err

@@ -41,9 +41,9 @@ func OpenKeyFile(path string, network wire.Network) (*KeyFile, error) {
 	return f, err
 }
 
-// reload reads the key if the file has changed, and keeps the last key while the file is unreadable. It calls stat
+// Reload reads the key if the file has changed, and keeps the last key while the file is unreadable. It calls stat
 // before reading, so a concurrent change is detected the next time.
-func (f *KeyFile) reload() {
+func (f *KeyFile) Reload() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now, err := os.Stat(f.Path)
@@ -90,7 +90,7 @@ func (c *Client) Renewed(ctx context.Context, key *auth.Key) (*auth.Key, error) 
 
 // Dial is a DialFunc.
 func (f *KeyFile) Dial(ctx context.Context, addr, alpn string) (net.Conn, error) {
-	f.reload()
+	f.Reload()
 	return f.dial(ctx, addr, alpn)
 }
 
