@@ -172,6 +172,8 @@ func (s *Server) stop(ctx context.Context, r Stop) error {
 		if err != nil && status.Code(err) != codes.DataLoss {
 			return err
 		}
+	} else if err := newDaemon(&s.Config, name, Start{}).removeFiles(); err != nil { // left by a killed mounter
+		return err
 	}
 	if err := mounts.Abort(r.Path); err != nil {
 		return err
