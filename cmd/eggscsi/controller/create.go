@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"eggsfs/client"
 	"eggsfs/cmd/eggscsi/plugin"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/policytags"
@@ -139,7 +140,13 @@ func (c *Controller) assemble(ctx context.Context, r *record) (eggs.InodeID, err
 	if err := c.provideKey(ctx, r.id, root.ID); err != nil {
 		return 0, err
 	}
-	return root.ID, c.fill(ctx, r, root.ID)
+	if err := c.fill(ctx, r, root.ID); err != nil {
+		return 0, err
+	}
+	if (r.SourceVolume != "" || r.SourceSnapshot != "") && s.given != (client.SetAttr{}) {
+		_, err = c.client.SetAttr(ctx, root.ID, s.given) // the copy has set those of the source
+	}
+	return root.ID, err
 }
 
 // setRefusal keeps the reason why a creation was undone until a call has returned it. Without that, a copy that fails

@@ -176,6 +176,20 @@ func testClonePolicies(t *testing.T, f *fixture) {
 	}
 }
 
+// TestCloneOwner: a clone's root was open to everybody, although its class asked for a group and the mode 2770.
+func TestCloneOwner(t *testing.T) { inBubble(t, testCloneOwner) }
+
+func testCloneOwner(t *testing.T, f *fixture) {
+	f.populated("a")
+	require.NoError(t, f.files.Chown("a", 7, 7))
+	req := claim("b", 1<<20, "a")
+	req.Parameters = map[string]string{"gid": "8", "mode": "2770"}
+	require.NoError(t, f.createVolume(t.Context(), req))
+	if root := f.stat("b"); root.UID != 7 || root.GID != 8 || root.Mode != 0o2770 {
+		t.Errorf("the root has the owner %d:%d and the mode %o", root.UID, root.GID, root.Mode)
+	}
+}
+
 // TestCloneWithStoredLimit: the limit may equal the capacity of a full source, since shared blocks don't count again.
 func TestCloneWithStoredLimit(t *testing.T) { inBubble(t, testCloneWithStoredLimit) }
 

@@ -43,6 +43,7 @@ type request struct {
 type settings struct {
 	policies *wire.Policies
 	root     client.CreateOptions
+	given    client.SetAttr // the attributes of root that are not defaults
 }
 
 func invalid(format string, a ...any) error {
@@ -134,10 +135,13 @@ func (r *request) settings() (settings, error) {
 			tags = append(tags, name+"="+value)
 		case "uid":
 			s.root.UID, err = parseOwner(value)
+			s.given.UID = new(s.root.UID)
 		case "gid":
 			s.root.GID, err = parseOwner(value)
+			s.given.GID = new(s.root.GID)
 		case "mode":
 			s.root.Mode, err = parseMode(value)
+			s.given.Mode = new(s.root.Mode)
 		default:
 			err = errors.New("it is not supported: use files, snapshot, span, stored, uid, gid or mode")
 		}
