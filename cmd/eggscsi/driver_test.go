@@ -37,6 +37,7 @@ func TestDriver(t *testing.T) {
 		{"Sanity", h.testSanity},
 		{"Sharing", h.testSharing},
 		{"Restarts", h.testRestarts},
+		{"SubPaths", h.testSubPaths},
 		{"Outage", h.testOutage},
 		{"Static", h.testStatic},
 		{"WrongKeys", h.testWrongKeys},

@@ -80,11 +80,9 @@ func Bind(source *mountinfo.Info, target string, flags Flags) error {
 	}
 	defer unix.Close(tree)
 	// If the daemon has exited since the table was read, this is the empty directory on the local disk.
-	var stat unix.Statx_t
-	if err := unix.Statx(tree, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, 0, &stat); err != nil {
+	if same, err := hasDevice(tree, source); err != nil {
 		return fail("statx", err)
-	}
-	if int(stat.Dev_major) != source.Major || int(stat.Dev_minor) != source.Minor {
+	} else if !same {
 		return fail("open_tree", errors.New("the mount has just ended"))
 	}
 	attr := unix.MountAttr{Propagation: unix.MS_PRIVATE}
@@ -101,6 +99,32 @@ func Bind(source *mountinfo.Info, target string, flags Flags) error {
 	}
 	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
 		return fail("move_mount", err)
+	}
+	return nil
+}
+
+// hasDevice reports whether a descriptor belongs to the same daemon as a mount.
+func hasDevice(fd int, m *mountinfo.Info) (bool, error) {
+	var stat unix.Statx_t
+	err := unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, 0, &stat)
+	return int(stat.Dev_major) == m.Major && int(stat.Dev_minor) == m.Minor, err
+}
+
+// DetachExactly removes a mount, unless another process has removed or replaced it since the table was read.
+func DetachExactly(m *mountinfo.Info) error {
+	fd, err := unix.Open(m.Mountpoint, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return &os.PathError{Op: "open", Path: m.Mountpoint, Err: err}
+	}
+	defer unix.Close(fd)
+	same, err := hasDevice(fd, m)
+	if err == nil && same {
+		err = unix.Unmount(fmt.Sprint("/proc/self/fd/", fd), unix.MNT_DETACH)
+	}
+	if err != nil {
+		return &os.PathError{Op: "unmount", Path: m.Mountpoint, Err: err}
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (s *Service) publish(ctx context.Context, req *csi.NodePublishVolumeRequest
 		return fmt.Errorf("the mount daemon is running, but %s is not mounted: it was unmounted by hand, or the "+
 			"kubelet's directory lacks Bidirectional mount propagation", staging)
 	case mounts.SameDevice(source, present):
-		return checkFlags(present, flags)
+		return errors.Join(checkFlags(present, flags), s.detachDeadSubPaths(req.VolumeId, table, present))
 	case present != nil && !mounts.IsEggsFS(present):
 		return fmt.Errorf("%s has a mount of type %s", target, present.FSType)
 	case present == nil:
