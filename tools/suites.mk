@@ -6,7 +6,7 @@ NEEDS_SHARING := tools/needs.sh fusermount3 ip nft git && \
 
 # A target with a comment that starts with #- is a suite.
 SUITES := $(shell sed -nE 's/^([a-z0-9-]+):.*[#]- .*/\1/p' tools/suites.mk)
-.PHONY: jepsen sim bench long upgrade guards mutants fuzz $(SUITES)
+.PHONY: jepsen sim bench long upgrade kubernetes-test guards mutants fuzz $(SUITES)
 
 jepsen: DEFAULT = mixed
 jepsen: ## inject faults into real nodes and mounts, and check what clients saw (10 minutes, as root)
@@ -26,6 +26,18 @@ jepsen sim bench long:
 
 upgrade: needs ## upgrade a cluster from each release, or FROM=commit, while clients work; PART=snapshots runs one part (10 minutes each, as root)
 	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 3600s
+
+KUBE_TOOLS ?= $(BIN)/kubernetes
+KUBE_FLAGS  = -tools $(abspath $(KUBE_TOOLS)) -programs $(abspath $(BIN))/static
+kubernetes-test: export CGO_ENABLED = 0
+kubernetes-test: ## install the Helm chart in a real Kubernetes, in a sandbox; PART=use/snapshots runs one part, KEEP=1 keeps the sandbox (15 minutes, as root)
+	@tools/needs.sh curl
+	@GO='$(GO)' tools/kubernetes-tools.sh $(KUBE_TOOLS) $(KUBE_PREFIX)
+	@$(MAKE) --no-print-directory build BIN=$(BIN)/static
+	$(if $(PART),,$(GO) test -C $(CSI) -tags kubernetes -vet=off -count=1 ./charttest -args $(KUBE_FLAGS))
+	@$(GO) test -C $(CSI) -tags kubernetes -vet=off -c -o $(abspath $(BIN))/kubetest ./kubetest
+	@$(BIN)/kubetest -test.v -test.parallel 6 -test.timeout 2h -test.run '/$(PART)' $(if $(KEEP),-keep) $(KUBE_FLAGS) \
+	  -repository $(CURDIR) -out $(CURDIR)/run/kubernetes
 
 guards: ## remove each guard against a race in turn, and check that its test fails (3 minutes)
 	$(GO) test -tags guards ./internal/testing/arch -run Guards -count=1 -v -timeout 3600s
