@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"os"
 	"os/exec"
@@ -334,11 +335,15 @@ func (h *host) testWrongKeys(t *testing.T) {
 	require.NoError(t, err)
 	for key, text := range map[string]string{
 		h.api.Key(other.id): "not confined to this volume", h.key(t, "client", "all")[plugin.KeyField]: "not confined",
-		string(clusterKey): "the cluster key", h.api.Key(v.id)[:200]: "not a key file", "": "has no field",
+		string(clusterKey): "the cluster key", h.api.Key(v.id)[:200]: "not a key file", "": "is empty",
+		strings.ReplaceAll(h.api.Key(v.id), "\n", " "):             "neither joined nor wrapped",
+		base64.StdEncoding.EncodeToString([]byte(h.api.Key(v.id))): "base64 twice",
 	} {
 		v.secret = map[string]string{plugin.KeyField: key}
 		refused(t, v.publish(h.path("pod"), false), codes.InvalidArgument, text)
 	}
+	v.secret = map[string]string{"mine.key": h.api.Key(v.id)}
+	refused(t, v.publish(h.path("pod"), false), codes.InvalidArgument, `has no field "key", only ["mine.key"]`)
 }
 
 // testRotation: the keys of volumes that are not mounted survive a rotation of the cluster key, also one that the

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"path"
@@ -55,7 +56,7 @@ func (s *Service) daemonFor(req *csi.NodePublishVolumeRequest, staging string, m
 	if err != nil {
 		return mounter.Start{}, err
 	}
-	holder, err := checkKey(req.Secrets[plugin.KeyField], a)
+	holder, err := checkKey(req.Secrets, a)
 	if err != nil {
 		return mounter.Start{}, err
 	}
@@ -79,14 +80,10 @@ func (s *Service) daemonFor(req *csi.NodePublishVolumeRequest, staging string, m
 }
 
 // checkKey refuses a key that would show a pod more than its volume. Its errors never quote the key.
-func checkKey(text string, a attributes) (auth.Identity, error) {
-	if text == "" {
-		return auth.Identity{}, invalid("the volume has no nodePublishSecretRef, or its Secret has no field %q",
-			plugin.KeyField)
-	}
-	key, err := auth.ParseKey([]byte(text))
+func checkKey(secret map[string]string, a attributes) (auth.Identity, error) {
+	key, err := keyIn(secret)
 	if err != nil {
-		return auth.Identity{}, invalid("the field %q of the volume's Secret is not a key file", plugin.KeyField)
+		return auth.Identity{}, err
 	}
 	holder := key.Holder()
 	switch {
@@ -96,4 +93,28 @@ func checkKey(text string, a attributes) (auth.Identity, error) {
 		return holder, invalid("the key %s in the volume's Secret is not confined to this volume", holder.Name)
 	}
 	return holder, nil
+}
+
+// keyIn parses the key in a volume's Secret. Its errors name the usual mistakes.
+func keyIn(secret map[string]string) (*auth.Key, error) {
+	text, present := secret[plugin.KeyField]
+	switch {
+	case len(secret) == 0:
+		return nil, invalid("the volume has no nodePublishSecretRef, or its Secret has no field %q", plugin.KeyField)
+	case !present: // kubectl names a field after its file
+		return nil, invalid("the volume's Secret has no field %q, only %q: create it with --from-file=%[1]s=FILE",
+			plugin.KeyField, slices.Sorted(maps.Keys(secret)))
+	case text == "":
+		return nil, invalid("the field %q of the volume's Secret is empty", plugin.KeyField)
+	}
+	key, err := auth.ParseKey([]byte(text))
+	if err == nil {
+		return key, nil
+	}
+	cause := "it must have the whole file, with its lines neither joined nor wrapped"
+	decoded, _ := base64.StdEncoding.DecodeString(text) // ParseKey judges the result
+	if _, err := auth.ParseKey(decoded); err == nil {
+		cause = "it is encoded in base64 twice"
+	}
+	return nil, invalid("the field %q of the volume's Secret is not a key file: %s", plugin.KeyField, cause)
 }
