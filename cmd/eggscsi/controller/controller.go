@@ -241,8 +241,10 @@ func toStatus(err error) error {
 	if _, ok := status.FromError(err); ok {
 		return err
 	}
-	code := codes.Unavailable
+	code, text := codes.Unavailable, display.ErrorText(err)
 	switch eggs.KindOf(err) {
+	case eggs.Timeout, eggs.Unavailable:
+		text += ": is the EggsFS cluster reachable? See 'eggs status'"
 	case eggs.Invalid, eggs.NameTooLong:
 		code = codes.InvalidArgument
 	case eggs.TooLarge, eggs.NoSpace:
@@ -254,7 +256,7 @@ func toStatus(err error) error {
 	case eggs.Corrupt:
 		code = codes.DataLoss
 	}
-	return status.Error(code, display.ErrorText(err))
+	return status.Error(code, text)
 }
 
 // isTemporary reports whether the caller repeats a call after this status.

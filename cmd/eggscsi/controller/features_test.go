@@ -109,6 +109,22 @@ func testDeleteAfterDeadMount(t *testing.T, f *fixture) {
 	f.checkNothingLeft()
 }
 
+// TestOutageError: the event of a claim names the cluster, and not only a timeout.
+func TestOutageError(t *testing.T) { inBubble(t, testOutageError) }
+
+func testOutageError(t *testing.T, f *fixture) {
+	const host = "10.0.0.1"
+	c := f.newController(f.api)
+	require.NoError(t, c.open(t.Context(), f.world.ClientWith(client.Options{Network: f.network.Host(host)})))
+	defer c.Close()
+	f.network.Set(host, clusterHost, memnet.Path{Cut: true})
+	defer f.network.Heal()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	_, err := c.CreateVolume(ctx, claim("a", 1<<20, ""))
+	refused(t, err, codes.Unavailable, "is the EggsFS cluster reachable?")
+}
+
 // TestReplica: a claim that follows a mirror can be cloned, and is deleted only after its promotion.
 func TestReplica(t *testing.T) { inBubble(t, testReplica) }
 
