@@ -296,7 +296,10 @@ func TestSeedsOfTwoClusters(t *testing.T) {
 			c.answer("10.0.0.9", wire.ServerConfig{Hello: hello}, nil)
 			cfg := c.config("10.0.0.4")
 			cfg.Join = []string{peerHost + nodePort, "10.0.0.8" + nodePort, "10.0.0.9" + nodePort}
-			err := c.take(cfg).learnCluster()
+			n := c.take(cfg)
+			require.NoError(t, n.listen())
+			err := n.learnCluster()
+			n.Close()
 			joined := c.take(cfg).dir.Identity().Cluster != ""
 			if joined != same || errors.Is(err, eggs.WrongCluster) == same {
 				t.Errorf("one cluster: %v, joined: %v, %v", same, joined, err)
