@@ -10,7 +10,7 @@ import (
 // The gateway stores and serves an object, for an account that was created in its pod.
 func testGateway(t *testing.T) {
 	n := namespace{t, release}
-	name, secret := "test-"+randomSuffix(), rand.Text()
+	name, secret := "test-"+uniqueSuffix(), rand.Text()
 	_, err := try(secret, n.kubectl("exec", "--stdin", "deployment/eggsfs-gateway", "--",
 		"eggss3", "user", "add", name, "--secret-file=/dev/stdin")...)
 	check(t, err)

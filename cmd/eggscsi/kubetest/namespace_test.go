@@ -6,11 +6,11 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -24,11 +24,13 @@ type namespace struct {
 	name string
 }
 
-// randomSuffix lets a scenario run again in the same sandbox.
-func randomSuffix() string { return fmt.Sprintf("%06x", rand.N(1<<24)) }
+var suffixes atomic.Int32
+
+// uniqueSuffix lets a scenario run again in the same sandbox.
+func uniqueSuffix() string { return fmt.Sprint(os.Getpid(), "-", suffixes.Add(1)) }
 
 func newNamespace(t *testing.T, prefix string) namespace {
-	n := namespace{t, prefix + "-" + randomSuffix()}
+	n := namespace{t, prefix + "-" + uniqueSuffix()}
 	run(t, "kubectl", "create", "namespace", n.name)
 	run(t, "kubectl", "label", "namespace", n.name, scenarioLabel)
 	await(t, "the service account", succeeds(n.kubectl("get", "serviceaccount", "default")...))

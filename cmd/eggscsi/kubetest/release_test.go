@@ -38,7 +38,7 @@ func nodeProcess(t *testing.T, pod string) int {
 // addLocalVolumes provides for claims of nodes, each with a file system of its own.
 func addLocalVolumes(n namespace, count int) {
 	for range count {
-		name := "local-" + randomSuffix()
+		name := "local-" + uniqueSuffix()
 		dir := "/var/lib/disks/" + name
 		check(n.T, os.MkdirAll(dir, 0o755))
 		n.run(busybox, "mount", "-t", "tmpfs", "-o", "size=8g,mode=755", "disk", dir)

@@ -43,6 +43,7 @@ func TestSeeded(t *testing.T) {
 }
 
 // unseeded reports whether call draws from the global generator of a package rand, or lets rapid choose its seed.
+// crypto/rand.Text is exempt: it is for the passwords of servers that a test starts.
 func unseeded(call *ast.CallExpr) bool {
 	f, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok {
@@ -52,5 +53,6 @@ func unseeded(call *ast.CallExpr) bool {
 	if !ok {
 		return false
 	}
-	return pkg.Name == "rand" && !strings.HasPrefix(f.Sel.Name, "New") || pkg.Name == "rapid" && f.Sel.Name == "Check"
+	name := f.Sel.Name
+	return pkg.Name == "rand" && !strings.HasPrefix(name, "New") && name != "Text" || pkg.Name == "rapid" && name == "Check"
 }
