@@ -39,6 +39,7 @@ func TestDriver(t *testing.T) {
 		{"Sharing", h.testSharing},
 		{"Restarts", h.testRestarts},
 		{"SubPaths", h.testSubPaths},
+		{"Propagation", h.testPropagation},
 		{"Outage", h.testOutage},
 		{"Static", h.testStatic},
 		{"WrongKeys", h.testWrongKeys},

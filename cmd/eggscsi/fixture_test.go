@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -66,7 +67,13 @@ func (p *process) start(t *testing.T) {
 	t.Helper()
 	p.Cmd = p.command()
 	p.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	require.NoError(t, p.Start())
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread() // the signal comes when this thread ends, and mounts.OnOwnThread ends threads
+		started <- p.Start()
+		select {}
+	}()
+	require.NoError(t, <-started)
 }
 
 // stop sends a signal, and returns the result of the process.

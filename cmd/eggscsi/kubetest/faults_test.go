@@ -34,6 +34,7 @@ func checkRecovery(n namespace, fault func(daemon int)) {
 		names = append(names, p.name)
 	}
 	n.requestPod(pod{name: "unaware", claim: "data", script: writer})
+	n.start(pod{name: "reader", claim: "data", mount: "mountPropagation: HostToContainer, readOnly: true"})
 	n.awaitProgress(append(names, "unaware")...)
 
 	fault(mountDaemon(n.T, volume))
@@ -45,6 +46,10 @@ func checkRecovery(n namespace, fault func(daemon int)) {
 	n.expect(fails("not connected", n.sh("unaware", "touch /data/written.late")...))
 	n.checkAcknowledged("unaware", volumeDir+volume)
 	checkLocalDisk(n.T)
+	target := "/var/lib/kubelet/pods/" + n.run(n.field("pod/reader", ".metadata.uid")...) +
+		"/volumes/kubernetes.io~csi/" + volume + "/mount"
+	await(n.T, "the repair of the reader's mount", succeeds("stat", "-f", target))
+	n.expect(fails("not connected", n.sh("reader", "touch /data/written.reader")...)) // the new mount is writable
 
 	daemon := mountDaemon(n.T, volume)
 	n.run(n.kubectl("delete", "pods", "--all")...)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
@@ -62,6 +63,11 @@ func IsEggsFS(m *mountinfo.Info) bool { return m != nil && m.FSType == fsType }
 // number, so no new daemon has that.
 func SameDevice(a, b *mountinfo.Info) bool {
 	return a != nil && b != nil && a.Major == b.Major && a.Minor == b.Minor
+}
+
+// HasOption reports whether a mount has an option such as "ro".
+func HasOption(m *mountinfo.Info, option string) bool {
+	return slices.Contains(strings.Split(m.Options, ","), option)
 }
 
 // Flags restrict one bind mount.

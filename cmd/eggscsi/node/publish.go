@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"github.com/moby/sys/mountinfo"
@@ -77,9 +75,12 @@ func (s *Service) publish(ctx context.Context, req *csi.NodePublishVolumeRequest
 	case present != nil && !mounts.IsEggsFS(present):
 		return fmt.Errorf("%s has a mount of type %s", target, present.FSType)
 	case present == nil:
-		if err := prepareTarget(table, source, target, mount.Exclusive); err != nil {
-			return err
-		}
+		err = prepareTarget(table, source, target, mount.Exclusive)
+	default:
+		err = mounts.IsolateContainers(present, flags)
+	}
+	if err != nil {
+		return err
 	}
 	if err := mounts.Bind(source, target, flags); err != nil {
 		return err
@@ -90,9 +91,8 @@ func (s *Service) publish(ctx context.Context, req *csi.NodePublishVolumeRequest
 
 // checkFlags fails if a target lacks a restriction that is asked for. A running container cannot get it any more.
 func checkFlags(present *mountinfo.Info, flags mounts.Flags) error {
-	options := strings.Split(present.Options, ",")
 	for option, wanted := range map[string]bool{"ro": flags.ReadOnly, "noexec": flags.NoExec} {
-		if wanted && !slices.Contains(options, option) {
+		if wanted && !mounts.HasOption(present, option) {
 			return fmt.Errorf("%s is mounted without the option %s: replace the pod", present.Mountpoint, option)
 		}
 	}

@@ -32,6 +32,7 @@ spec:
       {{- include "eggsfs.podMetadata" (append $id $driver) | nindent 6 }}
     spec:
       {{- include "eggsfs.podSpec" (list . $driver true) | nindent 6 }}
+      hostPID: true # after a crash it must see which containers have a volume read-only
       automountServiceAccountToken: false
       containers:
         - name: node
