@@ -320,6 +320,11 @@ func (h *host) testStatic(t *testing.T) {
 		v.attributes = nil // another PersistentVolume with the same handle
 		refused(t, v.publish(h.path("b"), false), codes.AlreadyExists, "its own volumeHandle")
 	}
+	readOnly := (&volume{host: h, t: t, id: "ro", options: []string{"ro"}, secret: h.key(t, "client", "ro")}).staged()
+	pod := readOnly.pod("a", false)
+	require.NoError(t, unix.Mount("", pod, "", unix.MS_BIND|unix.MS_REMOUNT, "")) // as runc does since 1.2
+	failsWith(t, write(pod, "f", ""), syscall.EROFS)
+
 	v := (&volume{host: h, t: t, id: "bad", secret: reader}).staged()
 	for name, value := range map[string]string{"subdir": "x", "path": "a/../..", "snapshot": "1h"} {
 		v.attributes = map[string]string{name: value}

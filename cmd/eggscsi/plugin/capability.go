@@ -62,8 +62,7 @@ func parseCapability(c *csi.VolumeCapability) (m Mount, err error) {
 	_, m.ReadOnly = options["ro"]
 	_, m.NoExec = options["noexec"]
 	_, m.Cache = options["cache_size"]
-	delete(options, "ro")
-	delete(options, "noexec")
+	delete(options, "noexec") // ro stays: runc may clear the flags of a bind mount, but not those of the daemon
 	switch mode := c.GetAccessMode().GetMode(); mode {
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY,
 		csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY:

@@ -22,7 +22,7 @@ func TestParseCapability(t *testing.T) {
 	const many = csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER
 	for c, want := range map[*csi.VolumeCapability]string{
 		capability(many, ""): "{[] false false false false}",
-		capability(many, "eggsfs", "write-behind, ro", "noexec", "", "write_behind"): "{[write_behind] false true true",
+		capability(many, "eggsfs", "write-behind, ro", "noexec", "", "write_behind"): "{[ro write_behind] false true true",
 		capability(many, "", "timeout=5", "cache_size = 1GiB"):                       "{[cache_size=1GiB timeout=5] true",
 		capability(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY, ""):       "{[ro] false true false false}",
 		capability(csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER, ""):    "{[] false false false true}",
