@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -190,11 +189,10 @@ func failsWith(t *testing.T, err error, want syscall.Errno) {
 
 // testSharing: pods share one daemon, each with its own restrictions. The size of the claim is enforced and reported.
 func (h *host) testSharing(t *testing.T) {
-	v := h.dynamic(t, "shared", "noexec", "cache_size=1MiB")
+	v := h.dynamic(t, "shared", "cache_size=1MiB")
 	reader, writer := v.pod("reader", true), v.pod("writer", false)
-	require.NoError(t, write(writer, "f", "#!/bin/sh\n"))
+	require.NoError(t, write(writer, "f", "before"))
 	failsWith(t, write(reader, "g", ""), syscall.EROFS)
-	failsWith(t, exec.Command(filepath.Join(reader, "f")).Run(), syscall.EACCES)
 	refused(t, v.publish(writer, true), codes.Unavailable, "without the option ro")
 
 	large := strings.Repeat("x", 9<<20)

@@ -15,12 +15,12 @@ import (
 )
 
 // IsolateContainers keeps a mount on top of target from propagating to the containers that it would harm. It needs the
-// host's PID namespace.
+// host's PID namespace. readOnly describes the new mount.
 //
 // A container with HostToContainer propagation has a slave of target. A propagated mount has the flags of the host's,
 // so it would make a read-only volume writable. It would also hide the volumes below it, and receive their writes. Such
 // slaves become private, and their containers get the new mount when they restart.
-func IsolateContainers(target *mountinfo.Info, flags Flags) error {
+func IsolateContainers(target *mountinfo.Info, readOnly bool) error {
 	group := peerGroup(target, "shared")
 	if group == "" {
 		return nil
@@ -35,7 +35,7 @@ func IsolateContainers(target *mountinfo.Info, flags Flags) error {
 		if err != nil || done[namespace] {
 			continue
 		}
-		switch err := isolate(process, group, flags); {
+		switch err := isolate(process, group, readOnly); {
 		case err == nil:
 			done[namespace] = true
 		case isIn(process, namespace): // otherwise it has exited, and the next process of its namespace is tried
@@ -61,7 +61,7 @@ func isIn(process, namespace string) bool {
 }
 
 // isolate handles the slaves of a peer group in the mount namespace of one process.
-func isolate(process, group string, flags Flags) error {
+func isolate(process, group string, readOnly bool) error {
 	f, err := os.Open(process + "/mountinfo")
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func isolate(process, group string, flags Flags) error {
 		if peerGroup(m, "master") != group {
 			continue
 		}
-		losesReadOnly := HasOption(m, "ro") && !flags.ReadOnly
+		losesReadOnly := IsReadOnly(m) && !readOnly
 		if losesReadOnly || slices.ContainsFunc(table, func(below *mountinfo.Info) bool { return below.Parent == m.ID }) {
 			if err := makePrivate(process, m); err != nil {
 				return fmt.Errorf("%s: %w", m.Mountpoint, err)

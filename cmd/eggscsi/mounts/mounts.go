@@ -65,17 +65,12 @@ func SameDevice(a, b *mountinfo.Info) bool {
 	return a != nil && b != nil && a.Major == b.Major && a.Minor == b.Minor
 }
 
-// HasOption reports whether a mount has an option such as "ro".
-func HasOption(m *mountinfo.Info, option string) bool {
-	return slices.Contains(strings.Split(m.Options, ","), option)
-}
-
-// Flags restrict one bind mount.
-type Flags struct{ ReadOnly, NoExec bool }
+// IsReadOnly reports whether this mount is read-only. Other mounts of its daemon need not be.
+func IsReadOnly(m *mountinfo.Info) bool { return slices.Contains(strings.Split(m.Options, ","), "ro") }
 
 // Bind attaches source at target, on top of whatever is mounted there. The new mount has its flags from the first
 // moment. It is no peer of source, so a later mount on top of it does not appear in other pods.
-func Bind(source *mountinfo.Info, target string, flags Flags) error {
+func Bind(source *mountinfo.Info, target string, readOnly bool) error {
 	fail := func(call string, err error) error {
 		return fmt.Errorf("bind %s to %s: %s: %w", source.Mountpoint, target, call, err)
 	}
@@ -92,11 +87,8 @@ func Bind(source *mountinfo.Info, target string, flags Flags) error {
 		return fail("open_tree", errors.New("the mount has just ended"))
 	}
 	attr := unix.MountAttr{Propagation: unix.MS_PRIVATE}
-	if flags.ReadOnly {
+	if readOnly {
 		attr.Attr_set |= unix.MOUNT_ATTR_RDONLY
-	}
-	if flags.NoExec {
-		attr.Attr_set |= unix.MOUNT_ATTR_NOEXEC
 	}
 	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); errors.Is(err, unix.ENOSYS) {
 		return fail("mount_setattr needs Linux 5.12", err)

@@ -64,37 +64,35 @@ func (s *Service) publish(ctx context.Context, req *csi.NodePublishVolumeRequest
 	if err != nil {
 		return err
 	}
-	flags := mounts.Flags{ReadOnly: mount.ReadOnly || req.Readonly, NoExec: mount.NoExec}
+	readOnly := mount.ReadOnly || req.Readonly
 	source, present := table.Top(staging), table.Top(target)
 	switch {
 	case !mounts.IsEggsFS(source):
 		return fmt.Errorf("the mount daemon is running, but %s is not mounted: it was unmounted by hand, or the "+
 			"kubelet's directory lacks Bidirectional mount propagation", staging)
 	case mounts.SameDevice(source, present):
-		return errors.Join(checkFlags(present, flags), s.detachDeadSubPaths(req.VolumeId, table, present))
+		return errors.Join(checkReadOnly(present, readOnly), s.detachDeadSubPaths(req.VolumeId, table, present))
 	case present != nil && !mounts.IsEggsFS(present):
 		return fmt.Errorf("%s has a mount of type %s", target, present.FSType)
 	case present == nil:
 		err = prepareTarget(table, source, target, mount.Exclusive)
 	default:
-		err = mounts.IsolateContainers(present, flags)
+		err = mounts.IsolateContainers(present, readOnly)
 	}
 	if err != nil {
 		return err
 	}
-	if err := mounts.Bind(source, target, flags); err != nil {
+	if err := mounts.Bind(source, target, readOnly); err != nil {
 		return err
 	}
 	s.Logger.Info("published a volume", "volume", req.VolumeId, "target", target, "recovered", present != nil)
 	return nil
 }
 
-// checkFlags fails if a target lacks a restriction that is asked for. A running container cannot get it any more.
-func checkFlags(present *mountinfo.Info, flags mounts.Flags) error {
-	for option, wanted := range map[string]bool{"ro": flags.ReadOnly, "noexec": flags.NoExec} {
-		if wanted && !mounts.HasOption(present, option) {
-			return fmt.Errorf("%s is mounted without the option %s: replace the pod", present.Mountpoint, option)
-		}
+// checkReadOnly fails if a target is writable and should not be. A running container cannot get that restriction.
+func checkReadOnly(present *mountinfo.Info, wanted bool) error {
+	if wanted && !mounts.IsReadOnly(present) {
+		return fmt.Errorf("%s is mounted without the option ro: replace the pod", present.Mountpoint)
 	}
 	return nil
 }

@@ -22,15 +22,14 @@ const FSType = "eggsfs"
 type Mount struct {
 	Options   []string // of eggsfuse, sorted. All pods on a host share them.
 	Cache     bool     // Options has a cache size
-	ReadOnly  bool     // for one pod, as is NoExec
-	NoExec    bool
-	Exclusive bool // only one pod may use the volume
+	ReadOnly  bool     // Options has ro, since runc may clear the flags of a bind mount
+	Exclusive bool     // only one pod may use the volume
 }
 
 // mountOptions checks the value of each allowed option; nil means that it has none. The other options of eggsfuse would
 // let a volume name paths or ports of the host, or run set-user-id programs.
 var mountOptions = map[string]func(value string) error{
-	"ro": nil, "noexec": nil, "soft": nil, "write_behind": nil, "no_links": nil, "local_locks": nil,
+	"ro": nil, "soft": nil, "write_behind": nil, "no_links": nil, "local_locks": nil,
 	"cache_size": checkSize, "timeout": checkPositiveDuration,
 	"dir_timeout": checkDuration, "file_timeout": checkDuration, "negative_timeout": checkDuration,
 }
@@ -60,9 +59,7 @@ func parseCapability(c *csi.VolumeCapability) (m Mount, err error) {
 		return m, err
 	}
 	_, m.ReadOnly = options["ro"]
-	_, m.NoExec = options["noexec"]
 	_, m.Cache = options["cache_size"]
-	delete(options, "noexec") // ro stays: runc may clear the flags of a bind mount, but not those of the daemon
 	switch mode := c.GetAccessMode().GetMode(); mode {
 	case csi.VolumeCapability_AccessMode_SINGLE_NODE_READER_ONLY,
 		csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY:
@@ -92,6 +89,8 @@ func parseOptions(flags []string) (map[string]string, error) {
 		switch earlier, repeated := options[name]; {
 		case option == "":
 			continue
+		case name == "noexec":
+			return nil, errors.New(`the mount option "noexec" is not supported: the container runtime may remove it`)
 		case !allowed: // its value may be a secret
 			return nil, fmt.Errorf("the mount option %q is not supported: use %s", name,
 				strings.Join(slices.Sorted(maps.Keys(mountOptions)), ", "))

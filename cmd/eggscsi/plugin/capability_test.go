@@ -21,14 +21,15 @@ func capability(mode csi.VolumeCapability_AccessMode_Mode, fsType string, flags 
 func TestParseCapability(t *testing.T) {
 	const many = csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER
 	for c, want := range map[*csi.VolumeCapability]string{
-		capability(many, ""): "{[] false false false false}",
-		capability(many, "eggsfs", "write-behind, ro", "noexec", "", "write_behind"): "{[ro write_behind] false true true",
-		capability(many, "", "timeout=5", "cache_size = 1GiB"):                       "{[cache_size=1GiB timeout=5] true",
-		capability(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY, ""):       "{[ro] false true false false}",
-		capability(csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER, ""):    "{[] false false false true}",
-		capability(csi.VolumeCapability_AccessMode_MULTI_NODE_SINGLE_WRITER, ""):     "MULTI_NODE_SINGLE_WRITER is not",
+		capability(many, ""): "{[] false false false}",
+		capability(many, "eggsfs", "write-behind, ro", "", "write_behind"):        "{[ro write_behind] false true false}",
+		capability(many, "", "timeout=5", "cache_size = 1GiB"):                    "{[cache_size=1GiB timeout=5] true",
+		capability(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY, ""):    "{[ro] false true false}",
+		capability(csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER, ""): "{[] false false true}",
+		capability(csi.VolumeCapability_AccessMode_MULTI_NODE_SINGLE_WRITER, ""):  "MULTI_NODE_SINGLE_WRITER is not",
 		capability(many, "ext4"):                                                              `fsType "ext4"`,
 		capability(many, "", "soft,key_file=/etc/secret"):                                     `option "key_file" is not supported`,
+		capability(many, "", "noexec"):                                                        "runtime may remove it",
 		capability(many, "", "ro=false"):                                                      "ro takes no value",
 		capability(many, "", "cache_size"):                                                    "cache_size: \"\" is not a size",
 		capability(many, "", "timeout=0"):                                                     "not a positive duration",
