@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -161,7 +162,8 @@ func (v *volume) daemon() int {
 	clients, _, err := v.admin.ConnectedClients(v.t.Context())
 	require.NoError(v.t, err)
 	for _, c := range clients {
-		if c.MountPoint == v.staging() && syscall.Kill(c.PID, 0) == nil {
+		_, ended := os.Readlink(fmt.Sprint("/proc/", c.PID, "/exe")) // it fails for a zombie too
+		if c.MountPoint == v.staging() && ended == nil {
 			return c.PID
 		}
 	}
@@ -249,10 +251,20 @@ func (h *host) testRestarts(t *testing.T) {
 			h.mounter.start(t)
 			h.awaitReady(t)
 		},
+		"both": func() {
+			require.NoError(t, h.mounter.Process.Signal(syscall.SIGSTOP))
+			require.NoError(t, syscall.Kill(v.daemon(), syscall.SIGKILL))
+			_ = h.mounter.stop(syscall.SIGKILL)
+			h.mounter.start(t)
+			h.awaitReady(t)
+		},
 	} {
 		end()
 		wait.Until(t, "the end of the mount", func() bool { return unix.Statfs(pod, new(unix.Statfs_t)) == unix.ENOTCONN })
 		failsWith(t, write(pod, name, name), syscall.ENOTCONN)
+		wait.NoError(t, "a staging path that a restarted kubelet accepts", func() error {
+			return unix.Statfs(v.staging(), new(unix.Statfs_t))
+		})
 		wait.NoError(t, "the repair", func() error { return errors.Join(v.publish(pod, false), write(pod, name, name)) })
 		v.checkStored(name, name)
 		failsWith(t, write(other, name, ""), syscall.ENOTCONN) // the new mount has not propagated, without its flags

@@ -4,7 +4,9 @@ package kubetest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -65,6 +67,20 @@ func testKilledDaemon(t *testing.T) {
 func testDeletedMounter(t *testing.T) {
 	checkRecovery(newNamespace(t, "mounter"), func(int) {
 		run(t, "kubectl", "--namespace="+release, "delete", "pod", "--selector="+component("csi-mounter"))
+	})
+}
+
+// The kubelet, the mounter and a daemon end together, so the next kubelet finds a dead staging mount.
+func testCrashedHost(t *testing.T) {
+	checkRecovery(newNamespace(t, "crash"), func(daemon int) {
+		killDaemon(t, "kubelet")
+		mounters := processes("--key-dir=/run/eggscsi")
+		if len(mounters) != 1 {
+			t.Fatalf("the mounters are %v, want one", mounters)
+		}
+		check(t, errors.Join(syscall.Kill(mounters[0], syscall.SIGSTOP), syscall.Kill(daemon, syscall.SIGKILL)))
+		kill(t, mounters[0])
+		startDaemon(t, "kubelet")
 	})
 }
 

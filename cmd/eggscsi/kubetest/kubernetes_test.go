@@ -38,6 +38,7 @@ var disruptiveScenarios = []scenario{
 	{"upgrade", testUpgrade},
 	{"deleted-mounter", testDeletedMounter},
 	{"kubelet-restart", testKubeletRestart},
+	{"crashed-host", testCrashedHost},
 	{"scaling", testScaling},
 	{"key-rotation", testKeyRotation},
 	{"reinstall", testReinstall},

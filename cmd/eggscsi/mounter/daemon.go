@@ -17,6 +17,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"eggsfs/cmd/eggscsi/mounts"
 )
 
 // outputLimit is how long the output of a daemon is read after its exit. A child may have inherited the pipe.
@@ -32,7 +34,7 @@ type daemon struct {
 	output     *daemonLog
 	ready      chan struct{} // closed when it serves the mount
 	terminated atomic.Bool
-	exited     chan struct{} // closed when exitErr is set, and its files are removed
+	exited     chan struct{} // closed when exitErr is set, and its mount and files are removed
 	exitErr    error
 	stopping   chan struct{} // nil before beginStop; closed when loss is set
 	loss       error
@@ -130,8 +132,9 @@ func (d *daemon) reap(exit error, notify net.PacketConn) {
 	if !errors.Is(exit, exec.ErrWaitDelay) {
 		d.exitErr = exit
 	}
-	if err := errors.Join(notify.Close(), d.removeFiles()); err != nil {
-		d.cfg.Logger.Warn("cannot remove the files of a mount daemon", "volume", d.Volume, "err", err)
+	// A kubelet that starts while a staging path has a dead mount fails at that path, and never calls the driver.
+	if err := errors.Join(mounts.Detach(d.Path), notify.Close(), d.removeFiles()); err != nil {
+		d.cfg.Logger.Warn("cannot clean up after a mount daemon", "volume", d.Volume, "err", err)
 	}
 	if err := d.exitLoss(); err != nil {
 		d.cfg.Logger.Error("data may be lost", "volume", d.Volume, "err", err)

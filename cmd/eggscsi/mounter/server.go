@@ -67,12 +67,27 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	mux.Handle("POST /v1/ping", handler(func(context.Context, struct{}) error { return nil }))
 	server := &http.Server{Handler: mux}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
+	if err := s.detachOrphans(); err != nil {
+		s.Logger.Warn("cannot remove the mounts of a killed mounter", "err", err)
+	}
 	s.pruneCaches()
 	err := server.Serve(ln)
 	if ctx.Err() != nil {
 		err = nil
 	}
 	return errors.Join(err, s.stopAll())
+}
+
+// detachOrphans removes the mounts whose daemons a killed mounter has not reaped. Their spill directories identify them.
+func (s *Server) detachOrphans() error {
+	table, err := mounts.Read()
+	for _, m := range table {
+		_, missing := os.Stat(filepath.Join(s.SpillDir, daemonName(m.Mountpoint)))
+		if missing == nil && mounts.IsEggsFS(m) {
+			err = errors.Join(err, mounts.Detach(m.Mountpoint))
+		}
+	}
+	return err
 }
 
 func handler[T any](call func(context.Context, T) error) http.HandlerFunc {
