@@ -149,7 +149,7 @@ func LoadKey(path string) (*Key, error) {
 	}
 	if !modeAllowed(st.Mode(), onReadOnlyMount(f)) {
 		return nil, fail(eggs.Permission, fmt.Sprintf("mode %04o lets other users use or change "+
-			"the cluster's key; run: chmod 600 %s", st.Mode().Perm(), path))
+			"the key; run: chmod 600 %s", st.Mode().Perm(), path))
 	}
 	text := make([]byte, st.Size())
 	if n, err := f.ReadAt(text, 0); n != len(text) {
