@@ -78,7 +78,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	return errors.Join(err, s.stopAll())
 }
 
-// detachOrphans removes the mounts whose daemons a killed mounter has not reaped. Their spill directories identify them.
+// detachOrphans removes the mounts that a killed mounter has left. Their spill directories identify them.
 func (s *Server) detachOrphans() error {
 	table, err := mounts.Read()
 	for _, m := range table {

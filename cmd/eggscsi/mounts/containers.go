@@ -76,7 +76,8 @@ func isolate(process, group string, readOnly bool) error {
 			continue
 		}
 		losesReadOnly := IsReadOnly(m) && !readOnly
-		if losesReadOnly || slices.ContainsFunc(table, func(below *mountinfo.Info) bool { return below.Parent == m.ID }) {
+		hidesVolume := slices.ContainsFunc(table, func(below *mountinfo.Info) bool { return below.Parent == m.ID })
+		if losesReadOnly || hidesVolume {
 			if err := makePrivate(process, m); err != nil {
 				return fmt.Errorf("%s: %w", m.Mountpoint, err)
 			}
