@@ -1,0 +1,47 @@
+// Package needs is how a test says what it requires beyond Go and about a second.
+//
+// Each function skips the test, with the reason, if the requirement is missing. It also skips it under go test -short,
+// so that `make test` runs the same quick tests for every user and on every machine. `make check` runs all tests, and
+// fails if one is skipped.
+package needs
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+)
+
+// Time marks a test that takes more than about a second.
+func Time(t testing.TB) {
+	t.Helper()
+	skipUnless(t, true, "more than a second")
+}
+
+// Nodes marks a test that builds the project's programs and runs them as processes.
+func Nodes(t testing.TB) {
+	t.Helper()
+	skipUnless(t, true, "real nodes")
+}
+
+// Root marks a test that mounts, changes users or creates network namespaces.
+func Root(t testing.TB) {
+	t.Helper()
+	skipUnless(t, os.Geteuid() == 0, "root")
+}
+
+// Programs marks a test that runs other programs. Each name is a path, or is looked up in PATH.
+func Programs(t testing.TB, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		_, err := exec.LookPath(name)
+		skipUnless(t, err == nil, "the program "+name)
+	}
+}
+
+// skipUnless gives the reason in the form that `make test` counts.
+func skipUnless(t testing.TB, available bool, what string) {
+	t.Helper()
+	if !available || testing.Short() {
+		t.Skip("needs " + what)
+	}
+}
