@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
@@ -279,6 +280,7 @@ func TestTombstonesAreBounded(t *testing.T) {
 // A model of one disk under random puts, erases and restarts: what was proved
 // must hold at every moment.
 func TestDiskModel(t *testing.T) {
+	needs.Time(t)
 	r := newRig(t, 1)
 	p := r.dial()
 	d := r.disk(0).id

@@ -19,6 +19,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -317,9 +318,7 @@ func tmpfs(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := syscall.Mount("eggs", dir, "tmpfs", 0, "size="+size); err != nil {
-		if os.Getuid() != 0 {
-			t.Skip("only root mounts")
-		}
+		needs.Root(t)
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })

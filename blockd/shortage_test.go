@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -119,6 +120,7 @@ func eachShortage(t *testing.T, test func(*testing.T, *shortage)) {
 
 // Wherever in a start a shortage begins, the disk is in service after the shortage and the node's next attempt.
 func TestShortageDuringStart(t *testing.T) {
+	needs.Time(t)
 	eachShortage(t, func(t *testing.T, s *shortage) {
 		r, d := usedRig(t, s.check)
 		if s.during(r.start); s.calls.Load() == 0 {
@@ -137,6 +139,7 @@ func TestShortageDuringStart(t *testing.T) {
 // The same for a rewrite of the journal. After its rename, an erasure that was appended to the open file would be
 // proved, and forgotten at the next start.
 func TestShortageDuringJournalRewrite(t *testing.T) {
+	needs.Time(t)
 	eachShortage(t, func(t *testing.T, s *shortage) {
 		r, d := usedRig(t, s.check)
 		r.start()

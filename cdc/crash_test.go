@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -275,6 +276,7 @@ func numbered(dump string, made []uint64) string {
 //
 // A sample has every third step, shifted from fault to fault, so that each step still meets several faults.
 func TestCrash(t *testing.T) {
+	needs.Time(t)
 	faultless := map[string]string{} // the outcome without a fault
 	stride := seed.Sample(3, 1)
 	for i, sc := range scenarios {

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -24,6 +25,7 @@ func revokeKey(id uint64) *wire.CdcRequest {
 
 // TestKeys: a revoked key never becomes good again, also not when there are more keys than are remembered.
 func TestKeys(t *testing.T) {
+	needs.Time(t)
 	l := newLoneMachine(t)
 	s, n := l.open(), uint64(0)
 	do := func(r *wire.CdcRequest) eggs.Kind {

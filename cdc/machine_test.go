@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -233,6 +234,7 @@ func TestBeginTogether(t *testing.T) {
 
 // TestFull: unfinished transactions are bounded, and what is refused may be asked again.
 func TestFull(t *testing.T) {
+	needs.Time(t)
 	l := newLoneMachine(t)
 	state := loadState(l.state)
 	state.NextTransaction, state.NextDirectory = maxUnfinished, maxUnfinished+1

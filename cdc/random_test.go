@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -462,6 +463,7 @@ func (g *randomTest) snapshot(t *rapid.T) {
 // fail. The answers and the contents afterwards must be those of the reference, which does one whole operation after
 // the other, in some order. This finds scenarios that nobody thought of. rapid shrinks a failing run.
 func TestRandom(t *testing.T) {
+	needs.Time(t)
 	seed.Check(t, func(rt *rapid.T) {
 		onFakeClock(t, rt, func(t *testing.T) {
 			w := newWorld(t, newRealShards(t))

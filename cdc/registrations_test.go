@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -56,6 +57,7 @@ func (s *realShards) delegated() (dirs []uint64) {
 // TestMkdirDelegates: whatever fails, and with or without a preallocated inode, the reply says that the client has the
 // new directory's delegation, and a refused mkdir leaves none.
 func TestMkdirDelegates(t *testing.T) {
+	needs.Time(t)
 	for _, f := range faults {
 		for i := range 8 {
 			step, preallocated, taken := 1+i&1, i&2 != 0, i&4 != 0

@@ -17,6 +17,7 @@ import (
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -314,6 +315,7 @@ func TestParallelReaders(t *testing.T) {
 // TestReadOnce: a program that reads a file from end to end has each byte fetched once, however large the pieces.
 // Random reads fetch only what they touch.
 func TestReadOnce(t *testing.T) {
+	needs.Time(t)
 	bubble.Run(t, func(t *testing.T) {
 		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
 		const size = 24 << 20
@@ -461,6 +463,7 @@ func TestListBlocks(t *testing.T) {
 
 // TestManyStreams: many large files at once share the memory that a few may have.
 func TestManyStreams(t *testing.T) {
+	needs.Time(t)
 	_, c := newCluster(t, memcluster.Config{})
 	const streams, size = 24, 5 << 20
 	p := content(1 << 20)

@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // Long runs of zeros are not sent, are recorded with the file, and read back as zeros. They are sent to a disk of the
@@ -79,6 +80,7 @@ func TestHoles(t *testing.T) {
 
 // A span of zeros from ordinary writes also becomes a hole.
 func TestWrittenZeros(t *testing.T) {
+	needs.Time(t)
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	want := append(make([]byte, 40<<20), content(10)...)
 	id := put(t, c, eggs.Root, "f", want)

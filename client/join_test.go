@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -41,6 +42,7 @@ func onlyName(t *testing.T, c *client.Client, dir eggs.InodeID, name string) {
 // TestJoin: small and large files, inline and in blocks, become one file with their bytes and its own attributes.
 // Nothing else remains.
 func TestJoin(t *testing.T) {
+	needs.Time(t)
 	_, c := newCluster(t, memcluster.Config{Nodes: 1, Disks: 4})
 	dir := memcluster.Mkdir(t, c, eggs.Root, "d")
 	all, want := parts(t, c, dir, 100, 5<<20, 1, 40<<20, 70_000, 0, 3)
@@ -110,6 +112,7 @@ func TestJoinResumesOnlyItsOwn(t *testing.T) {
 // TestJoinInterrupted: more parts than one request joins. Some callers are canceled midway, and then three resume
 // concurrently.
 func TestJoinInterrupted(t *testing.T) {
+	needs.Time(t)
 	w, c := newCluster(t, memcluster.Config{})
 	dir := memcluster.Mkdir(t, c, eggs.Root, "d")
 	sizes := make([]int, 650)

@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -86,6 +87,7 @@ func change(t testing.TB, c *client.Client, dir eggs.InodeID, name, data string)
 // TestLinkCounts: another client that caches links sees the exact count and the current content after each change, for
 // names in the file's shard and in another one. Nothing remains after the last name.
 func TestLinkCounts(t *testing.T) {
+	needs.Time(t)
 	for name, o := range map[string]client.Options{
 		"direct": {}, "leased": {Lease: true}, "write-behind": {WriteBehind: true},
 	} {

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -16,7 +17,8 @@ import (
 // remove and rename entries all the time. What was there all the time is listed, once, in the order of the cursor; and
 // no name twice.
 func TestListWhileChanging(t *testing.T) {
-	const entries, volatile, page = listedEntries, listedEntries / 10, 100
+	needs.Time(t)
+	const entries, volatile, page = 100_000, 10_000, 100
 	_, c := newCluster(t, memcluster.Config{})
 	dir := mkdir(t, c, eggs.Root, "d")
 	name := func(kind string, i int) string { return fmt.Sprint(kind, "-", i) }

@@ -17,6 +17,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -304,10 +305,16 @@ func (m *twins) compare(t *rapid.T) {
 // TestModel does the same random operations on a cluster and on fstest.Memory, which is the model of a file system. It
 // compares each result, and now and then the whole trees. Meanwhile the cluster's replies are lost, its connections
 // cut, its leaders move and its disks fail. That may make an outcome unknown, but never wrong.
-func TestModel(t *testing.T) { testModel(t, client.Options{Lease: true}) }
+func TestModel(t *testing.T) {
+	needs.Time(t)
+	testModel(t, client.Options{Lease: true})
+}
 
 // TestModelWriteBehind is TestModel with changes that return before the cluster has them. That must not be observable.
-func TestModelWriteBehind(t *testing.T) { testModel(t, client.Options{Lease: true, WriteBehind: true}) }
+func TestModelWriteBehind(t *testing.T) {
+	needs.Time(t)
+	testModel(t, client.Options{Lease: true, WriteBehind: true})
+}
 
 func testModel(t *testing.T, o client.Options) {
 	w := memcluster.New(t, memcluster.Config{Disks: 4})

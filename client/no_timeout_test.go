@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -41,6 +42,7 @@ func stopNodes(first int, known bool) func(*memcluster.World, bool) {
 
 // TestNoTimeoutOutlivesOutages: an outage of more than 30 s destroyed the files that were being written.
 func TestNoTimeoutOutlivesOutages(t *testing.T) {
+	needs.Time(t)
 	for name, fault := range map[string]func(w *memcluster.World, on bool){
 		"all nodes restart":          stopNodes(0, false),
 		"only the leader is left":    stopNodes(1, true),

@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -47,6 +48,7 @@ func write(c *client.Client, dir eggs.InodeID, name string, n int) error {
 
 // TestQuota goes through what a quota refuses and what it must not, in the directory that has it and deep below.
 func TestQuota(t *testing.T) {
+	needs.Time(t)
 	w, c := smallSpans(t, memcluster.Config{})
 	top := mkdir(t, c, eggs.Root, "top")
 	deep := mkdir(t, c, mkdir(t, c, top, "a"), "b")

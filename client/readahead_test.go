@@ -9,12 +9,14 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
 // TestReadAheadOutOfOrder: the kernel asks for the next megabytes of a stream all at once, and the
 // requests come in any order. Each byte is fetched once all the same.
 func TestReadAheadOutOfOrder(t *testing.T) {
+	needs.Time(t)
 	bubble.Run(t, func(t *testing.T) {
 		_, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		const mib, size = 1 << 20, 24 << 20
@@ -42,6 +44,7 @@ func TestReadAheadOutOfOrder(t *testing.T) {
 // TestStreamsReadWholeBlocks: a stream gets each block of a spinning disk with one request, and cells of other disks.
 // It returns its memory, and can still read a span in which three blocks have bad pages, at most two in a stripe.
 func TestStreamsReadWholeBlocks(t *testing.T) {
+	needs.Time(t)
 	const mib, size = 1 << 20, 24 << 20
 	want := content(size)
 	// The first two spans are fetched before the reader counts as a stream.

@@ -12,12 +12,14 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
 // TestRemoveAll: two clients remove one tree at the same time. The tree is wider and deeper than a client has slots.
 // Neither client waits for itself, nor fails because the other removed something.
 func TestRemoveAll(t *testing.T) {
+	needs.Time(t)
 	ctx, cancel := context.WithTimeout(bg, time.Minute)
 	defer cancel()
 	w := memcluster.New(t, memcluster.Config{})
@@ -44,6 +46,7 @@ func TestRemoveAll(t *testing.T) {
 // TestRemoveAllMovedAway: a directory that is moved out of a tree while the tree is being removed does not belong to it
 // any more, and keeps what it has.
 func TestRemoveAllMovedAway(t *testing.T) {
+	needs.Time(t)
 	bubble.Run(t, func(t *testing.T) {
 		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
 		a, b := w.Client(), w.Client()

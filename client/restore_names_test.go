@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -266,6 +267,7 @@ func TestPastOfBusyName(t *testing.T) {
 // reply has the oldest 10,000 snapshot edges of a name. Here the last of them is the file, and the edge that says when
 // it was deleted is not among them.
 func TestCollectorOfBusyName(t *testing.T) {
+	needs.Time(t)
 	w, c := newCluster(t, memcluster.Config{})
 	keepAnHour(t, c)
 	replace := []*wire.Verb{

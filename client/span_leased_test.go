@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/client/blocklease"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -180,6 +181,7 @@ func TestConcurrentClosesShareSyncs(t *testing.T) {
 
 // TestLeasedBlocksFail: whatever happens to a lease or its disks, the file is written, and no block is leaked.
 func TestLeasedBlocksFail(t *testing.T) {
+	needs.Time(t)
 	for name, fault := range map[string]func(*series){
 		"the collector has erased the blocks": func(s *series) {
 			s.w.Advance(3 * time.Minute)

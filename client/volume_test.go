@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -222,6 +223,7 @@ func TestStoredLimit(t *testing.T) {
 // refuse a file before the client has learned of the limit, Sync and LinkErr report the loss. The lease cache
 // went on showing such a file.
 func TestWriteBehindOverLimit(t *testing.T) {
+	needs.Time(t)
 	for _, c := range []struct {
 		limits *wire.Policies
 		over   memcluster.Limits

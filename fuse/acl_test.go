@@ -15,7 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/testing/memcluster"
-	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -80,8 +80,8 @@ cd $B; ls -l | cut -c1-11 | tail -n +2
 
 // Programs and users see the same as on the local file system, though they alternate between two mounts.
 func TestACLScript(t *testing.T) {
-	tool(t, "setfacl", "acl")
-	tool(t, "rsync", "rsync")
+	needs.Programs(t, "setfacl")
+	needs.Programs(t, "rsync")
 	r := newACLMount(t)
 	run := func(a, b string) []string {
 		out, _ := r.try(fmt.Sprintf("A=%s B=%s\n%s", a, b, aclScript))
@@ -92,7 +92,7 @@ func TestACLScript(t *testing.T) {
 	if !slices.Contains(want, "group:3000:rwx\t#effective:r-x") {
 		t.Fatalf("the script has failed:\n%s", strings.Join(want, "\n"))
 	}
-	for _, changeable := range seed.Sample([]bool{false}, []bool{false, true}) {
+	for _, changeable := range []bool{false, true} {
 		r.allowChanges(changeable)
 		got := run(r.dir, r.otherDir)
 		for i := range max(len(got), len(want)) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/needs"
 )
 
 // hasAttr checks what stat(1) prints of a file on the other mount.
@@ -19,7 +21,7 @@ func (r *testMount) hasAttr(name, format, want string) {
 // TestChangeClearsSetID: every change of content by an unprivileged user clears the set-id bits, and root's does not.
 func TestChangeClearsSetID(t *testing.T) {
 	r := newChangeable(t, func(c *Config) { c.AllowOther = true })
-	tool(t, "setpriv", "util-linux")
+	needs.Programs(t, "setpriv")
 	r.ok(os.Chmod(filepath.Dir(r.dir), 0o755))
 	for name, change := range map[string]string{
 		"open":     ": >",

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -74,9 +75,7 @@ func cpu() float64 {
 // BenchmarkMount measures the processor time of the mount, its users, its client and the shards, without Raft and disks.
 // A create may take 0.8 ms in all.
 func BenchmarkMount(b *testing.B) {
-	if os.Geteuid() != 0 {
-		b.Skip("needs root to mount")
-	}
+	needs.Mount(b)
 	for _, callers := range []int{1, 16} {
 		for _, op := range []string{"create", "stats"} {
 			b.Run(fmt.Sprintf("%s/%d", op, callers), func(b *testing.B) {

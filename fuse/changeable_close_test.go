@@ -15,7 +15,6 @@ import (
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/memcluster"
-	"eggsfs/internal/testing/seed"
 )
 
 // TestCloseBesideLogger: close(2) publishes a line though another program keeps the log open. The line was on this
@@ -56,7 +55,7 @@ func TestLongLines(t *testing.T) {
 		return
 	}
 	r := newChangeable(t, func(c *Config) { c.pollInterval = 10 * time.Millisecond })
-	r.sh(`n=` + seed.Sample("20", "60") + `; for m in "$D" "$O"; do for p in 1 2 3; do
+	r.sh(`n=60; for m in "$D" "$O"; do for p in 1 2 3; do
 		( for i in $(seq $n); do printf '%0700d\n' $p >> "$m/log" || exit 1; done ) & done; done
 		for j in $(jobs -p); do wait $j; done
 		test $(grep -cE '^0{699}[123]$' log) = $((6 * n)); cmp log "$O/log"`)
@@ -77,7 +76,7 @@ func TestReadsWhatStatSays(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		r.sh(`for i in $(seq ` + seed.Sample("100", "500") + `); do echo line >> log; done`)
+		r.sh(`for i in $(seq 500); do echo line >> log; done`)
 	}()
 	for over := false; !over; {
 		select {

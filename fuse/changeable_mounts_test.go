@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // open opens a file of the first mount until the test ends.
@@ -218,7 +219,7 @@ func TestPolicyUnknown(t *testing.T) {
 // TestMapWhatStatSays: a program can map so many bytes as fstat(2) says, when another mount has made the file longer.
 func TestMapWhatStatSays(t *testing.T) {
 	r := newChangeable(t)
-	tool(t, "python3", "python3")
+	needs.Programs(t, "python3")
 	r.sh(`echo old > f; python3 -S - <<'E'
 import mmap, os
 fd = os.open('f', os.O_RDONLY)

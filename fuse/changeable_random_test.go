@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	randomRuns = flag.Int("runs", seed.Sample(4, 10), "seeds of TestRandomFiles")
+	randomRuns = flag.Int("runs", 10, "seeds of TestRandomFiles")
 	changeRuns = flag.Int("change-runs", 1, "seeds of TestRandomChanges")
 )
 

@@ -17,6 +17,7 @@ import (
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -122,7 +123,7 @@ func TestAppendBoth(t *testing.T) {
 		return
 	}
 	r := newChangeable(t)
-	r.sh(`each=` + seed.Sample("20", "50") + `; for m in "$D" "$O"; do for p in 1 2; do
+	r.sh(`each=50; for m in "$D" "$O"; do for p in 1 2; do
 		( for i in $(seq $each); do echo "$m $p $i" >> "$m/log" || exit 1; done ) & done; done
 		for j in $(jobs -p); do wait $j; done
 		n=$(wc -l < log) u=$(sort -u log | wc -l)
@@ -258,7 +259,7 @@ func TestFailedStream(t *testing.T) {
 // TestListedInode: a listing has the inode number that stat(2) shows.
 func TestListedInode(t *testing.T) {
 	r := newChangeable(t)
-	tool(t, "python3", "python3")
+	needs.Programs(t, "python3")
 	r.sh(`echo one > f; echo two >> f
 		test $(python3 -Sc 'import os; print(next(os.scandir()).inode())') = $(stat -c %i f)`)
 }
@@ -388,7 +389,7 @@ func TestRandomChanges(t *testing.T) {
 	if inOwnProcess(t) {
 		return
 	}
-	steps := seed.Sample(60, 150)
+	steps := 150
 	for seed := range seed.Runs(t, *changeRuns) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })

@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // To make a file costs one lookup of its name and its publishing, and no request for attributes of its own. The
 // directory's times show each change.
 func TestRequestsOfACreate(t *testing.T) {
 	r := newTestMount(t)
-	tool(t, "setfattr", "attr")
+	needs.Programs(t, "setfattr")
 	var lookups, closes, others atomic.Int64
 	r.hook.Set(func(c memcluster.Call) error {
 		switch c.Op {
@@ -66,7 +67,7 @@ func TestRequestsOfACreate(t *testing.T) {
 // What a mount changes of a directory itself is seen at once, whatever is cached.
 func TestChangesOfDirectoriesAreSeen(t *testing.T) {
 	r := newTestMount(t)
-	tool(t, "setfattr", "attr")
+	needs.Programs(t, "setfattr")
 	r.sh(`mkdir d; stat d >/dev/null
 		chmod 700 d; [ "$(stat -c %a d)" = 700 ]
 		touch -d @1000 d; [ "$(stat -c %Y d)" = 1000 ]

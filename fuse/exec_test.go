@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"eggsfs/internal/testing/seed"
 )
 
 // A process makes a file and runs another program meanwhile. The start of that program closes the descriptor while the
@@ -67,7 +65,7 @@ func TestThereAfterCloseWhileForking(t *testing.T) {
 			}
 		})
 	}
-	late, files := 0, seed.Sample(40, 300)
+	late, files := 0, 300
 	for i := range files {
 		name := fmt.Sprint("f", i)
 		r.ok(os.WriteFile(r.path(name), []byte("x"), 0o644))

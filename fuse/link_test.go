@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/internal/mount/spool"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -46,7 +47,7 @@ func (r *testMount) links(f *os.File) uint64 {
 
 // TestLinks: all names share content, attributes and inode number, and the count follows every way to end a name.
 func TestLinks(t *testing.T) {
-	tool(t, "rsync", "rsync")
+	needs.Programs(t, "rsync")
 	inBothPolicies(t, func(r *clusterMount, _ bool) {
 		r.sh(sameFile + `head -c 1M /dev/urandom > a; chmod 640 a; setfattr -n user.k -v v a; i=$(stat -c %i a)
 			ln a far/b; sameFile 2 a far/b; test "$(ls -i far)" = "$i b"; getfattr -n user.k far/b

@@ -12,6 +12,8 @@ import (
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/testing/needs"
 )
 
 func init() { helpers["fcntl"] = helpFcntl }
@@ -69,7 +71,7 @@ func (r *testMount) begin(script string) (says func() string, end func()) {
 // read or to change it.
 func (r *testMount) locksOut() {
 	r.Helper()
-	tool(r.T, "flock", "util-linux")
+	needs.Programs(r.T, "flock")
 	r.sh("echo 123 > L")
 	for kind, ways := range map[string][][2]string{ // how to hold it, and how to try
 		"flock": {

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // mapPrelude gives a Python program mmap(2) without the duplicate descriptor that its own module keeps, and pause.
@@ -39,7 +40,7 @@ type pausedProgram struct {
 // runToPause starts a program and waits for its first pause. The program runs to its end when the test ends.
 func (r *testMount) runToPause(script string) *pausedProgram {
 	r.Helper()
-	tool(r.T, "python3", "python3")
+	needs.Programs(r.T, "python3")
 	c := exec.Command("python3", "-ISc", mapPrelude+script)
 	r.enter(c)
 	c.Stderr = r.log

@@ -20,8 +20,7 @@ import (
 	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
-
-	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/needs"
 )
 
 // What people type must work, and the other mount must see it as soon as the command
@@ -31,9 +30,9 @@ func TestShellHabits(t *testing.T) {
 		return
 	}
 	r := newTestMount(t)
-	tool(t, "rsync", "rsync")
-	tool(t, "git", "git")
-	tool(t, "setfattr", "attr")
+	needs.Programs(t, "rsync")
+	needs.Programs(t, "git")
+	needs.Programs(t, "setfattr")
 	for i, c := range []struct{ says, run, check, want string }{
 		{"redirection closes a duplicate before the first write", `echo blah > f`, `cat f`, "blah\n"},
 		{"each command of a group closes a duplicate", `(echo a; echo b; /bin/echo c) > f`, `cat f`, "a\nb\nc\n"},
@@ -167,7 +166,7 @@ func TestVisibleAtClose(t *testing.T) {
 		return
 	}
 	r := newTestMount(t)
-	for i := range seed.Sample(10, 40) {
+	for i := range 40 {
 		name := fmt.Sprint("f", i)
 		data := fstest.Pattern([]int{0, 1, 5000, 70_000, 5 << 20}[i%5], byte(i))
 		f := r.create(name)
@@ -193,7 +192,7 @@ func TestVisibleAtClose(t *testing.T) {
 // What is done by name to a file that is being made must be there when it is published.
 func TestByNameBeforeClose(t *testing.T) {
 	r := newTestMount(t)
-	tool(t, "setfattr", "attr")
+	needs.Programs(t, "setfattr")
 	r.sh(`exec 3> f; echo a >&3
 		chmod 640 f; chown 11:12 f; touch -d @1000 f; setfattr -n user.k -v v f
 		[ "$(stat -c '%a %u %g %Y %s' f)" = "640 11 12 1000 2" ]
@@ -586,7 +585,7 @@ func TestReaddirWhileNamesComeAndGo(t *testing.T) {
 		return
 	}
 	r := newTestMount(t)
-	n := seed.Sample(vfs.FirstPage+300, 10_000)
+	n := 10_000
 	dir, id := r.path("d"), r.mkdirWithFiles("d", n)
 	// One name comes and one goes for each getdents(2), concurrently with it. Unpaced, they would use all processor time.
 	const passing = 10 // names at a time

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/needs"
 )
 
 // Each overwrite takes two OPENs, and the kernel gives up when the second one fails too. Whatever others do to the name
@@ -59,7 +59,7 @@ func TestOverwriteWhileOthersUseTheName(t *testing.T) {
 				}
 			})
 		}
-		failed, rewrites := 0, seed.Sample(40, 300)
+		failed, rewrites := 0, 300
 		for range rewrites {
 			if err := write(r.path(name), os.O_TRUNC); err != nil {
 				if failed++; failed == 1 {
@@ -81,8 +81,8 @@ func TestCallersOfOtherPidNamespaces(t *testing.T) {
 	if inOwnProcess(t) {
 		return
 	}
-	mustMount(t)
-	tool(t, "python3", "python3")
+	needs.Mount(t)
+	needs.Programs(t, "python3")
 	r := &testMount{T: t, log: &lockedBuffer{}, dir: t.TempDir()}
 	r.otherDir = r.dir
 	c := r.helper("mount", r.dir)
@@ -142,7 +142,7 @@ E`)
 // the new version, and has its size.
 func TestOverwriteThroughProc(t *testing.T) {
 	r := newTestMount(t)
-	tool(t, "python3", "python3")
+	needs.Programs(t, "python3")
 	r.sh(`head -c 5000 /dev/zero > f; python3 -S - <<'E'
 import os
 f = open('f', 'rb')

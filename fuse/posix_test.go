@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // The FUSE library's own tests of POSIX behaviour must hold, apart from those that ask for what EggsFS refuses on
@@ -146,7 +147,7 @@ func TestInterruptedWhileOpening(t *testing.T) {
 		return
 	}
 	r := newTestMount(t, func(c *Config) { c.Client = hanging{hooked(c), new(atomic.Bool)} })
-	tool(t, "python3", "python3")
+	needs.Programs(t, "python3")
 	c := exec.Command("python3", "-Sc", `
 import signal
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/needs"
 )
 
 // parallelTests is the default of -parallel. It exceeds the processors of a small machine, since tests of a mount spend
@@ -24,7 +26,7 @@ func inOwnProcess(t *testing.T) bool {
 		return false
 	}
 	t.Helper()
-	mustMount(t)
+	needs.Mount(t)
 	t.Parallel()
 	run := "^" + t.Name() + "$"
 	if _, subtests, ok := strings.Cut(flag.Lookup("test.run").Value.String(), "/"); ok {

@@ -6,13 +6,15 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+
+	"eggsfs/internal/testing/needs"
 )
 
 // A forked child, such as a worker of a pool or a server, has its parent's files open as long as it lives. That may be
 // hours. A file that the parent had closed was neither durable nor visible until then, and lost with the mount.
 func TestChildThatNeverWroteHoldsNothing(t *testing.T) {
 	r := newTestMount(t)
-	tool(t, "python3", "python3")
+	needs.Programs(t, "python3")
 	r.sh(`python3 -S - <<'E'
 import os, time
 r, w = os.pipe()

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -71,7 +72,7 @@ func TestSamba(t *testing.T) {
 
 // startSamba exports the first mount until the test ends. It sets $CONF, $PORT, $SHARE, $SMB_USER and $PASSWD.
 func startSamba(r *testMount) {
-	tool(r.T, "smbd", "samba")
+	needs.Programs(r.T, "smbd")
 	addr, release, err := ports.Reserve()
 	r.ok(err)
 	r.Cleanup(release)

@@ -210,7 +210,7 @@ func TestRandomSharing(t *testing.T) {
 	for _, behind := range []bool{false, true} {
 		t.Run(fmt.Sprint("write-behind=", behind), func(t *testing.T) {
 			m := &sharingModel{newClusterMount(t, true, behind), seed.Rand(t, 0), map[string][]byte{}}
-			for step := range seed.Sample(40, 1500) {
+			for step := range 1500 {
 				if m.step(); step%20 == 19 {
 					m.collect()
 					for name, want := range m.files {
@@ -246,7 +246,7 @@ func (m *sharingModel) step() {
 	_, taken := m.files[other]
 	switch n := m.rnd.IntN(12); {
 	case len(m.files[name]) == 0 || len(m.files[name]) > 12*mib:
-		m.files[name] = randomBytes(m.rnd, mib+m.rnd.IntN(seed.Sample(mib, 5*mib)))
+		m.files[name] = randomBytes(m.rnd, mib+m.rnd.IntN(5*mib))
 		m.ok(os.WriteFile(at, m.files[name], 0o644))
 	case n == 0:
 		m.ok(os.Remove(at))

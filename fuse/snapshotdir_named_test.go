@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -172,7 +173,7 @@ func TestCopyFromSnapshot(t *testing.T) {
 
 // TestSnapshotProgramsRead: SQLite reads a database in a snapshot with locks and a mapping.
 func TestSnapshotProgramsRead(t *testing.T) {
-	tool(t, "sqlite3", "sqlite3")
+	needs.Programs(t, "sqlite3")
 	r := newTestMount(t)
 	local := filepath.Join(t.TempDir(), "db")
 	r.sh("sqlite3 " + local + " 'pragma synchronous=0; create table t(x); insert into t values (7)'; cp " + local + " db")

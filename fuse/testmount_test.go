@@ -23,6 +23,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -79,25 +80,6 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// mustMount skips without root, and fails as root when there is no /dev/fuse.
-func mustMount(t *testing.T) {
-	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount")
-	}
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Fatalf("root, but no /dev/fuse: %v", err)
-	}
-}
-
-// tool fails with the Debian package of a program that is not there.
-func tool(t *testing.T, name, pkg string) {
-	t.Helper()
-	if _, err := exec.LookPath(name); err != nil {
-		t.Fatalf("%s is not installed: apt-get install %s", name, pkg)
-	}
-}
-
 func newTestMount(t *testing.T, change ...func(*Config)) *testMount {
 	t.Helper()
 	r := newUnmounted(t)
@@ -151,7 +133,7 @@ func (r *testMount) clusterPath(name string) string {
 // newFixture returns a testMount without a cluster.
 func newFixture(t *testing.T) *testMount {
 	t.Helper()
-	mustMount(t)
+	needs.Mount(t)
 	r := &testMount{T: t, root: eggs.Root, log: &lockedBuffer{}}
 	r.writeBehind = strings.HasPrefix(t.Name(), "TestWriteBehind/") || os.Getenv("EGGS_TEST_WRITE_BEHIND") != ""
 	t.Cleanup(func() {

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/needs"
 )
 
 // When fsync(2) has returned, the bytes survive the mount, whatever the program did to the file before and does after.
@@ -195,7 +196,7 @@ func TestSyncAfterMove(t *testing.T) {
 // A program that cannot rewrite an archive, and finds that out only by its first write, leaves it as it was.
 func TestRefusedUpdateLeavesTheFile(t *testing.T) {
 	r := newTestMount(t)
-	tool(t, "python3", "python3")
+	needs.Programs(t, "python3")
 	r.sh(`python3 -Sc "import zipfile
 with zipfile.ZipFile('q.zip', 'w') as z: z.writestr('a', 'b')"`)
 	r.finished()

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/vfs"
+	"eggsfs/internal/testing/needs"
 )
 
 // What becomes of a finished file, of its name and of what the kernel knows of both, while its next version is made.
@@ -240,7 +241,7 @@ func TestListedWhilePublished(t *testing.T) {
 // gets the old bytes, as with O_TRUNC, and not a part of the new ones.
 func TestOldBytesWhileCut(t *testing.T) {
 	r := newTestMount(t)
-	tool(t, "python3", "python3")
+	needs.Programs(t, "python3")
 	r.ok(os.WriteFile(r.path("f"), []byte("the old ones"), 0o644))
 	says, end := r.begin(`python3 -Sc "
 f = open('f', 'r+')

@@ -6,8 +6,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-
-	"eggsfs/internal/testing/seed"
 )
 
 // TestWriteBehind repeats the tests of writing, closing, renaming and removing on mounts with write-behind, which
@@ -17,7 +15,7 @@ func TestWriteBehind(t *testing.T) {
 	if inOwnProcess(t) {
 		return
 	}
-	short := []func(*testing.T){
+	tests := []func(*testing.T){
 		TestFinishedFilesDoNotChange, TestByNameBeforeClose, TestUnlinkedBeforeClose, TestExclusive,
 		TestOverwriteIsAtomic, TestErrorsAreReported, TestRenameBeforeClose, TestTruncateThroughProc,
 		TestReservedNameReplaced, TestUnmountDoesNotPublish, TestMoveWhileWriting, TestExclusiveNameIsGivenBack,
@@ -27,8 +25,6 @@ func TestWriteBehind(t *testing.T) {
 		TestSynchronousWriteAfterTruncate, TestAttrOfReplacedFile, TestRotated, TestRemovedElsewhere,
 		TestRenamedElsewhere, TestMovedElsewhere, TestAttributesElsewhere, TestConflict, TestSyncPublishes,
 		TestShutdownSavesOpenFiles, TestShutdownPublishesAcknowledgedContent,
-	}
-	long := []func(*testing.T){
 		TestShellHabits, TestPosix, TestVisibleAtClose, TestAnyHabitWhileCreating,
 		TestKilledWriterLeavesAnUnfinishedFile, TestOverwriteWhileOthersUseTheName, TestThereAfterCloseWhileForking,
 		TestListedWhilePublished, TestReaddirWhileNamesComeAndGo, TestAppendBoth, TestAppendConflict,
@@ -36,7 +32,7 @@ func TestWriteBehind(t *testing.T) {
 		TestKilledWriterLeavesNoName, TestMmap, TestSyncAfterMove, TestEmptyFilesAreFilled, TestPermissions,
 		TestChangeInPlace, TestACLScript, TestRandomACLs,
 	}
-	for _, test := range append(short, seed.Sample(nil, long)...) {
+	for _, test := range tests {
 		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())
 		t.Run(strings.TrimPrefix(name, ".Test"), test)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
@@ -274,6 +275,7 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 // TestFullDisk: when only the reserve is free, a writer gets ENOSPC and the cluster stays up. After files are removed and
 // collected there is space again.
 func TestFullDisk(t *testing.T) {
+	needs.Mount(t)
 	t.Parallel()
 	dir := t.TempDir()
 	sh(t, "mount -t tmpfs -o size=200m none %s", dir)

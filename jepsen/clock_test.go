@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
@@ -19,6 +20,7 @@ import (
 // ahead would expire deleted and unfinished files. Within seconds such a node must lead no group, and report why, while
 // clients continue. Once its clock is correct, the node leads again.
 func TestClockAnHourAhead(t *testing.T) {
+	needs.Mount(t)
 	t.Parallel()
 	dir := t.TempDir()
 	shift := filepath.Join(dir, "clock")

@@ -7,7 +7,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
-	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -18,7 +17,7 @@ func TestKillAllUnderLoad(t *testing.T) {
 	c := start(t, 3)
 	l := library(t, c)
 	x := newLibraryLoad(t, l, "load", 16)
-	for round := range seed.Sample(2, 3) {
+	for round := range 3 {
 		stop := x.start(t, l, 32)
 		x.progress(t, 600)
 		var kills sync.WaitGroup

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
@@ -54,7 +55,7 @@ func startDev(t *testing.T, data, mnt, port string) (interrupt func()) {
 // Ctrl-C of "eggs dev" shuts a busy mount down before the nodes. Open files are saved, and their names are free again.
 func TestDevSavesOpenFiles(t *testing.T) {
 	// Not parallel: a process that another test forks would hold the open files too.
-	needRoot(t)
+	needs.Mount(t)
 	data, mnt, port := t.TempDir(), t.TempDir(), freePort(t)
 	eggs := binaries + "/eggs --key-file " + data + "/cluster.key --cluster 127.0.0.1:" + port
 	interrupt := startDev(t, data, mnt, port)

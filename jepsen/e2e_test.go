@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"eggsfs/internal/testing/require"
-	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
@@ -57,7 +56,7 @@ func TestTreeSurvivesNodes(t *testing.T) {
 	fullAgain(t, c, wait.Limit) // a writer avoids a node that stalls, and the loss of another would then be too much
 	late := src + "/encoding/gob"
 	same(t, src, two+"/tree")
-	victims := c.Nodes()[:seed.Sample(1, 3)]
+	victims := c.Nodes()
 	for i, n := range victims {
 		n.Kill()
 		same(t, src, two+"/tree")

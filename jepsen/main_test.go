@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
@@ -42,7 +43,7 @@ func start(t *testing.T, n int, args ...string) *cluster.Cluster {
 // loses the same there as on a disk; losses of power are the fault harness's subject.
 func startInMemory(t *testing.T, n int, args ...string) *cluster.Cluster {
 	t.Helper()
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	require.NoError(t, syscall.Mount("none", dir, "tmpfs", 0, "size=8g")) // mostly unused: nodes reserve 1 GiB
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
@@ -52,15 +53,8 @@ func startInMemory(t *testing.T, n int, args ...string) *cluster.Cluster {
 // startOf is start with the binaries in the folder bin.
 func startOf(t *testing.T, bin string, n int, args ...string) *cluster.Cluster {
 	t.Helper()
-	needRoot(t)
+	needs.Mount(t)
 	return startBelow(t, os.TempDir(), cluster.Config{Bin: bin, Nodes: n, Args: args})
-}
-
-func needRoot(t *testing.T) {
-	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("mounts need root here")
-	}
 }
 
 // startBelow starts a cluster in a new folder of parent.

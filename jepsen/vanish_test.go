@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/internal/procs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
@@ -82,6 +83,7 @@ func TestStateVanishes(t *testing.T) {
 // TestFullToTheLastByte: other programs have filled the file system of one of three nodes, so that not even its log can
 // grow. The other nodes continue, and no acknowledged file is lost. When space is freed, the node recovers.
 func TestFullToTheLastByte(t *testing.T) {
+	needs.Mount(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c, err := cluster.New(cluster.Config{Bin: binaries, Dir: dir, Nodes: 3, Args: []string{"--reserve", "16MiB"}})

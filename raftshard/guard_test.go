@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -132,6 +133,7 @@ func TestEveryVerbIsClassified(t *testing.T) {
 
 // TestGuardedVerbs: only the present token changes a replica, and no token changes a promoted volume.
 func TestGuardedVerbs(t *testing.T) {
+	needs.Time(t)
 	const stale, token = 7, 8
 	for name := range newReplicaScene(t).changes() {
 		t.Run(name, func(t *testing.T) {

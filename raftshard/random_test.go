@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -22,6 +23,7 @@ import (
 // retry must get the first answer. From time to time the invariants must hold, names must be those of a simple model,
 // and files must have what was written. In the end a replay of the log must give the same state.
 func TestRandom(t *testing.T) {
+	needs.Time(t)
 	key, err := auth.NewKey()
 	require.NoError(t, err)
 	seed.Check(t, func(rt *rapid.T) {

@@ -1,21 +1,23 @@
 #!/bin/bash
-# needs.sh COMMAND...: installs the Debian package of each command that is missing. /usr/bin/COMMAND is Debian's own.
-# It says what is missing, and fails, where it cannot install.
+# needs.sh COMMAND...: fails if a command is missing, and says how to install it. /usr/bin/COMMAND is Debian's own.
+# needs.sh --list COMMAND...: prints the Debian packages of the missing commands instead.
 set -euo pipefail
 declare -A package=(
-  [fusermount3]=fuse3 [rsync]=rsync [git]=git [tar]=tar [setfattr]=attr [setfacl]=acl
-  [protoc]=protobuf-compiler [ip]=iproute2 [nft]=nftables [curl]=curl
-  [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [promtool]=prometheus
-  [systemd-analyze]=systemd [smbd]=samba [qemu-aarch64]=qemu-user [dpkg-deb]=dpkg [rpm2archive]=rpm2cpio
+  [fusermount3]=fuse3 [setfattr]=attr [setfacl]=acl [protoc]=protobuf-compiler [ip]=iproute2 [nft]=nftables
+  [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [systemd-analyze]=systemd [smbd]=samba
+  [qemu-aarch64]=qemu-user [dpkg-deb]=dpkg [rpm2archive]=rpm2cpio
 )
-missing=()
+list=false
+if [ "$1" = --list ]; then list=true && shift; fi
+missing=() packages=() remedy=
 for c in "$@"; do
-  command -v "$c" >/dev/null 2>&1 || missing+=("${package[${c##*/}]:-${c##*/}}")
+  command -v "$c" >/dev/null 2>&1 && continue
+  missing+=("$c") packages+=("${package[${c##*/}]:-${c##*/}}")
+  case $c in promtool | helm) remedy="make deps" ;; esac
 done
-[ ${#missing[@]} -gt 0 ] || exit 0
-if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null 2>&1; then
-  echo "missing: ${missing[*]}. Install with: sudo apt-get install ${missing[*]}" >&2
+if $list; then
+  echo "${packages[*]}"
+elif [ ${#missing[@]} -gt 0 ]; then
+  echo "missing: ${missing[*]}. Install as root with: ${remedy:-apt-get install ${packages[*]}}" >&2
   exit 1
 fi
-apt-get update -qq
-DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null

@@ -1,4 +1,4 @@
-# Checks that take too long for make test. `make jepsen SUITE=sharing` runs the target jepsen-sharing.
+# Checks that take too long for make check. `make jepsen SUITE=sharing` runs the target jepsen-sharing.
 
 # What the sharing workloads of the fault harness run.
 NEEDS_SHARING := tools/needs.sh fusermount3 ip nft git && \
@@ -24,7 +24,7 @@ jepsen sim bench long:
 	  sed -nE 's/^$@-([a-z0-9-]+):.*[#]- (.*)/  SUITE=\1|\2/p' tools/suites.mk | awk -F'|' '{ printf "%-26s %s\n", $$1, $$2 }'; \
 	  [ "$(SUITE)" = list ]; fi
 
-upgrade: needs ## upgrade a cluster from each release, or FROM=commit, while clients work; PART=snapshots runs one part (10 minutes each, as root)
+upgrade: needs ## upgrade a cluster from each release, or FROM=0.3, while clients work; PART=snapshots runs one part (10 minutes each, as root)
 	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run 'UpgradeFromRelease/^$(PART)' -count=1 -v -timeout 3600s
 
 KUBE_TOOLS ?= $(BIN)/kubernetes
@@ -34,7 +34,8 @@ kubernetes-test: ## install the Helm chart in a real Kubernetes, in a sandbox; P
 	@tools/needs.sh curl
 	@GO='$(GO)' tools/kubernetes-tools.sh $(KUBE_TOOLS) $(KUBE_PREFIX)
 	@$(MAKE) --no-print-directory build BIN=$(BIN)/static
-	$(if $(PART),,$(GO) test -C $(CSI) -tags kubernetes -vet=off -count=1 ./charttest -args $(KUBE_FLAGS))
+	$(if $(PART),,PATH="$(abspath $(KUBE_TOOLS))/kubernetes/bin:$$PATH" \
+	  $(GO) test -C $(CSI) -tags kubernetes -vet=off -count=1 ./charttest -args $(KUBE_FLAGS))
 	@$(GO) test -C $(CSI) -tags kubernetes -vet=off -c -o $(abspath $(BIN))/kubetest ./kubetest
 	@$(BIN)/kubetest -test.v -test.parallel 6 -test.timeout 2h -test.run '/$(PART)' $(if $(KEEP),-keep) $(KUBE_FLAGS) \
 	  -repository $(CURDIR) -out $(CURDIR)/run/kubernetes
@@ -55,7 +56,7 @@ jepsen-mixed: build #- five nodes, all workloads, mixed faults; report in run/je
 	@tools/needs.sh fusermount3 ip nft
 	@$(BIN)/eggsjepsen run --nodes 5 --time 7m $(JEPSEN)
 
-jepsen-short: build #- three nodes, half a minute of faults (a minute and a half in all, as root); part of make test
+jepsen-short: build #- three nodes, half a minute of faults (a minute and a half in all, as root); part of make check
 	@tools/needs.sh fusermount3 ip nft
 	@# The same faults each time: a gate does not depend on chance.
 	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --seed 280372 --nemesis kill-one,partition-leader,power-all,pause-one $(JEPSEN)
@@ -123,7 +124,7 @@ sim-snapshots: #- simulate the metadata layer with named snapshots for SEEDS (10
 sim-mutants: #- plant known bugs in the metadata, one by one, and check that the simulation finds each (3 minutes)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/sim -run TestMutants -count=1 -timeout 7200s -v -args $(SIM)
 
-sim-models: needs #- run the model tests of the client, leases, restore, spool files and FUSE with more seeds than make test (minutes)
+sim-models: needs #- run the model tests of the client, leases, restore, spool files and FUSE with more seeds than make check (minutes)
 	$(GO) test ./client -run TestModel -count=1 -timeout 2h -rapid.checks=200
 	$(GO) test ./internal/model/lease -run TestModel -count=1 -timeout 2h -seeds 500
 	$(GO) test ./internal/maintenance/treesync -run TestModel -count=1 -timeout 2h
@@ -131,7 +132,7 @@ sim-models: needs #- run the model tests of the client, leases, restore, spool f
 	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
 
 sim-mirror: #- kill a mirror after each request of a round, and run its procedures and hazards; SEED=n tries other changes (about a minute)
-	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test -tags grow ./internal/maintenance/mirror/... -count=1 -timeout 2h
+	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/maintenance/mirror/... -count=1 -timeout 2h
 
 sim-mounts: #- check several mounts for RUNS (300) seeds of single calls and SHARING_RUNS (50) of concurrent ones; SEED=n repeats one (5 minutes)
 	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h \
@@ -167,6 +168,9 @@ bench-s3: build #- compare eggss3 with versitygw over a folder and SeaweedFS's g
 
 bench-grow: #- measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
 	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s
+
+bench-raft: #- measure the processor time and memory of three nodes' Raft groups, idle and under load (a minute)
+	$(GO) test ./internal/raft/raftgroup -run '^$$' -bench 'IdleCost|LoadCost' -benchtime 15x
 
 bench-leases: #- measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
 	$(GO) test -tags grow ./jepsen -run TestMeasureHolders -count=1 -v -timeout 600s
@@ -222,7 +226,6 @@ long-programs-sharing: build #- SQLite, filelock, git, tail and others share fil
 	    --mounts $$mounts --write-behind=$$behind --out run/programs $(JEPSEN) || exit 1; done; done
 
 long-grow: build long-scale #- the suite scale, and long tests of growing, shrinking, repair and a million files (about an hour, as root)
-	$(GO) test -tags grow ./client -run ListWhileChanging -count=1 -v -timeout 600s
 	$(GO) test -tags grow ./jepsen -run 'Grow|Repair' -count=1 -v -timeout 3600s
 	$(GO) test -tags grow ./internal/maintenance/fsck -run Million -count=1 -v -timeout 3600s
 

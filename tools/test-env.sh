@@ -1,11 +1,8 @@
 #!/bin/bash
 # test-env.sh PROGRAM ARGUMENTS...: runs a test binary for go test -exec, in the folder of its package. Syncs, garbage
-# collection and page faults are a quarter of the tests' processor time, so make test avoids them where they are not the
-# subject. make test-full runs every test on the disk and with the runtime's defaults.
+# collection and page faults are a quarter of the tests' processor time, so make check avoids them where they are not the
+# subject. make explore runs every test on the disk.
 unset GOGC
-if [ "${EGGS_TEST_SAMPLE:-}" != 1 ]; then
-  exec "$@"
-fi
 export GODEBUG=madvdontneed=0${GODEBUG:+,$GODEBUG}
 
 case $PWD in

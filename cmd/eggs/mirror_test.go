@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
@@ -144,6 +145,7 @@ func TestMirrorCommands(t *testing.T) {
 // TestMirrorRunWaitsForSource: a service that starts while its source is down keeps trying, says why in the mirror,
 // and gives way to a process that takes over. A command that gives up fences nobody.
 func TestMirrorRunWaitsForSource(t *testing.T) {
+	needs.Time(t)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer silent.Close()

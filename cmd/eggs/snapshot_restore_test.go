@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -51,6 +52,7 @@ func changedTree(t *testing.T) commandScript {
 
 // TestSnapshotDiff: the three forms of output keep any name, and the temporary snapshot is removed.
 func TestSnapshotDiff(t *testing.T) {
+	needs.Time(t)
 	s := changedTree(t)
 	s.output("snapshot diff /t s", `removed     gone/
 removed     gone/g
@@ -100,6 +102,7 @@ func TestInterruptedDiff(t *testing.T) {
 
 // TestSnapshotRestoreInPlace restores a file, a tree and a removed root, and undoes a restore.
 func TestSnapshotRestoreInPlace(t *testing.T) {
+	needs.Time(t)
 	s := changedTree(t)
 	s.run(exitOK, "snapshot restore --dry-run /t s", "update /t/ create /t/d/ create /t/d/e/ create /t/d/e/f",
 		"update /t/mode remove /t/moved/", "replace /t/text create /t/type remove /t/type/")
@@ -144,6 +147,7 @@ func TestSnapshotRestoreElsewhere(t *testing.T) {
 
 // TestSnapshotRestoreVolumes: a tenant restores its whole volume, and the operator's restore does not empty a new one.
 func TestSnapshotRestoreVolumes(t *testing.T) {
+	needs.Time(t)
 	s, key := newCommandScript(t), filepath.Join(t.TempDir(), "ann.key")
 	ann := s
 	ann.flags = []string{s.flags[0], s.flags[1], "--key-file", key}

@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -29,6 +30,7 @@ func (s commandScript) idPath(p string) string { return client.SnapshotRoot{ID: 
 // TestSnapshotCommands follows snapshots and a schedule through their lives, with each kind of key. Refusals name the
 // path and the cause.
 func TestSnapshotCommands(t *testing.T) {
+	needs.Time(t)
 	s := newCommandScript(t)
 	s.run(exitOK, "snapshot list -o json", `"snapshots": [], "schedules": []`)
 	s.run(exitOK, "mkdir /d /d/sub /d2")

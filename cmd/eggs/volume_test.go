@@ -9,12 +9,14 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
 // TestVolumeCommands follows a volume from its creation to its removal, with the cluster key and with its own.
 func TestVolumeCommands(t *testing.T) {
+	needs.Time(t)
 	s, key := newCommandScript(t), filepath.Join(t.TempDir(), "ann.key")
 	makeKey := "key make --role client -o " + key + " ann --volume"
 	s.run(exitOK, "volume list -o json", "[]")

@@ -10,14 +10,13 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/fuse"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
 // TestWarm: files come into the cache of their mount, and a user reads in a few words why they do not.
 func TestWarm(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount")
-	}
+	needs.Mount(t)
 	var hook memcluster.Hook
 	world, dir, cache := memcluster.New(t, memcluster.Config{}), t.TempDir(), t.TempDir()
 	mount := func(c fuse.Config) *fuse.Mounted {

@@ -21,6 +21,7 @@ import (
 	"eggsfs/cmd/eggscsi/mounts"
 	"eggsfs/cmd/eggscsi/plugin"
 	"eggsfs/cmd/eggscsi/secrets/secretstest"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
@@ -83,9 +84,7 @@ func (p *process) stop(sig syscall.Signal) error {
 }
 
 func newHost(t *testing.T) *host {
-	if os.Geteuid() != 0 {
-		t.Skip("bind mounts need root")
-	}
+	needs.Mount(t)
 	bin, release, err := programs.Build("..", ".")
 	require.NoError(t, err)
 	t.Cleanup(release)

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // readOptions reads a list of options as a new mount does.
@@ -91,7 +92,7 @@ func TestHarmlessOptionsAreAccepted(t *testing.T) {
 
 // Flags that can only be judged when the daemon starts are refused then, and nothing is mounted.
 func TestFlagsWithoutEffectAreRefused(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
 	for _, c := range []struct{ program, args, named string }{
@@ -109,7 +110,7 @@ func TestFlagsWithoutEffectAreRefused(t *testing.T) {
 // mountWith mounts with a list of options until the test ends.
 func mountWith(t *testing.T, list string) (dir string) {
 	t.Helper()
-	needRoot(t)
+	needs.Mount(t)
 	dir = t.TempDir()
 	if code, out := eggsfuse(t, "memory", "mount.eggs", "host", dir, "-o", list); code != exitOK {
 		t.Fatalf("-o %s: exit code %d, %q", list, code, out)

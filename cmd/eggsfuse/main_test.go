@@ -20,6 +20,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/fuse"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/internal/timerslack"
@@ -131,12 +132,6 @@ func eggsfuse(t *testing.T, as, name string, args ...string) (int, string) {
 	return c.ProcessState.ExitCode(), string(out)
 }
 
-func needRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount")
-	}
-}
-
 func mounted(dir string) (string, bool) {
 	text, _ := os.ReadFile("/proc/mounts")
 	for _, line := range strings.Split(string(text), "\n") {
@@ -173,7 +168,7 @@ func waitExited(t *testing.T, dir string) {
 
 // The command returns when the mount answers, and umount ends the daemon.
 func TestBackground(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	for _, end := range []string{"umount", "SIGTERM"} {
 		code, out := eggsfuse(t, "memory", "eggsfuse", "--log-file", filepath.Join(t.TempDir(), "log"), "host:1,host2", dir)
@@ -211,7 +206,7 @@ func TestBackground(t *testing.T) {
 // A mount of a past time does not show what is there now, and refuses changes. This test's file system begins with its
 // mount, so it has no past to show; jepsen's TestSnapshots tests that.
 func TestSnapshotMount(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	if code, out := eggsfuse(t, "memory", "eggsfuse", "--snapshot", "1h", dir); code != 0 {
 		t.Fatalf("%d %q", code, out)
@@ -227,7 +222,7 @@ func TestSnapshotMount(t *testing.T) {
 
 // TestNamedSnapshotMount mounts a directory that only a snapshot has. The mount reports that it is read-only.
 func TestNamedSnapshotMount(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	if code, out := eggsfuse(t, "snapshot", "mount.eggs", "host/sub/deep", dir, "-o", "rw,snapshot=run7"); code != 0 {
 		t.Fatalf("%d %q", code, out)
@@ -244,7 +239,7 @@ func TestNamedSnapshotMount(t *testing.T) {
 
 // mount(8) starts the program by other names, with other words.
 func TestMountHelper(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	code, out := eggsfuse(t, "memory", "mount.eggs", "host:1/sub", dir, "-sn", "-o",
 		"ro,noexec,_netdev,x-systemd.automount,dir_timeout=5", "-t", "eggs")
@@ -274,6 +269,7 @@ func TestMountHelper(t *testing.T) {
 
 // Failures are explained in words, and have their own exit codes.
 func TestFailures(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	for _, c := range []struct {
 		as, args string

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -38,7 +39,7 @@ func TestMetricsAddress(t *testing.T) {
 
 // A mount answers Prometheus, and eggs top, as long as it is there.
 func TestMetricsServed(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	held, err := net.Listen("tcp", "127.0.0.1:0") // keeps the kernel from giving the port to another socket
 	require.NoError(t, err)
 	defer held.Close()

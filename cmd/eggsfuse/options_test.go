@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/fuse"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -86,7 +87,7 @@ func TestCacheOptions(t *testing.T) {
 
 // What /proc/mounts says of each set of words, at first and after "mount -o remount".
 func TestRemount(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	if code, out := eggsfuse(t, "memory", "eggsfs", "host", dir, "-o", "ro,noexec,dev,suid"); code != 0 {
 		t.Fatalf("%d %q", code, out)
@@ -175,7 +176,7 @@ func TestSignalWhileConnecting(t *testing.T) {
 
 // A mount outlives the reader of its log: systemd's journal may be restarted.
 func TestLogIsClosed(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	c, r := started(t, "memory", "mounted", "--foreground", "--debug", "host", dir)
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
@@ -189,7 +190,7 @@ func TestLogIsClosed(t *testing.T) {
 
 // A mount from fstab(5) waits for nodes that start at the same time, and says so.
 func TestWaitsForCluster(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	code, out := eggsfuse(t, "slow", "eggsfs", "host", dir, "-o", "rw,dev,suid")
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
@@ -200,7 +201,7 @@ func TestWaitsForCluster(t *testing.T) {
 
 // A cluster can be mounted as soon as its first node answers.
 func TestNewCluster(t *testing.T) {
-	needRoot(t)
+	needs.Mount(t)
 	dir := t.TempDir()
 	code, out := eggsfuse(t, "new", "eggsfuse", "host", dir)
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
@@ -211,7 +212,8 @@ func TestNewCluster(t *testing.T) {
 
 // A user is told what fusermount3 says, not its exit code.
 func TestReasonOfFusermount(t *testing.T) {
-	needRoot(t)
+	needs.Programs(t, "fusermount3")
+	needs.Mount(t)
 	dir, err := os.MkdirTemp("", "eggsfuse") // where a user may go
 	require.NoError(t, err)
 	defer os.RemoveAll(dir)

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -30,7 +31,7 @@ type daemon struct {
 // startDaemon returns when the mount answers and has its watchdog.
 func startDaemon(t *testing.T, as string) *daemon {
 	t.Helper()
-	needRoot(t)
+	needs.Mount(t)
 	d := &daemon{dir: t.TempDir(), logFile: filepath.Join(t.TempDir(), "log")}
 	d.Cmd = exec.Command("/proc/self/exe", "--foreground", "--log-file", d.logFile, "host", d.dir)
 	d.Env = append(os.Environ(), "EGGS_TEST_AS="+as)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/timerslack"
 )
@@ -50,9 +51,7 @@ func serve(t *testing.T, cmd *exec.Cmd) (stop func()) {
 
 // TestHungBackupVolume: a node neither started nor stopped while the file system of --backup-dir hung.
 func TestHungBackupVolume(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("mounting needs root")
-	}
+	needs.Root(t)
 	device, err := syscall.Open("/dev/fuse", syscall.O_RDWR|syscall.O_CLOEXEC, 0) // nobody answers its requests
 	require.NoError(t, err)
 	defer syscall.Close(device)
@@ -67,9 +66,7 @@ func TestHungBackupVolume(t *testing.T) {
 // TestNoCoreDump: the unit's LimitCORE=0 does not apply to a handler in kernel.core_pattern, which got the cluster key.
 // The kernel gives the files in /proc/PID to root if it would not dump the process.
 func TestNoCoreDump(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("starting a process as another user needs root")
-	}
+	needs.Root(t)
 	const nobody = 65534
 	data, err := os.MkdirTemp("", "eggsnode") // the parent of t.TempDir is private
 	require.NoError(t, err)
@@ -90,9 +87,7 @@ func TestNoCoreDump(t *testing.T) {
 // with the timer slack that keeps Go's runtime from taking a seventh of its CPU time. It also serves when
 // another program has the port of its status page.
 func TestTimerSlack(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("reading the timer slack of another process needs root")
-	}
+	needs.Root(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer taken.Close()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -54,7 +55,7 @@ func loadUnits(t *testing.T, dir string) func(unit, property string) []string {
 	out, err := verify.Output()
 	complaint := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(dir) + `\S*:\d+: .*|^.*ordering cycle.*`).Find(log.Bytes())
 	if err != nil || complaint != nil {
-		t.Fatalf("systemd-analyze verify: %v (make test installs it): %s", err, complaint)
+		t.Fatalf("systemd-analyze verify: %v: %s", err, complaint)
 	}
 	return func(unit, property string) (values []string) {
 		_, dump, _ := strings.Cut(string(out), "-> Unit "+unit+":")
@@ -69,6 +70,7 @@ func loadUnits(t *testing.T, dir string) func(unit, property string) []string {
 // TestUnitOrder: a node without a majority never finishes its start, which once blocked logins and the end of the boot.
 // And the node once started before its disks were mounted.
 func TestUnitOrder(t *testing.T) {
+	needs.Programs(t, "systemd-analyze")
 	get := loadUnits(t, installUnits(t, map[string]string{
 		"eggsnode.yaml": "#data: /old\ndata: '/srv/my eggs' # an SSD\ndisk:\n  - /mnt/d-1/blocks,class=hdd\n  - \"/mnt/d2\"\n" +
 			"key-file: /other/key\n",
@@ -106,6 +108,7 @@ func TestUnitOrder(t *testing.T) {
 // TestGeneratorReadsDisksAsTheNode: the generator had a YAML parser of its own, which missed notations that the node
 // accepts. The node then started before the mount, and formatted a new disk on the root file system.
 func TestGeneratorReadsDisksAsTheNode(t *testing.T) {
+	needs.Programs(t, "systemd-analyze")
 	for _, yaml := range []string{
 		"disk:\n  - path: /mnt/d1\n    class: hdd\n  - path: /mnt/d2/\n",
 		"disk: [{path: /mnt/d1}, {path: /mnt/d2}]",

@@ -1,11 +1,11 @@
 package node
 
 import (
-	"os"
 	"strings"
 	"syscall"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -13,9 +13,7 @@ import (
 // TestBackupsNeedTheirVolume: after an unmount, also across a restart, backups went into the bare mount point without a
 // warning.
 func TestBackupsNeedTheirVolume(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("mounting needs root")
-	}
+	needs.Root(t)
 	dir := t.TempDir()
 	require.NoError(t, syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=16m"))
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })

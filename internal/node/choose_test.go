@@ -8,6 +8,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blocklease"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -17,6 +18,7 @@ import (
 // of wide codes, and keeps each span on one class, also with leased blocks. Such spans are not narrow, and a rewrite
 // leaves them alone. An operator may name a span's disks.
 func TestSpinningDisksAndFlash(t *testing.T) {
+	needs.Time(t)
 	var cfg Config
 	for i := range 9 {
 		cfg.Disks = append(cfg.Disks, Disk{Path: t.TempDir(), Class: eggs.ClassHDD + uint8(i/6)})

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -33,6 +34,7 @@ var snapshotRequests = map[wire.Method][]string{
 // TestForeignSnapshots: for a confined key, the snapshots and schedules of other directories are like those of an unused
 // id, and the same request works in its own volume.
 func TestForeignSnapshots(t *testing.T) {
+	needs.Time(t)
 	x := newConfinedTest(t)
 	epoch, mine := uint64(0), x.tenant.other
 	callers, volumes := []*rawCaller{x.foreign[0].c, x.foreign[1].c, x.tenant}, map[uint64]uint64{}

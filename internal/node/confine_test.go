@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/authz"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
@@ -350,6 +351,7 @@ func (x *confinedTest) evictIn(dir, client uint64) {
 // TestForeignIDs puts the ids of other volumes, and of no volume, into every id field of every request of a confined key.
 // Each gets the same reply as an unused id, changes nothing, and recalls no lease.
 func TestForeignIDs(t *testing.T) {
+	needs.Time(t)
 	x := newConfinedTest(t)
 	before, trials := x.foreignState(), 0
 	for _, m := range slices.Sorted(maps.Keys(confinedRequests)) {

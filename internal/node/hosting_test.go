@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/datadir"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -51,6 +52,7 @@ func TestDropAsksLeader(t *testing.T) {
 // TestDroppedCoordinator: a node that has dropped its replica of the coordinator does not admit keys by that replica's
 // list, which misses later revocations. Nor does it fall back to older facts.
 func TestDroppedCoordinator(t *testing.T) {
+	needs.Time(t)
 	n := startNode(t, Config{BlockServices: -1})
 	keyFor(t, n, auth.Client, "mount")
 	who := auth.Identity{Role: auth.Client, Key: auth.KeyID(n.replicas.cdcState.Keys()[0].Id), Name: "mount"}

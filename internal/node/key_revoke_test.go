@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/internal/testing/whole"
@@ -37,6 +38,7 @@ const (
 
 // TestKeysUnderLoad has its parts on one cluster, whose start costs more than any of them.
 func TestKeysUnderLoad(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	c, err := whole.NewCluster(nodes, 1, dir, t.TempDir(), t.Logf)
 	require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -20,6 +21,7 @@ import (
 
 // TestDisksScrubThemselves: a corrupt block and a missing one that nobody reads are found by their disks, and rebuilt.
 func TestDisksScrubThemselves(t *testing.T) {
+	needs.Time(t)
 	n := startNode(t, Config{BlockServices: 4, TestBlockFiles: true, TestScrubPause: 2 * time.Millisecond})
 	damages := []func(string) error{os.Remove, func(path string) error { return os.Truncate(path, 5000) }}
 	bad := map[eggs.InodeID]uint64{}
@@ -57,6 +59,7 @@ func TestDisksScrubThemselves(t *testing.T) {
 // TestLostSegmentIsRebuilt: the blocks of a segment file that disappears, while the node runs or before a start, are
 // rebuilt without a read or a scrub pass. The node reports a problem meanwhile.
 func TestLostSegmentIsRebuilt(t *testing.T) {
+	needs.Time(t)
 	n := startNode(t, Config{BlockServices: 4})
 	w, err := n.client.Create(t.Context(), eggs.Root, "f", client.CreateOptions{Mode: 0o644})
 	require.NoError(t, err)

@@ -21,6 +21,7 @@ import (
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -36,6 +37,7 @@ type snapshotNode struct {
 
 // TestSnapshotsOnNode has its parts on one node, whose start costs more than they do.
 func TestSnapshotsOnNode(t *testing.T) {
+	needs.Time(t)
 	data := t.TempDir()
 	if os.Getuid() == 0 {
 		require.NoError(t, syscall.Mount("tmpfs", data, "tmpfs", 0, "size=256m"))

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -16,6 +17,7 @@ import (
 // TestLeaderDoesUpkeep: only a shard's leader can repair, scrub, collect and report usage. A leader without the role
 // upkeep did none of it, and nothing said so.
 func TestLeaderDoesUpkeep(t *testing.T) {
+	needs.Time(t)
 	n := startNode(t, Config{Roles: RoleMeta, GCInterval: 100 * time.Millisecond})
 	wait.Until(t, "the verifier runs", func() bool { return n.repair.verifier.Load() != nil })
 	dir, err := n.client.Mkdir(t.Context(), eggs.Root, "d", client.CreateOptions{Mode: 0o755})

@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -156,6 +157,7 @@ func (x *tenant) account() {
 
 // TestVolumes has its parts on one node, whose start costs more than they do.
 func TestVolumes(t *testing.T) {
+	needs.Time(t)
 	t.Parallel() // it mostly waits for caches to expire
 	n := startNode(t, Config{BlockServices: 3, BlockTLS: "on"})
 	t.Run("limits", func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -20,6 +21,7 @@ import (
 // TestStorageNodesRepair: a node without disks leads all shards. Storage nodes rebuild a retired disk and drain
 // another for it, and no block passes through it.
 func TestStorageNodesRepair(t *testing.T) {
+	needs.Time(t)
 	const nodes, disks = 3, 3
 	leader := startNode(t, Config{Roles: RoleMeta})
 	var storage []*Node

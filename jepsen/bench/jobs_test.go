@@ -11,11 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
 // TestTree: results can be compared only if everybody copies the same files.
 func TestTree(t *testing.T) {
+	needs.Programs(t, "tar")
 	var first, again bytes.Buffer
 	full, err := writeTree(&first, 300)
 	if _, aerr := writeTree(&again, 300); err != nil || aerr != nil {
@@ -48,6 +50,7 @@ func TestTree(t *testing.T) {
 // TestJobs: each command does its work in a plain directory, becomes a row, and leaves nothing. What reads only is
 // measured a second time. A file system that loses files, or changes them, gets no time but a row that says so.
 func TestJobs(t *testing.T) {
+	needs.Time(t)
 	e := &env{rep: &Report{}, dir: t.TempDir(), short: true, trials: 2, begin: time.Now()}
 	r, err := e.plain(t.Context())
 	require.NoError(t, err)

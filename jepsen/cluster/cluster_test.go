@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/internal/procs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -34,8 +35,9 @@ func TestCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for _, network := range []bool{false, true} {
-		if network && os.Getuid() != 0 {
-			t.Skip("a network of its own needs root")
+		if network {
+			needs.Root(t)
+			needs.Programs(t, "ip", "nft")
 		}
 		c, err := New(Config{Bin: bin, Dir: t.TempDir(), Nodes: 3, Network: network})
 		require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -21,9 +22,7 @@ import (
 // mount mounts an empty file system that goes with the test.
 func mount(t *testing.T) (*FS, string) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("mounts need root here")
-	}
+	needs.Mount(t)
 	base := t.TempDir()
 	m, err := Mount(filepath.Join(base, "mnt"), filepath.Join(base, "store"), fmt.Sprintf("eggsj-%d", os.Getpid()))
 	require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -18,10 +19,9 @@ import (
 // network makes a network of n empty namespaces that goes with the test.
 func network(t *testing.T, n int) *Network {
 	t.Helper()
+	needs.Root(t)
+	needs.Programs(t, "ip", "nft")
 	net, err := NewNetwork()
-	if errors.Is(err, ErrNoNamespaces) {
-		t.Skip(err)
-	}
 	require.NoError(t, err)
 	t.Cleanup(net.Close)
 	for range n {

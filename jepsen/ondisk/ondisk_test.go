@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/lossy"
 )
@@ -37,9 +38,7 @@ func onBoth(t *testing.T, test func(t *testing.T, d Dir)) {
 		t.Run(kind, func(t *testing.T) {
 			d := Dir{Path: t.TempDir()}
 			if kind == "lossy" {
-				if os.Getuid() != 0 {
-					t.Skip("mounts need root here")
-				}
+				needs.Mount(t)
 				var err error
 				d.Lossy, err = lossy.Mount(d.Path, t.TempDir(), fmt.Sprint("eggsj-", os.Getpid()))
 				require.NoError(t, err)

@@ -29,7 +29,7 @@ func Run(files map[string]string, args ...string) error {
 	c := exec.Command("promtool", args...)
 	c.Dir = dir
 	if out, err := c.CombinedOutput(); err != nil {
-		return fmt.Errorf("promtool %s: %w (make test installs it)\n%.5000s", strings.Join(args, " "), err, out)
+		return fmt.Errorf("promtool %s: %w (make deps installs it)\n%.5000s", strings.Join(args, " "), err, out)
 	}
 	return nil
 }

@@ -14,6 +14,9 @@ import (
 )
 
 func TestWithServer(t *testing.T) {
+	if *toolsDir == "" || *programsDir == "" {
+		t.Fatal("-tools and -programs are required: run make kubernetes-test")
+	}
 	s := newShell(t)
 	s.startServer(t)
 	objects := s.renderAll(t)

@@ -1,5 +1,3 @@
-//go:build kubernetes
-
 package charttest
 
 import (
@@ -172,3 +170,6 @@ func (s shell) renderAll(t *testing.T) (distinct []object) {
 		return seen[text]
 	})
 }
+
+// Each combination of the chart's parts has the expected objects.
+func TestCombinations(t *testing.T) { newShell(t).renderAll(t) }

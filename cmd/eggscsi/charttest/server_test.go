@@ -27,69 +27,12 @@ var (
 	programsDir = flag.String("programs", "", "directory with the programs of the image")
 )
 
-const (
-	repository = "../../.."
-	chart      = repository + "/packaging/helm/eggsfs"
-	// operatorModule has the CRDs of the Prometheus Operator.
-	operatorModule = "github.com/prometheus-operator/prometheus-operator@v0.85.0"
-)
-
-// shell runs the tools with a home directory of its own, and without the caller's variables, so that they can reach
-// only the test's API server.
-type shell struct{ home string }
-
-func newShell(t *testing.T) shell {
-	if *toolsDir == "" || *programsDir == "" {
-		t.Fatal("-tools and -programs are required: run make kubernetes-test")
-	}
-	return shell{t.TempDir()}
-}
-
-func (s shell) path(name string) string { return filepath.Join(s.home, name) }
-
-func (s shell) command(tool string, args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(*toolsDir, "kubernetes/bin", tool), args...)
-	cmd.Env = []string{"HOME=" + s.home, "KUBECONFIG=" + s.path("kubeconfig")}
-	return cmd
-}
-
-// try returns a tool's standard output and standard error.
-func (s shell) try(input, tool string, args ...string) (string, string, error) {
-	var stderr strings.Builder
-	cmd := s.command(tool, args...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s %s: %w\n%s", tool, strings.Join(args, " "), err, stderr.String())
-	}
-	return string(out), stderr.String(), err
-}
-
-func (s shell) run(t *testing.T, tool string, args ...string) string {
-	t.Helper()
-	out, _, err := s.try("", tool, args...)
-	check(t, err)
-	return out
-}
-
-// refuse expects helm to fail with a message.
-func (s shell) refuse(t *testing.T, message string, args ...string) {
-	t.Helper()
-	if _, stderr, err := s.try("", "helm", args...); err == nil || !strings.Contains(stderr, message) {
-		t.Errorf("helm %s: want a failure with %q, got: %v", strings.Join(args, " "), message, err)
-	}
-}
+// operatorModule has the CRDs of the Prometheus Operator.
+const operatorModule = "github.com/prometheus-operator/prometheus-operator@v0.85.0"
 
 func (s shell) write(t *testing.T, name, content string) string {
 	check(t, os.WriteFile(s.path(name), []byte(content), 0o600))
 	return s.path(name)
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (s shell) startDaemon(t *testing.T, tool string, args ...string) {

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"eggsfs/internal/procs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
@@ -84,6 +85,7 @@ func TestMain(m *testing.M) {
 // use returns the shared system.
 func use(t *testing.T) *system {
 	t.Helper()
+	needs.Mount(t)
 	t.Parallel()
 	require.NoError(t, startShared())
 	return shared
@@ -216,6 +218,7 @@ func (s *system) close() {
 // run runs a program for a client and returns what it printed.
 func (s *system) run(t *testing.T, env []string, program string, args ...string) string {
 	t.Helper()
+	needs.Programs(t, "/usr/bin/"+program)
 	cmd := exec.CommandContext(t.Context(), "/usr/bin/"+program, args...)
 	cmd.Env = append(append([]string{}, s.env...), env...)
 	cmd.Dir = t.TempDir()

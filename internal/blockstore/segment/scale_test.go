@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -30,6 +31,7 @@ func (r *rig) heapWithoutPages() int64 {
 // TestScale: many blocks take few files and no more memory than few, a start reads little of them, and their space
 // comes back. `make bench SUITE=small-blocks` runs it with a million blocks of one page.
 func TestScale(t *testing.T) {
+	needs.Time(t)
 	n, err := strconv.Atoi(cmp.Or(os.Getenv("SEGMENT_BLOCKS"), "2000"))
 	require.NoError(t, err)
 	r, empty := newRig(t, Options{}), heapBytes()

@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -531,6 +532,7 @@ func TestCopyOnWrite(t *testing.T) {
 
 // TestDamagedIndex: whatever happens to the index, no block is lost and none comes back.
 func TestDamagedIndex(t *testing.T) {
+	needs.Time(t)
 	manifest := func(r *rig) string { return filepath.Join(r.path, manifestName) }
 	aRun := func(r *rig) string { return r.files("index/run-*")[0] }
 	for name, damage := range map[string]func(*rig){

@@ -24,6 +24,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -102,6 +103,7 @@ func get(t testing.TB, c *client.Client, path string) {
 // TestRestore loses all metadata of a cluster, and the changes after the backup. What the backup has is there again,
 // with the blocks that never left their disks, and new files take the place of no old ones.
 func TestRestore(t *testing.T) {
+	needs.Time(t)
 	data := t.TempDir()
 	c, stop := open(t, data)
 	dir := memcluster.Mkdir(t, c, eggs.Root, "dir")
@@ -166,6 +168,7 @@ func TestRestore(t *testing.T) {
 // TestSurvivor: a cluster continues from the data folder of a stopped node, without any backup or key. The restored
 // node also makes automatic backups.
 func TestSurvivor(t *testing.T) {
+	needs.Time(t)
 	data, path := t.TempDir(), filepath.Join(t.TempDir(), "b")
 	c, stop := open(t, data)
 	dir := memcluster.Mkdir(t, c, eggs.Root, "dir")
@@ -276,6 +279,7 @@ func checkWriteBehind(t *testing.T) {
 
 // TestDamage cuts a backup off anywhere and changes any bit: it is refused in words, and nothing is made of it.
 func TestDamage(t *testing.T) {
+	needs.Time(t)
 	c, stop := open(t, t.TempDir())
 	defer stop()
 	put(t, c, eggs.Root, "x", 100)

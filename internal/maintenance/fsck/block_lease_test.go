@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -57,6 +58,7 @@ func TestLeasedBlocks(t *testing.T) {
 // TestRestoreWithBlockLease: a slot that is free in a backup may be in a file of a newer one. After a restore the
 // collector must leave its blocks: they are leaked blocks, which only the operator erases.
 func TestRestoreWithBlockLease(t *testing.T) {
+	needs.Time(t)
 	w := &world{TB: t, ctx: t.Context(), data: t.TempDir()}
 	w.open()
 	cert := w.leaseBlocks()

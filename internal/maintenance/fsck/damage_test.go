@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 )
 
 // damageSpans makes the records of a file's spans unreadable in the store of the node, which must have ended.
@@ -42,6 +43,7 @@ func (quiet) Errorf(string, ...any) {}
 // TestDamagedSpan: blocks of a span whose record can't be read are in no file that the check sees. They are not called
 // leaked, and repair leaves them on their disks. Guard: a shard says when it can't list all its blocks.
 func TestDamagedSpan(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	file := w.file(w.mkdir(eggs.Root, "d"), "x", 60_000)
 	w.stop()

@@ -22,6 +22,7 @@ import (
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -168,6 +169,7 @@ func dirID(n uint64) eggs.InodeID { return eggs.MakeInodeID(eggs.KindDirectory, 
 // TestTree plants each fault that only several groups together can show, one after the other: a check that
 // can't fail proves nothing.
 func TestTree(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	r := w.check(false)
 	if r.Found() > 0 || len(r.Unchecked) > 0 || r.Files != 24 || r.Directories != 5 || r.Disks != 8 {
@@ -286,6 +288,7 @@ func (w *world) blocksOfNewFile(dir eggs.InodeID, name string) []string {
 // TestBlocks takes blocks from disks and puts others there. Repair fixes that; what is beyond parity is reported, and
 // stays lost.
 func TestBlocks(t *testing.T) {
+	needs.Time(t)
 	w := startWith(t, true)
 	dir := w.mkdir(eggs.Root, "d")
 	w.must(w.c.SetPolicy(w.ctx, dir, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
@@ -336,6 +339,7 @@ func TestBlocks(t *testing.T) {
 // TestSegments: a new cluster keeps small blocks in segments. Their index can be deleted; the blocks of deleted
 // segments are found missing, and are rebuilt.
 func TestSegments(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	segments, err := filepath.Glob(filepath.Join(w.data, "blocks", "*", "segments", "*"))
 	if err != nil || len(segments) == 0 || len(w.blockFiles()) > 0 {
@@ -357,6 +361,7 @@ func TestSegments(t *testing.T) {
 
 // TestRebuild: a missing block counts as repaired whether fsck or a node rebuilds it.
 func TestRebuild(t *testing.T) {
+	needs.Time(t)
 	w := startWith(t, true)
 	dir := w.mkdir(eggs.Root, "d")
 	for _, nodeFirst := range []bool{false, true} {
@@ -376,6 +381,7 @@ func TestRebuild(t *testing.T) {
 
 // TestUnreachable: what can't be checked is no fault, but the report says that it was not checked.
 func TestUnreachable(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	disk := filepath.Join(w.data, "blocks", "03")
 	w.must(os.RemoveAll(filepath.Join(disk, "blocks")))
@@ -390,6 +396,7 @@ func TestUnreachable(t *testing.T) {
 // than its parity makes up for, which must never pass as clean. Blocks of retired disks that are still served can be
 // read, and were reported as lost content.
 func TestRetired(t *testing.T) {
+	needs.Time(t)
 	w := startWith(t, true)
 	facts, err := w.c.QueryCDC(w.ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
 	w.must(err)
@@ -415,6 +422,7 @@ func TestRetired(t *testing.T) {
 
 // TestBusy checks again and again while clients make, move and remove things: what is half done is no fault.
 func TestBusy(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	ctx, cancel := context.WithCancel(w.ctx)
 	var wg sync.WaitGroup

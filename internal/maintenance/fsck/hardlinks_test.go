@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -69,6 +70,7 @@ func (w *world) wantExample(r *fsck.Report, what, end string) {
 // TestHardLinks: links in every state are no fault, and no directories. Planted errors in the counts, and lost blocks,
 // are reported with the names of the file.
 func TestHardLinks(t *testing.T) {
+	needs.Time(t)
 	w := startWith(t, true)
 	a, b := w.twoDirs()
 	before := w.check(false)

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/spill"
 	"eggsfs/internal/testing/bigshard"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
@@ -164,6 +165,7 @@ func (s *flatState) Scan(lo, hi []byte, _ bool, f func(k, v []byte) bool) {
 // TestMemoryIsFlat: ten times as many files take no more memory to check or to back up. A map of the blocks would take
 // 3 MB more. What remains are the digests, which grow up to 512 KiB, and buffers that one sample finds fuller.
 func TestMemoryIsFlat(t *testing.T) {
+	needs.Time(t)
 	const files, memory, tolerance = 1000, 32 << 10, 512 << 10
 	var checks, backups []int64
 	for _, n := range []int{files, 10 * files} {

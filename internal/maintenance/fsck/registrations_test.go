@@ -4,12 +4,14 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
 // TestRestoreDropsRegistrations: a backup may have the delegations, reservations and locks of running clients. In the
 // restored cluster they would be in everybody's way until they are overdue.
 func TestRestoreDropsRegistrations(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	dir := w.mkdir(eggs.Root, "d")
 	id := &wire.RegistrationId{Dir: uint64(dir), Client: 0xdead, Number: 1}

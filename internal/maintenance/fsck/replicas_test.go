@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -51,6 +52,7 @@ func (w *world) spread(n int) {
 // clients write, all replicas are compared and none differs. A replica that was changed without raft is reported
 // with its node. A node that is down is no fault.
 func TestReplicas(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	file := w.file(w.mkdir(eggs.Root, "d"), "x", 60_000)
 	w.join(t.TempDir())

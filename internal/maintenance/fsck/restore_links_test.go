@@ -4,12 +4,14 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
 // TestRestoreOfHalfRemovedLinks: a backup reads the shards at slightly different moments, so it may have the name of a
 // link whose stub is frozen, or a counted stub whose link is forgotten. The restored cluster has neither.
 func TestRestoreOfHalfRemovedLinks(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	a, b := w.twoDirs()
 	w.link(a, b, "intact", 10)

@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -59,6 +60,7 @@ func (w *world) restored(backup string) {
 // TestRestoreTwice: a backup may be needed a second time, when the cluster that was made of it has run for a while. Its
 // ids must not come again: disks refuse blocks that they once erased, and mounts still have the pages of files.
 func TestRestoreTwice(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	dir := w.mkdir(eggs.Root, "d")
 	w.must(w.c.SetPolicy(w.ctx, dir, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
@@ -147,6 +149,7 @@ func (w *world) checkContent(file eggs.InodeID, size int) {
 // moved since the backup than its parity makes up for, and fsck offered to erase them as leaked. The small file's
 // blocks are in segments, and the large one's in files.
 func TestRestoreFindsMovedBlocks(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	dir := w.mkdir(eggs.Root, "d")
 	files := map[eggs.InodeID]int{w.file(dir, "small", 300_000): 300_000, w.file(dir, "large", 3_000_000): 3_000_000}
@@ -178,6 +181,7 @@ func TestRestoreFindsMovedBlocks(t *testing.T) {
 
 // TestRestoreReportsErasedFiles: the status was healthy after a restore, although the blocks of a file were gone.
 func TestRestoreReportsErasedFiles(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	dir := w.mkdir(eggs.Root, "d")
 	w.must(w.c.SetPolicy(w.ctx, dir, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
@@ -205,6 +209,7 @@ func TestRestoreReportsErasedFiles(t *testing.T) {
 
 // TestRestoreIsHeld: a restored cluster pauses what erases blocks, until the operator confirms the restore.
 func TestRestoreIsHeld(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	w.restored(w.backup())
 	heldFor := func() time.Duration {

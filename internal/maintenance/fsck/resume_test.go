@@ -19,11 +19,13 @@ import (
 	"eggsfs/internal/spill"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 )
 
 // TestInterruptions: whether a check is canceled and continued, loses its node, or sorts in temporary files, it finds
 // what an undisturbed one finds, before and after the interruption. What it can't do is an error, and erases nothing.
 func TestInterruptions(t *testing.T) {
+	needs.Time(t)
 	bubble.Run(t, checkInterruptions, "raft.(*deferError).Error") // raft never answers a proposal during its shutdown
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -12,6 +13,7 @@ import (
 // TestUsage: a parent that has another count of a directory than the directory itself is reported, and repair corrects
 // the parent.
 func TestUsage(t *testing.T) {
+	needs.Time(t)
 	w := start(t)
 	top := w.mkdir(eggs.Root, "top")
 	below := w.mkdir(top, "below")

@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -35,6 +36,7 @@ func unexpired(t testing.TB, c client.Operator, shard eggs.ShardID) (n int) {
 // emptied, kept by no policy and collected, no inode but the root is left and no block. Files of a removed directory
 // that the coordinator has forgotten already are collected too; their removal was refused once.
 func TestNothingLeft(t *testing.T) {
+	needs.Time(t)
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	rnd := rand.New(rand.NewSource(1))
 	dirs := []eggs.InodeID{eggs.Root}
@@ -332,6 +334,7 @@ func TestDestroyIsCheap(t *testing.T) {
 // TestPages: directories are listed page by page, by nodes that know when they are due and by those of version 1, which
 // know one list only.
 func TestPages(t *testing.T) {
+	needs.Time(t)
 	for _, old := range []bool{false, true} {
 		w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
 		var in [eggs.Shards]int

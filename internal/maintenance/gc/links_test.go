@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -79,6 +80,7 @@ func (l linked) wantAnchors(n uint64) {
 // TestEndedLinksAreDelivered: the collector corrects the counts after a client that knows nothing of links, keeps the
 // removed links and the old versions by the policy, and then leaves nothing.
 func TestEndedLinksAreDelivered(t *testing.T) {
+	needs.Time(t)
 	withLinked(t, time.Hour, func(l linked) {
 		l.unlinkOnly(l.b, "y")
 		l.wantLinks(l.a, "x", 2)
@@ -192,6 +194,7 @@ func TestEndedLinksBehindRefusedOnes(t *testing.T) {
 
 // TestPurgeOfLinks: 'eggs gc --now' frees the versions of a file with hard links unless a name elsewhere has them.
 func TestPurgeOfLinks(t *testing.T) {
+	needs.Time(t)
 	for _, x := range []struct {
 		say              string
 		removed, purged  []string

@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/history"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -100,6 +101,7 @@ func TestLockedFileKeepsItsName(t *testing.T) {
 // TestLockedVersionOutlivesCollector: neither a policy nor a purge destroys a locked version, in the file's shard or
 // another. The versions after it go, and snapshot views don't show it in their place.
 func TestLockedVersionOutlivesCollector(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
 		dir := memcluster.Mkdir(t, c, eggs.Root, "dir")
 		lock := eggs.ObjectLock{Until: in(48 * time.Hour), Compliance: true}

@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -77,6 +78,7 @@ func TestKeptStaysRestorable(t *testing.T) {
 // TestNothingIsKeptForever: in a removed directory no newer versions come. What is kept for its number there goes when
 // the policy of the nearest existing directory no longer keeps the tree's name.
 func TestNothingIsKeptForever(t *testing.T) {
+	needs.Time(t)
 	keepNothing := func(t *testing.T, c *client.Client) {
 		require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
 	}
@@ -339,6 +341,7 @@ func TestRemovedTreeIsCheap(t *testing.T) {
 // with one request; one of them that is restored meanwhile stays, and only that one. Guards: removedDir in raftshard,
 // and sendRemovals, which sends them by themselves when the shard refuses.
 func TestEmptyDirectoriesGoTogether(t *testing.T) {
+	needs.Time(t)
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	const n = 600
 	in := map[eggs.ShardID]eggs.InodeID{}
@@ -404,6 +407,7 @@ func TestPostponedTooLong(t *testing.T) {
 // TestEmptyDirectoriesAreKept: what was removed comes back as it was for as long as the policy says, a directory in
 // which nothing was, too: its owner could not write to what root has. Guard: keptUntil.
 func TestEmptyDirectoriesAreKept(t *testing.T) {
+	needs.Time(t)
 	for _, row := range []struct {
 		say      string
 		keep     time.Duration

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -83,6 +84,7 @@ func TestVisitsOfRetainedEdges(t *testing.T) {
 // TestGarbageAfterRetainedEdges: what a snapshot retains for years must not keep the later versions of its name. The
 // collector once stopped at a replaced directory, and saw only the first 10,000 edges of a name.
 func TestGarbageAfterRetainedEdges(t *testing.T) {
+	needs.Time(t)
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	data, root := memcluster.Mkdir(t, c, eggs.Root, "data"), memcluster.Mkdir(t, c, eggs.Root, "root")
 	retained := []eggs.InodeID{root, memcluster.Put(t, c, data, "short", 10), memcluster.Put(t, c, data, "long", 10)}

@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/model/share"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -109,6 +110,7 @@ func TestRefusedCopy(t *testing.T) {
 
 // TestRetain: a retained file stays readable for as long as its client lives, and is collected after that has died.
 func TestRetain(t *testing.T) {
+	needs.Time(t)
 	withSource(t, func(t *testing.T, world *memcluster.World, c *client.Client, s *client.Attr, _ eggs.InodeID) {
 		want, got := contentOf(t, c, s.ID), make([]byte, sharedSize)
 		w, err := c.Retain(bg, s.ID)
@@ -127,6 +129,7 @@ func TestRetain(t *testing.T) {
 // TestAbortOfHolder: a published file shares the spans of an unfinished one. Repair must cover them when that is
 // aborted, also if the client ends at once.
 func TestAbortOfHolder(t *testing.T) {
+	needs.Time(t)
 	withSource(t, func(t *testing.T, world *memcluster.World, c *client.Client, s *client.Attr, _ eggs.InodeID) {
 		mount, want := world.Client(), contentOf(t, c, s.ID)
 		stream, err := mount.Create(bg, eggs.Root, "f", client.CreateOptions{})
@@ -180,6 +183,7 @@ func TestJoinOfSharedFiles(t *testing.T) {
 
 // TestLockedCopy: a locked copy keeps the spans of its source, and counts in full towards its quota.
 func TestLockedCopy(t *testing.T) {
+	needs.Time(t)
 	withSource(t, func(t *testing.T, _ *memcluster.World, c *client.Client, s *client.Attr, dir eggs.InodeID) {
 		require.NoError(t, c.SetPolicy(bg, dir, &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: sharedSize + 1}}, 0))
 		want, lock := contentOf(t, c, s.ID), eggs.ObjectLock{Until: in(time.Hour), Compliance: true}

@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -40,6 +41,7 @@ func describeTree(t *testing.T, c client.API, dir eggs.InodeID, path string) map
 // TestSnapshotOutlivesItsTree: a snapshot stays the same while its files are changed, moved out of the tree, deleted and
 // purged. It retains nothing outside its tree, and nothing is left after its removal.
 func TestSnapshotOutlivesItsTree(t *testing.T) {
+	needs.Time(t)
 	ctx := context.Background()
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	data, scratch := memcluster.Mkdir(t, c, eggs.Root, "data"), memcluster.Mkdir(t, c, eggs.Root, "scratch")

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -123,6 +124,7 @@ func (x *changes) groupTime() eggs.Time {
 // the one that the file was at the full minute, whenever and however often the collector looks. A version that somebody
 // may miss stays.
 func TestThin(t *testing.T) {
+	needs.Time(t)
 	for seed := range seed.Runs(t, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inBubble(t, memcluster.Policy(100*time.Hour, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
@@ -203,6 +205,7 @@ func (s short) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer
 // TestThinLongName: a listing of a directory has not all versions of such a file. They go all the same, and a later
 // visit costs what is new, not what has been kept.
 func TestThinLongName(t *testing.T) {
+	needs.Time(t)
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(1000*time.Hour, 0))
 	x := &changes{t: t, c: c, dir: eggs.Root, name: "db"}
 	x.replace(1100, false) // from before files could change

@@ -16,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -155,6 +156,7 @@ func eachKill(t *testing.T, stream uint64, recover func(a, b *site, finished []s
 
 // TestKilledRoundIsResumed: whenever a round is killed, the next run finishes it, and no snapshot is left over.
 func TestKilledRoundIsResumed(t *testing.T) {
+	needs.Time(t)
 	eachKill(t, 0, func(a, b *site, _ []string) *Mirror {
 		m := b.start(b.config(a))
 		last := b.round(m).Name
@@ -167,6 +169,7 @@ func TestKilledRoundIsResumed(t *testing.T) {
 // TestPromotionAfterKill: whenever a round is killed, a promotion gives the tree of the last finished one. The volume
 // can then follow again without a rollback.
 func TestPromotionAfterKill(t *testing.T) {
+	needs.Time(t)
 	eachKill(t, 10, func(a, b *site, finished []string) *Mirror {
 		m, report := b.record(), b.promote()
 		if report.Base != m.Base || int64(report.Time) != m.Synced || report.Restored != (m.Round != "") {
@@ -178,4 +181,37 @@ func TestPromotionAfterKill(t *testing.T) {
 		b.follow("/")
 		return b.start(b.config(a))
 	})
+}
+
+// TestRandomRounds: after any changes a round equals its source snapshot, and Verify agrees. Each is killed somewhere
+// first, and some then lose their source snapshot.
+func TestRandomRounds(t *testing.T) {
+	needs.Time(t)
+	for run := range 4 {
+		onSites(t, func(a, b *site) {
+			rng := seed.Rand(a, uint64(100+run))
+			for range 10 {
+				a.mutate(rng, a.root, 1+rng.IntN(40))
+				killRound(a, b, 1+rng.IntN(30))
+				if m := b.record(); m.Round != "" && rng.IntN(2) == 0 {
+					a.removeSnapshot(m.Round)
+					a.mutate(rng, a.root, 5)
+				}
+				b.round(b.start(b.config(a)))
+				b.expect("differences", b.verify(b.config(a)))
+			}
+		})
+	}
+}
+
+// verify returns the differences as "PATH: PROPERTY".
+func (s *site) verify(cfg Config) (found []string) {
+	s.Helper()
+	report, err := Verify(s.Context(), cfg, func(d Difference) { found = append(found, d.Path+": "+d.Property) })
+	require.NoError(s, err)
+	if report.Differences != int64(len(found)) || report.Dirs == 0 {
+		s.Fatalf("the report of %q is %+v", found, report)
+	}
+	slices.Sort(found)
+	return found
 }

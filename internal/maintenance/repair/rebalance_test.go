@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -174,6 +175,7 @@ func (f *fillWorld) wantEven(from int) {
 // TestRebalance: several leaders that see free space late even out the disks without moving blocks back and forth. They
 // wait while rebalancing is off or a node is down, and send no query then or afterwards.
 func TestRebalance(t *testing.T) {
+	needs.Time(t)
 	withFill(t, func(f *fillWorld) {
 		f.facts.Store(&wire.Facts{Protocol: wire.MaxVersion, NoRebalance: true})
 	}, func(f *fillWorld) {
@@ -202,6 +204,7 @@ func TestRebalance(t *testing.T) {
 // TestRebalanceBesideOtherData: a disk that other data fills gives its blocks away, the others are evened out among
 // themselves, and then the moves end.
 func TestRebalanceBesideOtherData(t *testing.T) {
+	needs.Time(t)
 	withFill(t, func(f *fillWorld) {
 		f.used = func(disk int) float64 {
 			if disk == 0 {
@@ -221,6 +224,7 @@ func TestRebalanceBesideOtherData(t *testing.T) {
 // TestRebalanceSharedFileSystem: three nodes report the space of one file system as their own, so each move frees three
 // times what is expected. The moves end all the same.
 func TestRebalanceSharedFileSystem(t *testing.T) {
+	needs.Time(t)
 	withFill(t, func(f *fillWorld) {
 		f.used = func(disk int) (sum float64) {
 			if disk >= 6 {
@@ -256,6 +260,7 @@ func TestRebalanceIsHeld(t *testing.T) {
 // TestRebalanceAfterElection: a node that found nothing to move paused for up to six hours, also after it had become
 // the leader of a shard with blocks on the fullest disks.
 func TestRebalanceAfterElection(t *testing.T) {
+	needs.Time(t)
 	withFill(t, func(f *fillWorld) { f.idle.Store(true) }, func(f *fillWorld) {
 		f.await("STUCK")
 		time.Sleep(40 * time.Minute)

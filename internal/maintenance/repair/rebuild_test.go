@@ -17,6 +17,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -25,6 +26,7 @@ import (
 // TestRetiredDisk: what was on a disk that is permanently lost is rebuilt from parity on others, of other nodes;
 // nothing leaks, though the old blocks can't be erased; and what was deleted meanwhile can be collected without it.
 func TestRetiredDisk(t *testing.T) {
+	needs.Time(t)
 	w, c := newLargeWorld(t)
 	files := putFiles(t, c, 12, 5000, 40_000)
 	_, _ = putBytes(t, c, "deleted", 300_000)
@@ -136,6 +138,7 @@ func TestLeastRedundancyFirst(t *testing.T) {
 // TestTwoSchedulers: several at the same shards, as when leadership moves, with a collector and a reader that holds old
 // addresses, do no harm.
 func TestTwoSchedulers(t *testing.T) {
+	needs.Time(t)
 	w, c := newLargeWorld(t)
 	files := putFiles(t, c, 16, 5000, 20_000)
 	old, err := c.Open(bg, files.ids[15])

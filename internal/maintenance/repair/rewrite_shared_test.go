@@ -15,6 +15,7 @@ import (
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/share"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -73,6 +74,7 @@ func newCopiedFile(t *testing.T, c *client.Client) (x copiedFile) {
 // TestRewriteOfCopy: a copy that was rewritten from 4+2 to 7+2 took its original along, and the other directory's next
 // rewrite converted both back. A refusal came after the upload, and the dry run did not predict it.
 func TestRewriteOfCopy(t *testing.T) {
+	needs.Time(t)
 	w, c := newLargeWorld(t)
 	x := newCopiedFile(t, c)
 	blocks := w.Blocks()
@@ -138,6 +140,7 @@ func TestAddedParityKeepsSpread(t *testing.T) {
 // TestRewriteOfDeletedHolder: the copies of a deleted file could not lose parity, which blocked a drain. So would the
 // spans that the deleted file keeps although no copy uses them.
 func TestRewriteOfDeletedHolder(t *testing.T) {
+	needs.Time(t)
 	w, c := newLargeWorld(t)
 	source, data := putBytes(t, c, "source", 3<<16)
 	part, err := c.Create(bg, eggs.Root, "part", client.CreateOptions{Beside: source})
@@ -173,6 +176,7 @@ func TestRewriteOfDeletedHolder(t *testing.T) {
 // TestRewriteOfManyCopies: a walk that can't keep all sharing files in memory still processes each once, with its
 // old versions.
 func TestRewriteOfManyCopies(t *testing.T) {
+	needs.Time(t)
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
 	ids := []eggs.InodeID{memcluster.Put(t, c, eggs.Root, "plain", 1<<16)}
 	for i, dir := 0, eggs.Root; i < 3; i++ {

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/diskqueue"
+	"eggsfs/internal/testing/needs"
 )
 
 // loss is the loss of disks of one node, in a cluster of 100 storage nodes with 36 disks each and 5 metadata nodes.
@@ -89,5 +90,6 @@ func overMean(all []int64) float64 {
 
 // TestRebuildTime: a disk of 16 TB is rebuilt within an hour although one node leads the shard of all its files.
 func TestRebuildTime(t *testing.T) {
+	needs.Time(t)
 	loss{disks: 1, shards: 1, fraction: 2000, limit: time.Hour}.check(t)
 }

@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -26,6 +27,7 @@ func copyOf(t *testing.T, c *client.Client, id, dir eggs.InodeID, name string) e
 
 // TestRepairOfSharedSpans: a lost disk and a reported block are repaired once for all copies, after the source is gone.
 func TestRepairOfSharedSpans(t *testing.T) {
+	needs.Time(t)
 	w, c := newLargeWorld(t)
 	source, data := putBytes(t, c, "source", 300_000)
 	dir := memcluster.Mkdir(t, c, eggs.Root, "dir")

@@ -21,6 +21,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -28,6 +29,7 @@ import (
 // TestUpkeepIsFlat: the balancer read every file every six hours and after each restart, and the collector every past
 // name each day. Now neither an idle day nor a restart costs more with more files.
 func TestUpkeepIsFlat(t *testing.T) {
+	needs.Time(t)
 	checkFlatUpkeep(t, []int{200, 1000}, 7*time.Hour, 10*time.Minute, 20)
 }
 

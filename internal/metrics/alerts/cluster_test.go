@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -105,6 +106,7 @@ func (c *cluster) stays(want sums) (w world) {
 // What real nodes say while all is well makes no alert fire. What they say when a disk is gone, then a node, too, and
 // then another one, makes the alerts about that fire, and no others.
 func TestRealNodes(t *testing.T) {
+	needs.Programs(t, "promtool")
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
 	want := sums{

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/jepsen/promtool"
 )
 
 // Prometheus takes the rules, and understands each expression of the dashboard.
 func TestPrometheusReads(t *testing.T) {
+	needs.Programs(t, "promtool")
 	var charts strings.Builder
 	charts.WriteString("groups:\n- name: charts\n  rules:\n")
 	n := 0
@@ -206,6 +208,7 @@ func lastingScenarios() []scenario {
 
 // Each alert fires for what it is about, and nothing else fires with it.
 func TestAlertsFire(t *testing.T) {
+	needs.Programs(t, "promtool")
 	t.Parallel()
 	down := func(w world, n string, nodes ...string) world {
 		for _, node := range nodes {

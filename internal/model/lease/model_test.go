@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/patch"
 	"eggsfs/internal/testing/seed"
 )
@@ -481,6 +482,7 @@ func (m *model) run() {
 
 // TestModel runs random histories. Reads from the cache must be as consistent as reads from the leader.
 func TestModel(t *testing.T) {
+	needs.Time(t)
 	n := *seeds
 	if os.Getenv(patch.Variable) != "" { // a guard is removed, and the first failure ends the test
 		n *= 3

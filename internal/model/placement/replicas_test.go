@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -424,6 +425,7 @@ func TestPlanSpread(t *testing.T) {
 // TestPlanRandom: random things happen while replicas move. No group shrinks, no lost node gets a replica, and in the
 // end the cluster is balanced.
 func TestPlanRandom(t *testing.T) {
+	needs.Time(t)
 	for seed := range seed.Runs(t, 12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newPlanWorld(t, seed, []uint32{3, 5}[seed%2])

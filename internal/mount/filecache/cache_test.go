@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -373,9 +374,7 @@ func TestInUse(t *testing.T) {
 
 // A disk that is full or fails stops no reader, and is logged once.
 func TestFullDisk(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root to mount a small disk")
-	}
+	needs.Root(t)
 	o := newOriginals(t)
 	require.NoError(t, syscall.Mount("none", o.dir, "tmpfs", 0, "size=4m"))
 	defer syscall.Unmount(o.dir, syscall.MNT_DETACH)

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -22,6 +23,7 @@ func testLimits(t *testing.T, file int64) *Limits {
 // After any sequence of operations, a file must read back and be published like a byte slice. The memory limit is small
 // enough to cause every transition between memory, stream and overlay.
 func TestFileMatchesModel(t *testing.T) {
+	needs.Time(t)
 	m := fstest.NewMemory()
 	for seed := range seed.Runs(t, *runs) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // second starts another mount of the same file system.
@@ -73,6 +74,7 @@ func (m *testFS) lockFile(h *Handle) {
 // TestMerge: two mounts change a file at once. The other mount publishes first, either before this one's close or
 // between its lookup and its link. The last close used to win whole, so one of two ranks lost its part.
 func TestMerge(t *testing.T) {
+	needs.Time(t)
 	type change func(*testFS, *Handle)
 	at := func(off int, s string) change { return func(m *testFS, h *Handle) { m.writeAt(h, off, s) } }
 	add := func(s string) change { return func(m *testFS, h *Handle) { m.append(h, s) } }

@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
@@ -514,6 +515,7 @@ func (c interruptedClient) ResizeLink(ctx context.Context, dir eggs.InodeID, nam
 
 // TestLinkWhileLastNameIsRemoved: another mount removes the last name of a file at each step of its overwrite and link.
 func TestLinkWhileLastNameIsRemoved(t *testing.T) {
+	needs.Time(t)
 	for step, reached := 0, true; reached; step++ {
 		reached = false
 		runLinks(t, func(m, other *lockMount) {

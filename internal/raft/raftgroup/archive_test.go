@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/raftlog"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -71,6 +72,7 @@ func (c *archiveCluster) catchUp(x *testNode) uint64 {
 // A node that was away gets entries, also of a group in which it missed only one while the other filled the log, and
 // also from a node that was a follower then and has restarted since. Afterwards the space is given back.
 func TestRestartNeedsNoSnapshot(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		c := startArchiveCluster(t)
 		away := c.leader(0)
@@ -102,6 +104,7 @@ func TestRestartNeedsNoSnapshot(t *testing.T) {
 // Entries are given up when a snapshot is cheaper or space runs out, and none are kept before the cluster has the
 // version. The node then catches up by a snapshot.
 func TestArchiveIsGivenUp(t *testing.T) {
+	needs.Time(t)
 	for name, f := range map[string]func(*archiveCluster){
 		"a small state": func(c *archiveCluster) {
 			c.write(40, 1)

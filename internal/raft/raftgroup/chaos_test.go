@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -19,6 +20,7 @@ import (
 // acknowledged before it began, from whichever node it is answered, and what was
 // refused for certain never shows. EGGS_CHAOS_SECONDS makes it longer.
 func TestReadsAndWritesUnderFaults(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		secs, _ := strconv.Atoi(os.Getenv("EGGS_CHAOS_SECONDS"))
 		secs = max(secs, 4)

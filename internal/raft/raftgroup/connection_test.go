@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -173,6 +174,7 @@ func TestGreetingMustAgreeWithTLS(t *testing.T) {
 
 // An append too large for one frame is sent in several, and only the whole counts.
 func TestLargeAppendsTravelInPieces(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		c := startTestCluster(t, 3, 1, nil)
 		l := c.leader(0).host.Group(0)

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -141,6 +142,7 @@ func TestPartialPartitionDeposesNoLeader(t *testing.T) {
 // SIGTERM: leaderships are handed over before the process ends, so writers
 // notice a few milliseconds, and nothing is left Indeterminate.
 func TestHandoverLosesNothing(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		c := startTestCluster(t, 3, 60, nil)
 		ctx, cancel := context.WithCancel(context.Background())

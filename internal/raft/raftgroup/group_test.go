@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
 )
 
 // Starting is what a user waits for: all groups of three nodes writable well
 // within a second, and their leaders spread evenly from the beginning.
 func TestAllGroupsStartSoonAndSpread(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, eggs.Groups, nil)
 		c.startAll()

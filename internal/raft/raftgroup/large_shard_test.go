@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/bigshard"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/raftshard"
@@ -112,6 +113,7 @@ type largeShard struct {
 // A new replica gets one snapshot, though that outlasts every time-out and the log is truncated meanwhile. After a
 // restart it gets only the entries that it missed.
 func TestLargeShard(t *testing.T) {
+	needs.Time(t)
 	testLargeShard(t, largeShard{
 		files: 2000, writes: 400, size: 1 << 10, limits: TruncateLimits{Limit: 100 << 10, Tail: 20 << 10},
 	})

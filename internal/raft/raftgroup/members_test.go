@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -16,6 +17,7 @@ import (
 // A cluster begins as one node and grows: every group gets two more voters,
 // while it is being written to, and loses none of it.
 func TestGrowFromOneToThree(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, eggs.Groups, nil)
 		start := time.Now()
@@ -122,6 +124,7 @@ func TestMembershipRules(t *testing.T) {
 // A replica whose entries are gone from the leader's log gets the state as a
 // snapshot over the transport, and afterwards follows as any other.
 func TestSnapshotReachesAnEmptyNode(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		c := startTestCluster(t, 3, 4, func(cfg *Config) {
 			cfg.Truncate = TruncateLimits{Limit: 256 << 10, Tail: 32 << 10}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 )
@@ -17,6 +18,7 @@ import (
 // SIGKILL of one node under load, then of all at one instant: nothing that was
 // acknowledged is lost, and the replicas of every group are equal.
 func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
+	needs.Time(t)
 	ps := newProcesses(t, 3, eggs.Groups)
 	start := time.Now()
 	ps.start(ps.nodes...)
@@ -83,6 +85,7 @@ func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
 // A stopped process holds its connections open and refuses nothing. It is
 // replaced, and when it continues it does no harm.
 func TestStoppedProcessIsReplaced(t *testing.T) {
+	needs.Time(t)
 	ps := newProcesses(t, 3, eggs.Groups)
 	for _, c := range ps.nodes {
 		c.conf.Timers.Stabilize = time.Hour // a leadership that moves back raises a term, too

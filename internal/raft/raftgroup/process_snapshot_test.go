@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -16,6 +17,7 @@ import (
 // equal to its peers, with all that was acknowledged; also if the kill comes while the start
 // repeats a load that a kill cut off before.
 func TestKilledWhileInstallingSnapshot(t *testing.T) {
+	needs.Time(t)
 	ps := newProcesses(t, 3, 2)
 	for _, c := range ps.nodes {
 		c.conf.Truncate = TruncateLimits{Limit: 100 << 10, Tail: 20 << 10}

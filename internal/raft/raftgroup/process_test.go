@@ -239,11 +239,11 @@ type ctlConn struct {
 }
 
 type processes struct {
-	t     *testing.T
+	t     testing.TB
 	nodes []*child
 }
 
-func newProcesses(t *testing.T, n, groups int) *processes {
+func newProcesses(t testing.TB, n, groups int) *processes {
 	t.Helper()
 	// On 127.0.0.1 another test may take the port of a child that is down.
 	host := fmt.Sprintf("127.%d.%d.3", byte(os.Getpid()>>8), byte(os.Getpid()))

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -125,6 +126,7 @@ func TestSmallSnapshotPassesLargeOnes(t *testing.T) {
 
 // A host remembers for an hour that a snapshot did not fit, so that the replica can be placed elsewhere.
 func TestOversizedSnapshot(t *testing.T) {
+	needs.Time(t)
 	inBubble(t, func(t *testing.T) {
 		c := startTestCluster(t, 3, 1, func(cfg *Config) {
 			cfg.Version, cfg.largeState = func() uint32 { return wire.LargeClusterVersion }, -1

@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/raftlog"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -40,6 +41,7 @@ func replay(t *testing.T, id eggs.GroupID, gl *raftlog.Group, gs *statestore.Gro
 // the power fails, all that was not fsynced is lost, and log and state together must still give
 // every group's state, also for a group that has been idle since the beginning.
 func TestTruncateLosesNothing(t *testing.T) {
+	needs.Time(t)
 	path := filepath.Join(t.TempDir(), "raft.log")
 	mem := vfs.NewCrashableMem()
 	l := openLog(t, path, false)

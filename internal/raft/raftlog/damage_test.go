@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -52,6 +53,7 @@ func smallLog(t *testing.T, path string) ([]*modelGroup, []byte) {
 // must either find everything as it was (the byte was not in use) or say Corrupt and name the
 // file. Never may it panic, start with other entries or votes, or with fewer.
 func TestLogAnyByteDamaged(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	path := filepath.Join(dir, "raft.log")
 	ms, good := smallLog(t, path)
@@ -143,6 +145,7 @@ func TestLogDamagedWhileOpen(t *testing.T) {
 // disk. Whether the file's meta page is the old one or the new one, file and journal together
 // must be the log with all that was answered.
 func TestLogPowerFailsDuringMove(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	path, torn := filepath.Join(dir, "raft.log"), filepath.Join(dir, "torn.log")
 	page := os.Getpagesize()

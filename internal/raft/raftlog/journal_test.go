@@ -18,6 +18,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -204,6 +205,7 @@ func filledJournal(t *testing.T, path string) (segment string, from, to int64) {
 // everything (the byte was not in use), or say Corrupt and name the directory. Only the very
 // last frame may be treated as torn.
 func TestJournalAnyByteDamaged(t *testing.T) {
+	needs.Time(t)
 	path := filepath.Join(t.TempDir(), "raft.log")
 	segment, from, to := filledJournal(t, path)
 	names, err := filepath.Glob(path + ".journal/*")

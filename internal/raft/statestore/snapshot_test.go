@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -185,6 +186,7 @@ func TestSnapshotDamaged(t *testing.T) {
 // half of two states. The test crashes at each step, with all that was not fsynced gone, there,
 // or partly there, and with what was loaded so far flushed or not.
 func TestSnapshotCrashAtEachStep(t *testing.T) {
+	needs.Time(t)
 	source := openTestStore(t, Options{})
 	defer source.Close()
 	from := openTestGroup(t, source, 5)

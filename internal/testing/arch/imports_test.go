@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/needs"
 )
 
 // matches reports whether one of the patterns names a package.
@@ -51,6 +53,7 @@ func refusal(dir, importPath string) string {
 // TestImports fails for an import that rules.go does not allow. Subsystems that should not know each other stay
 // independent.
 func TestImports(t *testing.T) {
+	needs.Time(t)
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
 		dir := filepath.ToSlash(filepath.Dir(rel))
 		for _, imp := range file.Imports {

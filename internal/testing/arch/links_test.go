@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -161,6 +162,7 @@ var (
 // TestRunbookWords: people look for a line of `eggs status` in the runbook's table, so that has the very words that the
 // programs say.
 func TestRunbookWords(t *testing.T) {
+	needs.Time(t)
 	var said strings.Builder
 	sources(t, func(rel string, _ *token.FileSet, _ *ast.File) {
 		said.WriteString(joined.ReplaceAllString(read(t, rel), ""))

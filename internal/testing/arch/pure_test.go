@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -143,6 +144,7 @@ func (p *program) isImpure(s *ast.SelectorExpr) bool {
 // TestPure keeps clocks, random numbers and the environment out of all code that a state machine reaches. Replicas that
 // read their own would differ. A list of files once left out five of them.
 func TestPure(t *testing.T) {
+	needs.Time(t)
 	p := newProgram(func(dir string) map[string][]byte {
 		paths, err := filepath.Glob(filepath.Join(root(t), dir, "*.go"))
 		require.NoError(t, err)

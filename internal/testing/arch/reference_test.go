@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 )
@@ -261,6 +262,7 @@ func measures(p *page) {
 // TestReferenceHelp: docs/reference.md lists every flag, variable and command as the programs have them now, and every
 // command in the docs is one that the programs, or make, understand.
 func TestReferenceHelp(t *testing.T) {
+	needs.Nodes(t)
 	cmd := filepath.Join(root(t), "cmd")
 	bin, release, err := programs.Build(cmd, filepath.Join(cmd, "eggss3"), filepath.Join(cmd, "eggscsi"))
 	require.NoError(t, err)

@@ -25,6 +25,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -89,6 +90,7 @@ func (all mixed) check() {
 
 // TestSharing runs concurrent programs on several mounts under faults, and checks what each may rely on.
 func TestSharing(t *testing.T) {
+	needs.Time(t)
 	all := maps.Clone(workloads)
 	all["mixed"] = newMixed
 	for _, name := range slices.Sorted(maps.Keys(all)) {

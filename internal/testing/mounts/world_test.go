@@ -26,6 +26,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -43,6 +44,7 @@ var runs = flag.Int("runs", 8, "how many seeds to run")
 
 // TestModel compares mounts with the reference model.
 func TestModel(t *testing.T) {
+	needs.Time(t)
 	for s := range seed.Runs(t, *runs) {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			if history, err := run(t, s); err != nil {

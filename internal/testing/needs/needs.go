@@ -9,12 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
-// Time marks a test that takes more than about a second.
+// Time marks a test that takes more than about a second on a busy machine.
 func Time(t testing.TB) {
 	t.Helper()
-	skipUnless(t, true, "more than a second")
+	skipUnless(t, true, "more time")
 }
 
 // Nodes marks a test that builds the project's programs and runs them as processes.
@@ -23,10 +25,24 @@ func Nodes(t testing.TB) {
 	skipUnless(t, true, "real nodes")
 }
 
-// Root marks a test that mounts, changes users or creates network namespaces.
+// Root marks a test that mounts, changes users or creates network namespaces. The root of an unprivileged container
+// does not count.
 func Root(t testing.TB) {
 	t.Helper()
-	skipUnless(t, os.Geteuid() == 0, "root")
+	skipUnless(t, privileged(), "root")
+}
+
+func privileged() bool {
+	var sets [2]unix.CapUserData
+	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
+	return os.Geteuid() == 0 && err == nil && sets[0].Effective&(1<<unix.CAP_SYS_ADMIN) != 0
+}
+
+// Mount marks a test that mounts a FUSE file system as root.
+func Mount(t testing.TB) {
+	t.Helper()
+	Root(t)
+	skipUnless(t, unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) == nil, "/dev/fuse")
 }
 
 // Programs marks a test that runs other programs. Each name is a path, or is looked up in PATH.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -26,6 +27,7 @@ func program(t *testing.T) string {
 // TestOverlay: one build does what the product does, until a patch is asked for by its name; a cut that two patches
 // share is there for both.
 func TestOverlay(t *testing.T) {
+	needs.Time(t)
 	top := program(t)
 	first := Skip("main.go", `println("first")`)
 	second := Replace("main.go", `println("second")`, "if OFF {\n\t\tprintln(2)\n\t} else {\n\t\tprintln(`second`)\n\t}")

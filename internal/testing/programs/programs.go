@@ -5,9 +5,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
+	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
-// Build returns a folder with the programs below the given source folders, and a function that releases it. `make test`
+// Build returns a folder with the programs below the given source folders, and a function that releases it. `make check`
 // builds all programs once and names their folder in EGGS_TEST_BIN, since each link takes seconds.
 func Build(sources ...string) (dir string, release func(), err error) {
 	if dir := os.Getenv("EGGS_TEST_BIN"); dir != "" {
@@ -24,4 +28,17 @@ func Build(sources ...string) (dir string, release func(), err error) {
 		}
 	}
 	return dir, func() { os.RemoveAll(dir) }, nil
+}
+
+// DependOn makes go test discard the package's cached result when a source of the programs below the given folder
+// changes. Go knows only what a test imports, and the files that it opens while it runs.
+func DependOn(t testing.TB, source string) {
+	t.Helper()
+	const format = "{{if and .Module .Module.Main}}{{.Dir}}{{end}}"
+	out, err := exec.Command("go", "list", "-C", source, "-deps", "-f", format, "./...").Output()
+	require.NoError(t, err)
+	for dir := range strings.Lines(string(out)) {
+		_, err := os.ReadDir(strings.TrimSuffix(dir, "\n")) // Go records the size and time of each entry
+		require.NoError(t, err)
+	}
 }

@@ -56,13 +56,10 @@ func Runs(t testing.TB, n int) iter.Seq[uint64] {
 	}
 }
 
-// sampleVariable is the environment variable by which `make test` asks for samples.
-const sampleVariable = "EGGS_TEST_SAMPLE"
-
-// Sample returns few in `make test`, and all everywhere else, as in `make test-full` and a plain `go test`. It is for
-// the seeds, rounds and crash points of a test that takes seconds of CPU time.
+// Sample returns few under go test -short, as in `make test`, and all otherwise. It is for the seeds, rounds and crash
+// points of a test that takes seconds of CPU time. It can't be called before the flags are parsed.
 func Sample[T any](few, all T) T {
-	if os.Getenv(sampleVariable) == "1" {
+	if testing.Short() {
 		return few
 	}
 	return all

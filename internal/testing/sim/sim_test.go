@@ -11,18 +11,19 @@ import (
 	"testing/synctest"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/seed"
 )
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "run this seed only")
 	firstFlag = flag.Uint64("first", 1, "the first seed")
-	seedsFlag = flag.Int("seeds", seed.Sample(5, 24), "how many seeds to run")
+	seedsFlag = flag.Int("seeds", 24, "how many seeds to run")
 	traceFlag = flag.Int("trace", 200, "how many messages of a run that fails to print, from its end")
 
-	snapshotSeedsFlag = flag.Int("snapshot-seeds", seed.Sample(1, 8), "how many seeds with named snapshots to run")
+	snapshotSeedsFlag = flag.Int("snapshot-seeds", 8, "how many seeds with named snapshots to run")
 
-	replaysFlag = flag.Int("replays", seed.Sample(1, 8), "how many seeds to run twice")
+	replaysFlag = flag.Int("replays", 8, "how many seeds to run twice")
 )
 
 // TestMain spends less time on garbage collection: a run allocates a lot and keeps little.
@@ -41,7 +42,8 @@ func runSeed(t *testing.T, seed Seed) (r *Report) {
 // TestReplay runs seeds twice. Every message must be the same, with the same time and outcome: a seed that fails is
 // useful only if it fails again.
 func TestReplay(t *testing.T) {
-	for i := range uint64(*replaysFlag) {
+	needs.Time(t)
+	for i := range uint64(seed.Sample(1, *replaysFlag)) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
 			seed := firstReplay + Seed(*firstFlag+i)
@@ -66,7 +68,7 @@ func checkFaults(t *testing.T, r *Report) {
 
 // TestSnapshots is TestSeeds for the seeds with named snapshots. It replays the first ones.
 func TestSnapshots(t *testing.T) {
-	n := *snapshotSeedsFlag
+	n := seed.Sample(1, *snapshotSeedsFlag)
 	first := firstWithSnapshots + Seed(*firstFlag+(seed.Get(t)-1)*uint64(n))
 	var counts [snapshotEvents]atomic.Int64
 	t.Cleanup(func() {
@@ -97,7 +99,7 @@ func TestSnapshots(t *testing.T) {
 
 // TestSeeds finds faults that nobody wrote a scenario for.
 func TestSeeds(t *testing.T) {
-	n := *seedsFlag
+	n := seed.Sample(1, *seedsFlag)
 	first := *firstFlag + (seed.Get(t)-1)*uint64(n)
 	if *seedFlag > 0 {
 		first, n = *seedFlag, 1

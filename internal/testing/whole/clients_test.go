@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
@@ -26,6 +27,7 @@ const crowdHost = "10.0.2.1"
 
 // TestMoreClientsThanConnections is TestScaleClients with fewer clients, and with fewer connections than they want.
 func TestMoreClientsThanConnections(t *testing.T) {
+	needs.Time(t)
 	runScenario(t, func(s *scenario) {
 		crowd{nodes: 1, clients: 30, readers: 10, maxConns: 48, fileSize: 200_000, timeout: 10 * time.Minute}.run(s)
 	})

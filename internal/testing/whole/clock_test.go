@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -15,6 +16,7 @@ import (
 // That once dated all later changes a year ahead. Time that has really passed is followed, and if the clocks go back
 // after that, status names the shards that are ahead.
 func TestClockJump(t *testing.T) {
+	needs.Time(t)
 	runScenario(t, func(s *scenario) {
 		const year = 365 * 24 * time.Hour
 		require.NoError(s.t, s.Begin())

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -14,6 +15,7 @@ import (
 // TestRestoreHold: a cluster that was restored from an older backup erased blocks that a newer one needed. During the
 // hold a removed file is not destroyed, and the status says why.
 func TestRestoreHold(t *testing.T) {
+	needs.Time(t)
 	runScenario(t, func(s *scenario) {
 		t, ctx := s.t, s.t.Context()
 		s.Servers = s.Servers[:1]

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"syscall"
+	"testing"
 	"time"
 
 	"eggsfs/eggs"
@@ -44,6 +46,16 @@ func ownMounts() *syscall.SysProcAttr {
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Geteuid(), Size: 1}},
 		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getegid(), Size: 1}},
+	}
+}
+
+// needOwnMounts skips the test where ownMounts has no effect. Containers and some distributions deny users a namespace,
+// or any privilege in it.
+func needOwnMounts(t *testing.T) {
+	probe := exec.Command("mount", "-t", "tmpfs", "none", t.TempDir())
+	probe.SysProcAttr = ownMounts()
+	if err := probe.Run(); err != nil {
+		t.Skipf("needs a mount namespace: %v", err)
 	}
 }
 

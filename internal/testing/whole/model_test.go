@@ -25,8 +25,8 @@ const (
 	modelOpsEnv  = "EGGS_MODEL_OPS"  // these operations, separated by commas, instead of the seed's choice
 )
 
-// modelSeeds are the seeds of `make test-full`. Each has copies, rewrites and a restore.
-var modelSeeds = []uint64{51, 154, 93, 138}[:seed.Sample(1, 4)]
+// modelSeeds are the seeds of `make check`. Each has copies, rewrites and a restore.
+var modelSeeds = []uint64{51, 154, 93, 138}
 
 const (
 	modelSteps = 30 // of one run
@@ -95,7 +95,8 @@ func TestModel(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { runModel(t, number(t, s)) })
 		return
 	}
-	seeds := modelSeeds
+	needOwnMounts(t)
+	seeds := seed.Sample(modelSeeds[:1], modelSeeds)
 	if runs := os.Getenv(modelRunsEnv); runs != "" {
 		seeds = nil
 		for i := range number(t, runs) {

@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/raftlog"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
@@ -27,6 +28,7 @@ import (
 // TestLateDropKeepsVoters: a joining node goes down while it is a learner, so the placer cancels its replicas. It comes
 // back and becomes a voter. Then the drop that belongs to the cancellation arrives. It used to delete the replicas.
 func TestLateDropKeepsVoters(t *testing.T) {
+	needs.Time(t)
 	runScenario(t, func(s *scenario) {
 		flapping := s.Servers[2]
 		require.NoError(s.t, s.Servers[0].Start())
@@ -67,6 +69,7 @@ func TestLateDropKeepsVoters(t *testing.T) {
 // TestMissingReplicasAreRestored starts a cluster whose voters have lost replicas. The status names them. The audit
 // restores those for which that is safe, and the runbook's procedure restores the rest.
 func TestMissingReplicasAreRestored(t *testing.T) {
+	needs.Time(t)
 	const half, minority, majority = 0, 7, 9 // groups, by the share of their voters without a replica
 	runScenario(t, func(s *scenario) {
 		ctx := s.t.Context()

@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -25,6 +26,7 @@ const (
 // not get more to do as others join. Files are written, read, counted, repaired and collected, also while a storage
 // node's clock is wrong, and a client that knows only a storage node survives the loss of a metadata node.
 func TestSeparateRoles(t *testing.T) {
+	needs.Time(t)
 	runScenario(t, func(s *scenario) {
 		s.checkIdleTraffic(5*time.Second, 6, 10)
 		ctx, storage := s.t.Context(), s.Servers[metadataNodes:]

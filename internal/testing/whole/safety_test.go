@@ -16,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -25,6 +26,7 @@ import (
 // and survives the loss of any node. Only damage that no reader or scrub has met may be hidden. The cluster begins with
 // one disk, grows unevenly, and then loses nodes and blocks at random. The truth is read from the disks' directories.
 func TestHealthyMeansSafe(t *testing.T) {
+	needs.Time(t)
 	runScenario(t, func(s *scenario) {
 		w := &safetyRun{scenario: s, rng: seed.Rand(s.t, 33), files: map[string]*safeFile{}, removed: map[uint64]*removal{}}
 		s.Servers[0].disks, s.Servers[1].disks, s.Servers[2].disks = 1, 3+w.rng.IntN(3), 1+w.rng.IntN(3)

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
-	"eggsfs/internal/testing/seed"
 )
 
 // Environment variables of a process that does one run.
@@ -24,9 +24,9 @@ const (
 	onlyEnv = "EGGS_WHOLE_ONLY" // this seed, each time
 )
 
-// testSeeds are the seeds of `make test-full`, which must be fixed. Together they kill one node and all nodes,
+// testSeeds are the seeds of `make check`, which must be fixed. Together they kill one node and all nodes,
 // cut the network in several ways, drain a disk, and have a node lose everything.
-var testSeeds = []uint64{4, 30}[:seed.Sample(1, 2)]
+var testSeeds = []uint64{4, 30}
 
 const (
 	runLimit = 5 * time.Minute // for one run, in real time
@@ -46,6 +46,7 @@ func TestMain(m *testing.M) {
 // TestWhole runs clusters with faults. What clients see must be right at any time, and nothing may be left in the end.
 // Each run has a process of its own, so that one that hangs or panics shows where.
 func TestWhole(t *testing.T) {
+	needs.Time(t)
 	if os.Getenv(seedEnv) != "" {
 		runOne(t)
 		return

@@ -15,6 +15,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 )
 
 // onContent is a Progress that calls a function whenever content is being copied.
@@ -162,9 +163,7 @@ func TestPreserveOversizedAttributes(t *testing.T) {
 // permission passes to another user or group.
 func TestPreserveWithoutPrivileges(t *testing.T) {
 	s := newScene(t)
-	if os.Geteuid() != 0 {
-		t.Skip("only root can create the source")
-	}
+	needs.Root(t)
 	const user = 1000
 	s.must(file("src/ro/ro", "ro", 0o400), unix.Setxattr("src/ro/ro", "user.a", nil, 0), os.Link("src/ro/ro", "src/l"),
 		file("src/ro/f", "f", 0o400), file("src/foreign", "f", 0o600), os.Chown("src/foreign", 5, 5),

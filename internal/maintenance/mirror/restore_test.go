@@ -1,5 +1,3 @@
-//go:build grow
-
 package mirror
 
 import (
@@ -7,12 +5,14 @@ import (
 	"testing/synctest"
 
 	"eggsfs/client"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
 // TestRestoredReplica: after a restore of the replica's cluster the mirror stops, whether or not the source still has
 // the base. A resync or a promotion then works, and leaves no snapshot with a name from before the restore.
 func TestRestoredReplica(t *testing.T) {
+	needs.Time(t)
 	for name, c := range map[string]struct{ midRound, laterRounds, promote bool }{
 		"between rounds":            {},
 		"before later rounds":       {laterRounds: true},
@@ -60,6 +60,7 @@ func TestRestoredReplica(t *testing.T) {
 
 // TestResyncReplacesLostFiles: a restored replica may have files whose blocks were erased after the backup.
 func TestResyncReplacesLostFiles(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		a.put("f", large("f"))
 		_, err := a.c.Link(a.Context(), a.root, "f", a.root, "link")

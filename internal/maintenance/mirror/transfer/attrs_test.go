@@ -1,5 +1,3 @@
-//go:build grow
-
 package transfer
 
 import (
@@ -10,12 +8,14 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
 // TestAttributes: owners, setuid bits, ACLs, symlinks and special files pass the guard, when new and when changed.
 func TestAttributes(t *testing.T) {
+	needs.Time(t)
 	onPair(t, func(p *pair) {
 		c, ctx, root := p.source.c, p.Context(), p.source.root
 		setACL := func(id eggs.InodeID, name string) {
@@ -46,6 +46,7 @@ func TestAttributes(t *testing.T) {
 
 // TestPolicies: the tag files arrives even if nothing else has changed. All other tags are each site's own.
 func TestPolicies(t *testing.T) {
+	needs.Time(t)
 	onPair(t, func(p *pair) {
 		c, ctx, root := p.source.c, p.Context(), p.source.root
 		dir := memcluster.Mkdir(p, c, root, "d")
@@ -69,6 +70,7 @@ func TestPolicies(t *testing.T) {
 
 // TestHardLinks: changes of a file's names transfer nothing, and a write through one name reaches all.
 func TestHardLinks(t *testing.T) {
+	needs.Time(t)
 	onPair(t, func(p *pair) {
 		c, ctx, root := p.source.c, p.Context(), p.source.root
 		a := memcluster.Mkdir(p, c, root, "a")

@@ -1,5 +1,3 @@
-//go:build grow
-
 package mirror
 
 import (
@@ -10,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -17,6 +16,7 @@ import (
 // TestFailback: after a failover the former source lists its own changes, discards them on request, and gets only what
 // is new. Switchovers then work in both directions. Each side reaches the other with a confined key.
 func TestFailback(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		fill(a, b)
 		a.put("d/unsent", "only at a")
@@ -40,6 +40,7 @@ func TestFailback(t *testing.T) {
 
 // TestKilledRollback: whenever a rollback is killed, the next run finishes it, and the discarded changes are kept.
 func TestKilledRollback(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		fill(a, b)
 		for n, killed := 1, true; killed; n++ {
@@ -68,6 +69,7 @@ func TestKilledRollback(t *testing.T) {
 // TestKilledPromoteAndFollow: both can be repeated after a kill, and only Promote can go on with a promotion. Of their
 // requests to all shards it tries a few.
 func TestKilledPromoteAndFollow(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		fill(a, b)
 		sawPromoting := false
@@ -108,6 +110,7 @@ func TestKilledPromoteAndFollow(t *testing.T) {
 
 // TestPromotionWithoutBase: part of a first round is not promoted by accident, and the refusal fences nobody.
 func TestPromotionWithoutBase(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		if report := b.promote(); report.Base != "" || report.Time != 0 {
 			b.Fatalf("a volume without a round gives %+v", report)
@@ -133,6 +136,7 @@ func TestPromotionWithoutBase(t *testing.T) {
 
 // TestFencedWriter: a process that was paused, between rounds or within one, changes nothing on either side.
 func TestFencedWriter(t *testing.T) {
+	needs.Time(t)
 	onSites(t, func(a, b *site) {
 		state := func() []string {
 			return append(append(describe(b.T, b.live()), a.snapshots("")...), b.snapshots("")...)
