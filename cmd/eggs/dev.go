@@ -45,6 +45,8 @@ type devCluster struct {
 
 	daemon *procs.Process // eggsfuse; nil: nothing is mounted
 
+	changeable string // name of the changeable directory in the root; empty: none
+
 	s3      bool
 	gateway *devS3 // nil: none runs
 }
@@ -57,11 +59,21 @@ func devCommand(o *options) *cobra.Command {
 to try, and stops everything on Ctrl-C. With --data the data is kept, and the next
 'eggs dev' with the same --data reuses it.
 
+Files are write-once by default. --changeable NAME gives a new cluster the directory /NAME,
+in which programs can append to files and modify them. A resumed cluster keeps its directories
+and policies as they are. With this flag, dev also prints which directory is for what, and
+the remedy when a program first fails to modify a write-once file in a directory.
+
 Exit codes: 0 stopped, 1 failure, 2 usage.`,
-		Example: "  eggs dev --nodes 3 --mount /tmp/mnt",
+		Example: "  eggs dev --nodes 3 --mount /tmp/mnt --changeable work",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := refuseFlags(cmd, "here: see --port and --data", "cluster", "key-file"); err != nil {
 				return err
+			}
+			if cmd.Flags().Changed("changeable") {
+				if err := d.checkChangeable(); err != nil {
+					return err
+				}
 			}
 			return d.run(cmd.Context())
 		},
@@ -69,6 +81,8 @@ Exit codes: 0 stopped, 1 failure, 2 usage.`,
 	cmd.Flags().IntVar(&d.nodes, "nodes", 3, "number of nodes, 1 to 9")
 	cmd.Flags().StringVar(&d.data, "data", "", "data folder for the nodes (default: a temporary one, removed on exit)")
 	cmd.Flags().StringVar(&d.mount, "mount", "", "mount the file system at this path")
+	cmd.Flags().StringVar(&d.changeable, "changeable", "",
+		"give a new cluster a directory of this `NAME` for changeable files, and explain EROFS")
 	cmd.Flags().BoolVar(&d.s3, "s3", false, "also start an S3 gateway, on the port after the last node's")
 	cmd.Flags().IntVar(&d.port, "port", devFirstPort, "port of the first node; the others use consecutive ports")
 	cmd.Flags().IntVar(&d.web, "http-port", devFirstWeb,
@@ -102,6 +116,9 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	if err := os.MkdirAll(d.data, 0o755); err != nil {
 		return err
 	}
+	if err := d.planChangeable(); err != nil {
+		return err
+	}
 	defer d.stop()
 	begin := time.Now()
 	if err := d.startNodes(ctx); err != nil {
@@ -114,6 +131,10 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	if err := d.ownRoot(ctx); err != nil {
 		return err
 	}
+	layout, err := d.setUpChangeable(ctx)
+	if err != nil {
+		return fmt.Errorf("--changeable %s: %w", d.changeable, err)
+	}
 	if d.mount != "" {
 		defer func() { err = errors.Join(err, d.unmount()) }() // while the nodes still run
 		if err := d.startMount(ctx); err != nil {
@@ -124,6 +145,9 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 		if err := d.startS3(ctx); err != nil {
 			return err
 		}
+	}
+	if layout != nil {
+		d.describe(layout)
 	}
 	d.advise()
 	return d.watch(ctx)
@@ -140,8 +164,7 @@ func (d *devCluster) startNodes(ctx context.Context) error {
 			"--http", fmt.Sprintf("127.0.0.1:%d", d.web+i),
 			"--failure-domain", fmt.Sprintf("node%d", i+1), // one machine, but three to learn with
 		}
-		_, err := os.Stat(filepath.Join(dir, "node.json"))
-		if i > 0 && errors.Is(err, os.ErrNotExist) {
+		if i > 0 { // also on a later start: the first one may have ended before this node had joined
 			a = append(a, "--join", d.addr(0))
 		}
 		p, err := d.spawn(fmt.Sprintf("node %d", i+1), "eggsnode", d.log(i), a...)
@@ -183,15 +206,20 @@ func (d *devCluster) waitReady(ctx context.Context) error {
 	return nil
 }
 
+// open connects to this cluster, whichever one the user's settings name.
+func (d *devCluster) open(ctx context.Context) (*client.Client, error) {
+	o := *d.o
+	o.cluster, o.keyFile = d.addr(0), d.key()
+	return o.open(ctx)
+}
+
 // ownRoot gives "/" to the user who started the cluster, so that a non-root user can write to it through a mount.
 func (d *devCluster) ownRoot(ctx context.Context) error {
 	uid, gid := uint32(os.Getuid()), uint32(os.Getgid())
 	if uid == 0 {
 		return nil
 	}
-	o := *d.o
-	o.cluster, o.keyFile = d.addr(0), d.key()
-	c, err := o.open(ctx)
+	c, err := d.open(ctx)
 	if err != nil {
 		return err
 	}
@@ -256,19 +284,24 @@ func (d *devCluster) unmount() error {
 	return nil
 }
 
+// command returns the start of an eggs command for this cluster, to be pasted into a shell.
+func (d *devCluster) command() string {
+	flags := ""
+	if d.port != devFirstPort || d.o.cluster != d.addr(0) { // a variable or the settings file may name another cluster
+		flags = " --cluster " + d.addr(0)
+	}
+	return display.ShellWord(filepath.Join(d.bin, "eggs")) + " --key-file " + display.ShellWord(d.key()) + flags
+}
+
 func (d *devCluster) advise() {
 	d.o.say("")
 	if d.mount != "" {
 		d.o.say("  files         cp -a /usr/share/doc %s/ && ls %s/doc | head", d.mount, d.mount)
 	}
-	flags := ""
-	if d.port != devFirstPort || d.o.cluster != d.addr(0) { // a variable or the settings file may name another cluster
-		flags = " --cluster " + d.addr(0)
-	}
 	if d.gateway != nil {
 		d.gateway.advise(d.o.say)
 	}
-	d.o.say("  status        %s --key-file %s%s status", filepath.Join(d.bin, "eggs"), d.key(), flags)
+	d.o.say("  status        %s status", d.command())
 	d.o.say("  status page   http://127.0.0.1:%d/", d.web)
 	if d.nodes >= 3 {
 		d.o.say("  break it      kill -9 %d    (kills a node; the cluster keeps working)", d.procs[d.nodes-1].PID())
@@ -287,6 +320,11 @@ func (d *devCluster) watch(ctx context.Context) error {
 	if d.gateway != nil {
 		gateway = d.gateway.Done()
 	}
+	var poll <-chan time.Time
+	if d.changeable != "" && d.daemon != nil {
+		poll = time.Tick(devAdvicePoll)
+	}
+	advice := adviceReader{log: d.mountLog()}
 	ended := make(chan int, len(d.procs))
 	for i, p := range d.procs {
 		go func() { <-p.Done(); ended <- i }()
@@ -296,6 +334,11 @@ func (d *devCluster) watch(ctx context.Context) error {
 		case <-ctx.Done():
 			d.o.say("stopping")
 			return nil
+		case <-poll:
+			if err := d.relayAdvice(&advice); err != nil {
+				poll = nil
+				d.o.say("cannot show the mount's advice any longer: %v", err)
+			}
 		case <-gateway:
 			gateway = nil
 			d.o.say("the S3 gateway ended (%v). Its log: %s", d.gateway.Err(), filepath.Join(d.data, "s3.log"))
