@@ -33,7 +33,8 @@ func output(t *testing.T, bin, program string, args ...string) string {
 type option struct{ name, kind, says, preset string }
 
 var (
-	optionLine = regexp.MustCompile(`(?m)^ +(-\w, )?--([\w-]+)(?: ([\w]+))?  +(.*)$`)
+	flagLine   = regexp.MustCompile(`(?m)^  (-\w,|   ) --.*$`)
+	optionLine = regexp.MustCompile(`(?m)^ +(-\w, )?--([\w-]+)(?: (\S+))?  +(.*)$`)
 	presetOf   = regexp.MustCompile(` \(default:? ?("?)(.*?)"?\)$`)
 )
 
@@ -132,8 +133,8 @@ func reference(t *testing.T, bin string, names []string, help map[string]string)
 	w("## eggsnode")
 	w()
 	w("A setting can be a flag, a variable, or a line of the YAML file that `--config` names, where its key is the flag's")
-	w("name without dashes in front. The flag wins over the variable, that over the file, that over what the data folder")
-	w("remembers.")
+	w("name without dashes in front. The flag wins over the variable, that over the file, that over what the data")
+	w("directory remembers.")
 	w()
 	w("| flag | variable | default | |")
 	w("|---|---|---|---|")
@@ -247,14 +248,15 @@ func driver(t *testing.T, bin string, p *page) {
 func measures(p *page) {
 	p.line("## Metrics")
 	p.line()
-	p.line("Nodes serve theirs at `--http`, mounts at `--metrics`, gateways for S3 at `--http`, all as `/metrics`. Those that end")
-	p.line("with `_seconds` are histograms, those with `_total` only grow.")
+	p.line("Nodes serve theirs at `--http`, mounts at `--metrics`, gateways for S3 at `--http`, all as `/metrics`.")
 	p.line()
-	p.line("| metric | labels | |")
-	p.line("|---|---|---|")
+	p.line("| metric | type | labels | |")
+	p.line("|---|---|---|---|")
+	types := map[metrics.Type]string{metrics.Gauge: "gauge", metrics.Counter: "counter", metrics.Timing: "histogram"}
 	for _, list := range [][]*metrics.Metric{metrics.OfNode(), metrics.OfMount(), metrics.OfGateway()} {
 		for _, m := range list {
-			p.line("| ", code(m.Name), " | ", strings.Join(m.Labels, ", "), " | ", cell(m.Help), " |")
+			p.line("| ", code(m.Name), " | ", types[m.Type], " | ", strings.Join(m.Labels, ", "), " | ",
+				cell(m.Help), " |")
 		}
 	}
 }
@@ -283,6 +285,13 @@ func TestReferenceHelp(t *testing.T) {
 		names, more := manual(t, bin, p)
 		for _, name := range names {
 			help[strings.TrimSpace(p+" "+name)] = more[name]
+		}
+	}
+	for name, text := range help {
+		for _, line := range flagLine.FindAllString(text[strings.LastIndex(text, "\nFlags:\n")+1:], -1) {
+			if !optionLine.MatchString(line) {
+				t.Errorf("the reference omits a flag of %q: %s", name, line)
+			}
 		}
 	}
 	targets := read(t, "Makefile") + read(t, "tools/test.mk") + read(t, "tools/suites.mk")
