@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
 	"eggsfs/wire"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -24,6 +25,7 @@ import (
 
 func _() {
 	is[func(c *client.Client) *eggsfs.FS](eggsfs.New)
+	is[func(tree client.API) *eggsfs.FS](eggsfs.NewView)
 	is[func(ctx context.Context, address string) (*eggsfs.FS, error)](eggsfs.Open)
 }
 
@@ -38,6 +40,7 @@ func _(x *eggsfs.Config, value func() eggsfs.Config) {
 func _(x *eggsfs.FS, value func() eggsfs.FS) {
 	compares(x)
 	is[func(t time.Time) *eggsfs.FS](x.At)
+	is[func(dir string, name string) (*eggsfs.FS, error)](x.AtSnapshot)
 	is[func(name string, mode fs.FileMode) error](x.Chmod)
 	is[func(name string, uid int, gid int) error](x.Chown)
 	is[func(name string, atime time.Time, mtime time.Time) error](x.Chtimes)
@@ -46,7 +49,9 @@ func _(x *eggsfs.FS, value func() eggsfs.FS) {
 	is[func(name string) (*eggsfs.Writer, error)](x.Create)
 	is[func(name string) (*eggsfs.Writer, error)](x.CreateExclusive)
 	is[func(link string) (string, error)](x.EvalSymlinks)
+	is[func(oldname string, newname string) error](x.Link)
 	is[func(name string) (fs.FileInfo, error)](x.Lstat)
+	is[func(dir string, name string, o client.SnapshotOptions) (client.NamedSnapshot, error)](x.MakeSnapshot)
 	is[func(name string, perm fs.FileMode) error](x.Mkdir)
 	is[func(name string, perm fs.FileMode) error](x.MkdirAll)
 	is[func(name string) (fs.File, error)](x.Open)
@@ -55,8 +60,10 @@ func _(x *eggsfs.FS, value func() eggsfs.FS) {
 	is[func(name string) (string, error)](x.ReadLink)
 	is[func(name string) error](x.Remove)
 	is[func(name string) error](x.RemoveAll)
+	is[func(dir string, name string) error](x.RemoveSnapshot)
 	is[func(oldname string, newname string) error](x.Rename)
 	is[func(oldname string, newname string) error](x.RenameExclusive)
+	is[func(dir string) ([]client.NamedSnapshot, error)](x.Snapshots)
 	is[func(name string) (fs.FileInfo, error)](x.Stat)
 	is[func(dir string) (fs.FS, error)](x.Sub)
 	is[func(oldname string, newname string) error](x.Symlink)
@@ -75,9 +82,14 @@ func _() {
 	is[func(versions []client.Version, i int) bool](client.Continues)
 	is[func(ctx context.Context, r client.DirReader, dir eggs.InodeID) iter.Seq2[client.Entry, error]](client.Entries)
 	is[func(ctx context.Context, r client.DirReader, dir eggs.InodeID, limit int, attrs bool) iter.Seq2[[]client.Entry, error]](client.EntryPages)
+	is[*error](&client.ErrSnapshotRemoved)
 	is[*error](&client.ErrUnreportedLoss)
 	is[func() string](client.FindKeyFile)
 	is[func(versions []client.Version) (all []client.Version)](client.Finished)
+	is[func(a client.API, b client.API) (i client.SnapshotInterval, ok bool)](client.IntervalOf)
+	is[func(err error) bool](client.IsFenced)
+	is[func(err error) bool](client.IsReplica)
+	is[func(m *wire.Mirror, now eggs.Time) time.Duration](client.MirrorLag)
 	is[func(st *client.ClusterStatus) (down []eggs.DiskID, gone []eggs.DiskID)](client.MissingDisks)
 	is[func(o client.Options) (*client.Client, error)](client.New)
 	is[func(ctx context.Context, cfg client.Config) (*client.Client, error)](client.Open)
@@ -86,6 +98,8 @@ func _() {
 	is[func(text string) string](client.PlainCause)
 	is[func(path string) (client.KeyFileInfo, error)](client.ReadKeyFile)
 	is[func(ctx context.Context, c client.Operator, b *wire.BadBlock) error](client.ReportBad)
+	is[func(c client.API) eggs.InodeID](client.RootOf)
+	is[func(c client.API) (s client.NamedSnapshot, ok bool)](client.SnapshotOf)
 	is[func(xattrs map[string][]byte) (n int)](client.XattrBytes)
 }
 
@@ -160,9 +174,16 @@ func _(x *client.Attr, value func() client.Attr) {
 	is[*bool](&x.Released)
 	is[*bool](&x.Unfinished)
 	is[*eggs.Special](&x.Special)
-	is[*eggs.HardLink](&x.HardLink)
 	is[*uint64](&x.Links)
+	is[*eggs.InodeID](&x.Anchor)
+	is[*client.Freeze](&x.Frozen)
 	is[*bool](&x.Linking)
+	is[*client.VolumeAttr](&x.VolumeAttr)
+	is[*eggs.HardLink](&x.HardLink)
+	is[func() eggs.InodeID](x.ContentID)
+	is[func() uint64](x.Ino)
+	is[func() bool](x.IsVolume)
+	is[func() uint32](x.ModeWithoutACL)
 	is[func() int64](x.Room)
 }
 
@@ -178,6 +199,7 @@ func _(x *client.BlockSpan, value func() client.BlockSpan) {
 	is[func() []uint64](x.BlockIDs)
 	is[func() int64](x.BlockSize)
 	is[func() uint8](x.Class)
+	is[func(p uint8) client.SpanTarget](x.TargetWithParity)
 	is[func() int64](x.WideBlockSize)
 }
 
@@ -189,15 +211,27 @@ func _(x *client.Charge, value func() client.Charge) {
 }
 
 func _(x *client.Client, value func() client.Client) {
+	is[func(ctx context.Context, file *client.Attr, dir eggs.InodeID, name string) error](x.AddLink)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) ([]client.Version, error)](x.AllVersions)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, file *client.Attr) (eggs.InodeID, error)](x.Anchor)
+	is[func(id eggs.InodeID) (unread func())](x.Anticipate)
 	is[func(t eggs.Time) client.API](x.At)
+	is[func(ctx context.Context, path string, name string) (client.API, error)](x.AtSnapshot)
+	is[func(ctx context.Context, d eggs.DiskID, blocks []*wire.BlockInfo) ([]*wire.BlockInfo, error)](x.BlockLabels)
 	is[func(ctx context.Context, id eggs.InodeID, offset int64) (spans []*client.BlockSpan, next int64, err error)](x.BlockSpans)
 	is[func(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error)](x.CDC)
 	is[func(dir eggs.InodeID, name string) eggs.InodeID](x.CachedDir)
 	is[func(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message, reply func() wire.Message) (wire.Message, error)](x.CallNode)
+	is[func(ctx context.Context, volume eggs.InodeID) error](x.CancelFollow)
+	is[func(ctx context.Context) error](x.CheckACLs)
 	is[func(ctx context.Context, cert *wire.Certificate) error](x.CheckBlock)
+	is[func(ctx context.Context, file *client.Attr, dir eggs.InodeID) error](x.CheckLinkQuota)
 	is[func(ctx context.Context, dir eggs.InodeID) error](x.CheckLocks)
+	is[func(ctx context.Context) error](x.CheckMirrors)
 	is[func(ctx context.Context) error](x.CheckObjectLocks)
+	is[func(ctx context.Context) error](x.CheckSnapshots)
+	is[func(ctx context.Context) error](x.CheckVolumes)
+	is[func(ctx context.Context, dir eggs.InodeID) error](x.CheckWritable)
 	is[func() (err error)](x.Close)
 	is[func(ctx context.Context) (*client.ClusterStatus, error)](x.ClusterStatus)
 	is[func(ctx context.Context) (all []client.ConnectedClient, unanswered map[eggs.NodeID]error, err error)](x.ConnectedClients)
@@ -205,6 +239,7 @@ func _(x *client.Client, value func() client.Client) {
 	is[func() client.Counters](x.Counters)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (client.Writer, error)](x.Create)
 	is[func(ctx context.Context, source *client.Attr, dir eggs.InodeID, name string, o client.CreateOptions) (client.Writer, error)](x.CreateCopy)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (client.FileWriter, error)](x.CreateFile)
 	is[func(ctx context.Context) (*client.Cut, error)](x.Cut)
 	is[func(ctx context.Context, id eggs.InodeID) error](x.Discard)
 	is[func(ctx context.Context, id client.ClientID) error](x.EndRegistrations)
@@ -214,21 +249,38 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, dir eggs.InodeID, a string, b string) error](x.Exchange)
 	is[func() client.Fenced](x.Fenced)
 	is[func(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID) (extents []share.Extent, more bool, err error)](x.FindExtents)
+	is[func(ctx context.Context, path string, name string) (s client.NamedSnapshot, below string, err error)](x.FindSnapshot)
 	is[func(ctx context.Context, u client.UnfinishedFile, dir eggs.InodeID, name string, replace bool) (int64, error)](x.Finish)
 	is[func(ctx context.Context) error](x.Flush)
+	is[func(ctx context.Context, m *wire.Mirror) (*client.MirrorWriter, error)](x.Follow)
+	is[func(ctx context.Context, m *wire.Mirror) (*client.MirrorWriter, client.Unflushed, error)](x.ForceFollow)
+	is[func(ctx context.Context, dir eggs.InodeID, v client.Version) error](x.FreezeLink)
 	is[func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)](x.FreshPolicies)
 	is[func(ctx context.Context, node eggs.NodeID, q *wire.HashGroups, f func(*wire.GroupHash)) error](x.HashGroups)
+	is[func(ctx context.Context, s client.NamedSnapshot, held bool) error](x.HoldSnapshot)
 	is[func() client.ClientID](x.ID)
+	is[func(s client.NamedSnapshot) client.API](x.InSnapshot)
+	is[func(ctx context.Context, dir eggs.InodeID, o client.CreateOptions, isDir bool) (client.Permissions, error)](x.Inherited)
+	is[func(ctx context.Context, volume eggs.InodeID, role string, name string) ([]byte, error)](x.IssueVolumeKey)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, parts []client.Part, o client.JoinOptions) (client.Attr, error)](x.Join)
 	is[func(ctx context.Context) ([]client.KeyInfo, error)](x.Keys)
+	is[func(ctx context.Context, dir eggs.InodeID) (tenure uint64)](x.LeaseTenure)
+	is[func(ctx context.Context, fromDir eggs.InodeID, from string, toDir eggs.InodeID, to string) (client.Attr, error)](x.Link)
 	is[func(ctx context.Context, d eggs.DiskID, after eggs.BlockID, limit int) (blocks []*wire.BlockInfo, end bool, err error)](x.ListBlocks)
 	is[func(ctx context.Context, shard eggs.ShardID, after eggs.InodeID, limit int, due bool) (files []client.TransientFile, now eggs.Time, end bool, err error)](x.ListTransient)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) (client.Entry, error)](x.Lookup)
 	is[func(ctx context.Context, role string, name string, file string) (client.KeyInfo, error)](x.MakeKey)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.SnapshotOptions) (client.NamedSnapshot, error)](x.MakeSnapshot)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions, p *wire.Policies) (client.Attr, error)](x.MakeVolume)
+	is[func(ctx context.Context, volume eggs.InodeID, role string, name string, file string) (client.KeyInfo, error)](x.MakeVolumeKey)
+	is[func(ctx context.Context, volume eggs.InodeID) (*wire.Mirror, error)](x.Mirror)
+	is[func(ctx context.Context) (all []*wire.Mirror, err error)](x.Mirrors)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (client.Attr, error)](x.Mkdir)
 	is[func(ctx context.Context, m client.Move) error](x.Move)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (_ bool, _ error)](x.Moved)
+	is[func(ctx context.Context, dir eggs.InodeID, name string) (hold client.NameHold, err error)](x.NameHold)
 	is[func(ctx context.Context, at string) (dir eggs.InodeID, name string, err error)](x.NameOf)
+	is[func(ctx context.Context, roots ...eggs.InodeID) ([]client.NamedSnapshot, error)](x.NamedSnapshots)
 	is[func() *client.Charge](x.NewCharge)
 	is[func(ctx context.Context, node eggs.NodeID) (*wire.NodeStatus, error)](x.NodeStatus)
 	is[func(ctx context.Context, id eggs.InodeID) (client.Reader, error)](x.Open)
@@ -236,6 +288,7 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, dir eggs.InodeID) (string, error)](x.PathOf)
 	is[func() int](x.Pending)
 	is[func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)](x.Policies)
+	is[func(ctx context.Context, root eggs.InodeID, name string) (client.SnapshotPoll, error)](x.PollSnapshot)
 	is[func(dir eggs.InodeID)](x.Prepare)
 	is[func(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error)](x.Query)
 	is[func(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, error)](x.QueryCDC)
@@ -246,23 +299,33 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, b *client.BlockSpan, want []int) (*client.Recovered, error)](x.RecoverBlocks)
 	is[func(ctx context.Context, dir eggs.InodeID, id client.ClientID) ([]*wire.Registration, error)](x.Registrations)
 	is[func(ctx context.Context, b *client.BlockSpan, t client.SpanTarget) error](x.Relabel)
+	is[func(ctx context.Context, b *client.BlockSpan, t client.SpanTarget, o client.RewriteOptions) error](x.RelabelWith)
 	is[func(ctx context.Context, dir eggs.InodeID) error](x.RemoveAll)
+	is[func(ctx context.Context, s client.NamedSnapshot) error](x.RemoveRoutineSnapshot)
+	is[func(ctx context.Context, s client.NamedSnapshot) error](x.RemoveSnapshot)
+	is[func(ctx context.Context, dir eggs.InodeID, name string) error](x.RemoveVolume)
 	is[func(ctx context.Context, id eggs.InodeID, name string) error](x.RemoveXattr)
 	is[func(ctx context.Context, fromDir eggs.InodeID, from string, toDir eggs.InodeID, to string, noReplace bool) error](x.Rename)
+	is[func(ctx context.Context, text []byte) ([]byte, error)](x.RenewKey)
 	is[func(ctx context.Context, dir eggs.InodeID, from string, to string, old eggs.InodeID) error](x.Replace)
 	is[func(ctx context.Context, b *client.BlockSpan, blocks map[int][]byte, avoid []eggs.DiskID) error](x.ReplaceBlocks)
 	is[func(ctx context.Context, b *client.BlockSpan, blocks map[int][]byte, disks []eggs.DiskID) error](x.ReplaceBlocksOn)
 	is[func(ctx context.Context, node eggs.NodeID, r *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error)](x.RequestReplacement)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, anchor eggs.InodeID, size int64) error](x.ResizeLink)
 	is[func(ctx context.Context, at string, o client.Restore) error](x.Restore)
 	is[func(ctx context.Context, target eggs.InodeID, dir eggs.InodeID, name string) error](x.ResurrectDir)
 	is[func(ctx context.Context, id eggs.InodeID) (client.Writer, error)](x.Retain)
 	is[func(ctx context.Context, name string) error](x.RevokeKey)
 	is[func(ctx context.Context, b *client.BlockSpan, t client.SpanTarget, perDomain int) error](x.Rewrite)
+	is[func(ctx context.Context, b *client.BlockSpan, t client.SpanTarget, o client.RewriteOptions) error](x.RewriteWith)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) error](x.Rmdir)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) error](x.RmdirPlain)
+	is[func() eggs.InodeID](x.Root)
 	is[func(ctx context.Context, finish bool) (client.KeyRotation, error)](x.RotateKey)
 	is[func() *wire.Routes](x.Routes)
+	is[func(ctx context.Context, dir eggs.InodeID, periods ...client.SnapshotPeriod) error](x.ScheduleSnapshots)
 	is[func(ctx context.Context, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error)](x.SetAttr)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, l client.FileLocks) (*client.LockConflict, error)](x.SetFileLocks)
 	is[func(ctx context.Context, id eggs.InodeID, l eggs.HardLink) error](x.SetHardLink)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, ranges []client.LockRange) (*client.LockConflict, error)](x.SetLocks)
 	is[func(ctx context.Context, dir eggs.InodeID, p *wire.Policies, clear uint32) error](x.SetPolicy)
@@ -271,6 +334,10 @@ func _(x *client.Client, value func() client.Client) {
 	is[func() bool](x.SharesLocks)
 	is[func() bool](x.SharesSpans)
 	is[func(ctx context.Context) (*client.Snapshot, error)](x.Snapshot)
+	is[func(ctx context.Context, dir eggs.InodeID, name string) (client.NamedSnapshot, error)](x.SnapshotContaining)
+	is[func(ctx context.Context, ids ...eggs.InodeID) (map[eggs.InodeID]client.SnapshotRoot, error)](x.SnapshotRoots)
+	is[func(ctx context.Context, roots ...eggs.InodeID) ([]client.SnapshotSchedule, error)](x.SnapshotSchedules)
+	is[func(ctx context.Context, dir eggs.InodeID) ([]client.NamedSnapshot, error)](x.SnapshotsContaining)
 	is[func(ctx context.Context, dir eggs.InodeID, b *client.BlockSpan) (client.SpanTarget, error)](x.SpanTarget)
 	is[func() bool](x.Stalled)
 	is[func(ctx context.Context, id eggs.InodeID) (client.Attr, error)](x.Stat)
@@ -278,15 +345,20 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, dir eggs.InodeID) (client.StatFS, error)](x.StatFSIn)
 	is[func(ctx context.Context, ids []eggs.InodeID) ([]client.Attr, error)](x.StatMany)
 	is[func(ctx context.Context, dir eggs.InodeID) ([]client.Entry, error)](x.Subdirectories)
+	is[func() bool](x.SupportsLinks)
 	is[func(ctx context.Context, q *wire.SurveyGroup, restart func(), f func(*wire.Survey) error) error](x.SurveyNow)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, target string, o client.CreateOptions) (client.Attr, error)](x.Symlink)
 	is[func(ctx context.Context) error](x.Sync)
+	is[func(ctx context.Context, volume eggs.InodeID) (*client.MirrorWriter, error)](x.TakeOverMirror)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, l client.FileLocks) (*client.LockConflict, error)](x.TestFileLocks)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, r client.LockRange) (*client.LockConflict, error)](x.TestLock)
 	is[func() time.Duration](x.Timeout)
 	is[func(ctx context.Context, dir eggs.InodeID, v client.Version, as string, replace bool) error](x.Undelete)
 	is[func(ctx context.Context, dir eggs.InodeID, each func(client.UnfinishedFile) error) error](x.Unfinished)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error](x.Unlink)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) ([]client.Version, error)](x.Versions)
+	is[func(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)](x.VolumeOf)
+	is[func(ctx context.Context) ([]client.VolumeInfo, error)](x.Volumes)
 	is[func(ctx context.Context, path string) (client.Attr, error)](x.Walk)
 	is[func(ctx context.Context, b *client.BlockSpan) error](x.Widen)
 }
@@ -328,6 +400,7 @@ func _(x *client.ConnectedClient, value func() client.ConnectedClient) {
 	is[*string](&x.Program)
 	is[*int](&x.PID)
 	is[*string](&x.Version)
+	is[*uint32](&x.Protocol)
 	is[*string](&x.MountPoint)
 	is[*string](&x.KeyID)
 	is[*string](&x.KeyName)
@@ -347,6 +420,7 @@ func _(x *client.Counters, value func() client.Counters) {
 	is[*uint64](&x.BlocksPut)
 	is[*uint64](&x.BytesPut)
 	is[*uint64](&x.BytesGot)
+	is[*uint64](&x.LostChanges)
 	compares(x)
 }
 
@@ -356,6 +430,8 @@ func _(x *client.CreateOptions, value func() client.CreateOptions) {
 	is[*uint32](&x.GID)
 	is[*eggs.Time](&x.Mtime)
 	is[*bool](&x.Exclusive)
+	is[*uint32](&x.Umask)
+	is[*bool](&x.NoInherit)
 	is[*bool](&x.IfAbsent)
 	is[*eggs.Time](&x.FreeSince)
 	is[*bool](&x.Unregistered)
@@ -366,6 +442,7 @@ func _(x *client.CreateOptions, value func() client.CreateOptions) {
 	is[*eggs.ObjectLock](&x.ObjectLock)
 	is[*eggs.Time](&x.Origin)
 	is[*eggs.InodeID](&x.Beside)
+	is[*int](&x.MaxSpan)
 	is[*eggs.Special](&x.Special)
 	is[*eggs.HardLink](&x.HardLink)
 	compares(x)
@@ -416,12 +493,60 @@ func _(x *client.Entry, value func() client.Entry) {
 	is[**client.Attr](&x.Attr)
 	is[*eggs.Time](&x.Origin)
 	is[*eggs.ObjectLock](&x.ObjectLock)
+	is[*eggs.InodeID](&x.Anchor)
 	compares(x)
 }
 
 func _(x *client.Fenced, value func() client.Fenced) {
 	compares(x)
 	is[func(ctx context.Context, req *wire.ShardRequest) (*wire.ShardReply, error)](value().Do)
+}
+
+func _(x *client.FileLocks, value func() client.FileLocks) {
+	is[*[]registration.LockRange](&x.Ranges)
+	is[*[]eggs.InodeID](&x.Files)
+	is[*bool](&x.Widened)
+	is[func(other registration.FileLocks) bool](value().Equal)
+}
+
+func _(x *client.FileWriter, value func() client.FileWriter) {
+	_ = (*interface {
+		Abort()
+		Archive(ctx context.Context) error
+		Attr() client.Attr
+		CanShare(x share.Extent) bool
+		Close(ctx context.Context) (replaced eggs.InodeID, err error)
+		Detach()
+		EndSpan() error
+		Extents(src *share.Source, ranges []share.Range) ([]share.Extent, error)
+		Flush() error
+		ID() eggs.InodeID
+		Leave()
+		LinkErr() error
+		Move(ctx context.Context, dir eggs.InodeID, name string) error
+		Pin()
+		ReadAt(p []byte, off int64) (int, error)
+		Rename(name string)
+		Reserve(ctx context.Context, dir eggs.InodeID, name string) error
+		Save(ctx context.Context) error
+		SetAttr(s client.SetAttr)
+		SetXattrs(x map[string][]byte)
+		Share(src *share.Source, x share.Extent) error
+		Size() int64
+		Source() (*share.Source, error)
+		Succeed(s client.Succession)
+		Unreserve()
+		Write(p []byte) (int, error)
+		WriteShared(b *erasure.Buffer) bool
+		WriteZeros(n int64) error
+	})(x)
+}
+
+func _(x *client.Freeze, value func() client.Freeze) {
+	is[*eggs.InodeID](&x.Source)
+	is[*eggs.Time](&x.Since)
+	is[*bool](&x.Rewritten)
+	compares(x)
 }
 
 func _(x *client.Hole, value func() client.Hole) {
@@ -447,6 +572,7 @@ func _(x *client.KeyFileInfo, value func() client.KeyFileInfo) {
 	is[*string](&x.Role)
 	is[*string](&x.Name)
 	is[*bool](&x.Rotating)
+	is[*eggs.InodeID](&x.Volume)
 	compares(x)
 }
 
@@ -457,6 +583,7 @@ func _(x *client.KeyInfo, value func() client.KeyInfo) {
 	is[*eggs.Time](&x.Made)
 	is[*eggs.Time](&x.Revoked)
 	is[*client.KeyState](&x.State)
+	is[*eggs.InodeID](&x.Volume)
 	compares(x)
 }
 
@@ -480,6 +607,16 @@ func _(x *client.Lineage, value func() client.Lineage) {
 	compares(x)
 }
 
+func _(x *client.Linker, value func() client.Linker) {
+	_ = (*interface {
+		AddLink(ctx context.Context, file *client.Attr, dir eggs.InodeID, name string) error
+		Anchor(ctx context.Context, dir eggs.InodeID, name string, file *client.Attr) (eggs.InodeID, error)
+		CheckLinkQuota(ctx context.Context, file *client.Attr, dir eggs.InodeID) error
+		ResizeLink(ctx context.Context, dir eggs.InodeID, name string, anchor eggs.InodeID, size int64) error
+		SupportsLinks() bool
+	})(x)
+}
+
 func _(x *client.Local, value func() client.Local) {
 	_ = (*func(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error))(x)
 }
@@ -488,6 +625,7 @@ func _(x *client.LockConflict, value func() client.LockConflict) {
 	is[*registration.LockRange](&x.LockRange)
 	is[*registration.ClientID](&x.Client)
 	is[*string](&x.Host)
+	is[*bool](&x.Widened)
 	compares(x)
 }
 
@@ -510,6 +648,14 @@ func _(x *client.Locker, value func() client.Locker) {
 		SharesLocks() bool
 		TestLock(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, r client.LockRange) (*client.LockConflict, error)
 	})(x)
+}
+
+func _(x *client.MirrorWriter, value func() client.MirrorWriter) {
+	compares(x)
+	is[func(ctx context.Context) context.Context](x.Context)
+	is[func(ctx context.Context) error](x.Promote)
+	is[func() *wire.Mirror](x.Record)
+	is[func(ctx context.Context, change func(*wire.Mirror)) error](x.Update)
 }
 
 func _(x *client.Move, value func() client.Move) {
@@ -539,6 +685,25 @@ func _(x *client.Mover, value func() client.Mover) {
 		Unreserve()
 		Write(p []byte) (int, error)
 	})(x)
+}
+
+func _(x *client.NameHold, value func() client.NameHold) {
+	is[*bool](&x.Reserved)
+	is[*bool](&x.Locked)
+	compares(x)
+}
+
+func _(x *client.NamedSnapshot, value func() client.NamedSnapshot) {
+	is[*eggs.InodeID](&x.Root)
+	is[*string](&x.Name)
+	is[*uint64](&x.Epoch)
+	is[*eggs.Time](&x.Time)
+	is[*eggs.Time](&x.Expires)
+	is[*bool](&x.Held)
+	is[*string](&x.Key)
+	is[*string](&x.Period)
+	is[*eggs.InodeID](&x.Volume)
+	compares(x)
 }
 
 func _(x *client.Operator, value func() client.Operator) {
@@ -608,6 +773,11 @@ func _(x *client.Part, value func() client.Part) {
 	compares(x)
 }
 
+func _(x *client.Permissions, value func() client.Permissions) {
+	is[*uint32](&x.Mode)
+	is[*map[string][]byte](&x.ACLs)
+}
+
 func _(x *client.Pinner, value func() client.Pinner) {
 	_ = (*interface {
 		Abort()
@@ -630,6 +800,8 @@ func _(x *client.Quota, value func() client.Quota) {
 	is[*int64](&x.MaxBytes)
 	is[*int64](&x.MaxFiles)
 	is[*eggs.Usage](&x.Used)
+	is[*int64](&x.MaxStored)
+	is[*int64](&x.Stored)
 	compares(x)
 }
 
@@ -674,6 +846,13 @@ func _(x *client.Restore, value func() client.Restore) {
 	is[*func(path string, v client.Version, err error)](&x.Each)
 }
 
+func _(x *client.RewriteOptions, value func() client.RewriteOptions) {
+	is[*int](&x.PerDomain)
+	is[*[]eggs.DiskID](&x.Avoid)
+	is[*func([]eggs.DiskID)](&x.Chosen)
+	is[*uint64](&x.ReferencesEver)
+}
+
 func _(x *client.Router, value func() client.Router) {
 	_ = (*interface {
 		Changed() <-chan struct{}
@@ -716,6 +895,46 @@ func _(x *client.Snapshot, value func() client.Snapshot) {
 	is[func(ctx context.Context, g eggs.GroupID, f func(*wire.Pairs) error) error](x.Copy)
 	is[func(ctx context.Context, g eggs.GroupID, read func() error) error](x.Retry)
 	is[func(ctx context.Context, q *wire.SurveyGroup, f func(*wire.Survey) error) error](x.Survey)
+}
+
+func _(x *client.SnapshotInterval, value func() client.SnapshotInterval) {
+	compares(x)
+	is[func(ctx context.Context, volume eggs.InodeID, f func(*wire.InodeChanges) error) error](value().Changes)
+	is[func() *client.Client](value().Client)
+}
+
+func _(x *client.SnapshotOptions, value func() client.SnapshotOptions) {
+	is[*time.Duration](&x.ExpireAfter)
+	compares(x)
+}
+
+func _(x *client.SnapshotPeriod, value func() client.SnapshotPeriod) {
+	is[*string](&x.Name)
+	is[*int](&x.Keep)
+	is[*eggs.Time](&x.Last)
+	is[*eggs.Time](&x.Due)
+	compares(x)
+}
+
+func _(x *client.SnapshotPoll, value func() client.SnapshotPoll) {
+	is[*uint64](&x.Epoch)
+	is[*uint64](&x.Version)
+	is[*uint64](&x.Removals)
+	compares(x)
+}
+
+func _(x *client.SnapshotRoot, value func() client.SnapshotRoot) {
+	is[*eggs.InodeID](&x.ID)
+	is[*string](&x.Path)
+	is[*bool](&x.Removed)
+	compares(x)
+	is[func() string](value().IDPath)
+}
+
+func _(x *client.SnapshotSchedule, value func() client.SnapshotSchedule) {
+	is[*eggs.InodeID](&x.Root)
+	is[*[]client.SnapshotPeriod](&x.Periods)
+	is[*bool](&x.Suspended)
 }
 
 func _(x *client.SpanTarget, value func() client.SpanTarget) {
@@ -799,6 +1018,16 @@ func _(x *client.UnfinishedFile, value func() client.UnfinishedFile) {
 	compares(x)
 }
 
+func _(x *client.Unflushed, value func() client.Unflushed) {
+	_ = (*[]*wire.Process)(x)
+	is[func() string](value().String)
+}
+
+func _(x *client.UnflushedError, value func() client.UnflushedError) {
+	is[*client.Unflushed](&x.Clients)
+	is[func() string](x.Error)
+}
+
 func _(x *client.Version, value func() client.Version) {
 	is[*string](&x.Name)
 	is[*eggs.InodeID](&x.Target)
@@ -809,6 +1038,8 @@ func _(x *client.Version, value func() client.Version) {
 	is[*eggs.Time](&x.Until)
 	is[*bool](&x.Last)
 	is[*eggs.ObjectLock](&x.ObjectLock)
+	is[*eggs.InodeID](&x.Anchor)
+	is[*bool](&x.Shared)
 	compares(x)
 	is[func() bool](value().Removed)
 	is[func() bool](value().Unfinished)
@@ -824,6 +1055,24 @@ func _(x *client.Viewer, value func() client.Viewer) {
 	_ = (*interface {
 		View(p []byte, off int64) (*client.View, error)
 	})(x)
+}
+
+func _(x *client.VolumeAttr, value func() client.VolumeAttr) {
+	is[*eggs.InodeID](&x.Volume)
+	is[*int64](&x.Stored)
+	is[*bool](&x.Replica)
+	compares(x)
+}
+
+func _(x *client.VolumeInfo, value func() client.VolumeInfo) {
+	is[*eggs.InodeID](&x.ID)
+	is[*string](&x.Path)
+	is[*int64](&x.MaxBytes)
+	is[*int64](&x.MaxFiles)
+	is[*int64](&x.MaxStored)
+	is[*eggs.Usage](&x.Usage)
+	is[*int64](&x.Stored)
+	compares(x)
 }
 
 func _(x *client.Writer, value func() client.Writer) {
@@ -845,10 +1094,13 @@ func _(x *client.Writer, value func() client.Writer) {
 func _() {
 	is[*string](&eggs.BuildVersion)
 	is[func(name string) error](eggs.CheckName)
+	is[func(name string) error](eggs.CheckSnapshotName)
 	is[func(domains int, disks int) eggs.Policies](eggs.DefaultPolicies)
 	is[func(disks []int) eggs.SpanPolicy](eggs.DefaultSpans)
 	is[func(op string, kind eggs.Kind, text string) *eggs.Error](eggs.E)
+	is[func(text string) bool](eggs.IsSnapshotName)
 	is[func(err error) eggs.Kind](eggs.KindOf)
+	is[func(number uint64) eggs.InodeID](eggs.MakeAnchorID)
 	is[func(s eggs.ShardID, counter uint64) eggs.BlockID](eggs.MakeBlockID)
 	is[func(k eggs.InodeKind, number uint64) eggs.InodeID](eggs.MakeInodeID)
 	is[func(name string) uint64](eggs.NameHash)
@@ -920,6 +1172,8 @@ func _(x *eggs.InlinePolicy, value func() eggs.InlinePolicy) {
 
 func _(x *eggs.InodeID, value func() eggs.InodeID) {
 	_ = (*uint64)(x)
+	is[func() uint64](value().Ino)
+	is[func() bool](value().IsAnchor)
 	is[func() bool](value().IsDir)
 	is[func() eggs.InodeKind](value().Kind)
 	is[func() uint64](value().Number)
@@ -1057,14 +1311,21 @@ func _() {
 	is[func(version uint32) error](wire.CheckEntry)
 	is[func(ctx context.Context, d wire.DialConfig) (*wire.Conn, error)](wire.Dial)
 	is[func(ctx context.Context, network wire.Network, addr string, cfg *tls.Config) (net.Conn, error)](wire.DialTLS)
+	is[*map[int32]string](&wire.EpochStep_Kind_name)
+	is[*map[string]int32](&wire.EpochStep_Kind_value)
 	is[func(err error) *wire.Error](wire.ErrorOf)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_block_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_cdc_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_common_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_cut_proto)
+	is[*protoreflect.FileDescriptor](&wire.File_wire_mirror_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_node_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_registration_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_shard_proto)
+	is[*protoreflect.FileDescriptor](&wire.File_wire_snapshot_proto)
+	is[func(ctx context.Context) wire.Guard](wire.GuardOf)
+	is[*map[int32]string](&wire.GuardVolume_Stage_name)
+	is[*map[string]int32](&wire.GuardVolume_Stage_value)
 	is[func(ctx context.Context) bool](wire.Guarded)
 	is[*map[int32]string](&wire.ListUnsafe_Class_name)
 	is[*map[string]int32](&wire.ListUnsafe_Class_value)
@@ -1074,26 +1335,38 @@ func _() {
 	is[*wire.Network](&wire.Machine)
 	is[*uint32](&wire.MaxVersion)
 	is[*uint32](&wire.MinVersion)
+	is[*map[int32]string](&wire.Mirror_State_name)
+	is[*map[string]int32](&wire.Mirror_State_value)
 	is[*map[int32]string](&wire.NameLocks_Kind_name)
 	is[*map[string]int32](&wire.NameLocks_Kind_value)
+	is[*map[int32]string](&wire.NamedSnapshot_Hold_name)
+	is[*map[string]int32](&wire.NamedSnapshot_Hold_value)
 	is[func(cluster eggs.ClusterID, node eggs.NodeID, software string) *wire.Hello](wire.NewHello)
 	is[func(cfg wire.ServerConfig) *wire.Server](wire.NewServer)
 	is[func(edges []*wire.SnapshotEdge) []int](wire.NewerVersions)
 	is[func(l eggs.ObjectLock) *wire.ObjectLock](wire.ObjectLockOf)
+	is[func(ctx context.Context) bool](wire.PeerLost)
 	is[func(p eggs.Policies) *wire.Policies](wire.PoliciesOf)
 	is[*map[int32]string](&wire.PutCluster_Rebalance_name)
 	is[*map[string]int32](&wire.PutCluster_Rebalance_value)
+	is[*map[int32]string](&wire.PutMirror_Change_name)
+	is[*map[string]int32](&wire.PutMirror_Change_value)
+	is[func(certs ...*wire.Certificate) (n int64)](wire.PutPayload)
 	is[func(r io.Reader, m wire.Message) error](wire.ReadBlockFrame)
 	is[*map[int32]string](&wire.RebalanceStatus_State_name)
 	is[*map[string]int32](&wire.RebalanceStatus_State_value)
 	is[*map[int32]string](&wire.RecallReason_name)
 	is[*map[string]int32](&wire.RecallReason_value)
+	is[*map[int32]string](&wire.RecordSearch_Step_name)
+	is[*map[string]int32](&wire.RecordSearch_Step_value)
 	is[*map[int32]string](&wire.Register_Delegation_name)
 	is[*map[string]int32](&wire.Register_Delegation_value)
 	is[func(s *eggs.Span, state wire.SpanState) *wire.Span](wire.SpanOf)
 	is[*map[int32]string](&wire.SpanState_name)
 	is[*map[string]int32](&wire.SpanState_value)
 	is[func(w *wire.Span) eggs.Span](wire.SpanToEggs)
+	is[*map[int32]string](&wire.SurveyLink_Kind_name)
+	is[*map[string]int32](&wire.SurveyLink_Kind_value)
 	is[func(ctx context.Context, g wire.Guard) context.Context](wire.WithGuard)
 	is[func(w io.Writer, m wire.Message) error](wire.WriteBlockFrame)
 	is[func(cluster uint32) uint32](wire.Writes)
@@ -1194,6 +1467,25 @@ func _(x *wire.AddLeasedSpan, value func() wire.AddLeasedSpan) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.AddLink, value func() wire.AddLink) {
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[*uint64](&x.Anchor)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() uint64](x.GetDir)
+	is[func() string](x.GetName)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.AdoptSpan, value func() wire.AdoptSpan) {
 	is[*uint64](&x.File)
 	is[*[]byte](&x.Cookie)
@@ -1206,6 +1498,29 @@ func _(x *wire.AdoptSpan, value func() wire.AdoptSpan) {
 	is[func() uint64](x.GetOffset)
 	is[func() uint64](x.GetScratch)
 	is[func() []byte](x.GetScratchCookie)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.AnchorFile, value func() wire.AnchorFile) {
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[*uint64](&x.Target)
+	is[*uint64](&x.First)
+	is[**wire.Policies](&x.Policies)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetDir)
+	is[func() uint64](x.GetFirst)
+	is[func() string](x.GetName)
+	is[func() *wire.Policies](x.GetPolicies)
+	is[func() uint64](x.GetTarget)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1253,7 +1568,14 @@ func _(x *wire.Attr, value func() wire.Attr) {
 	is[*bool](&x.Released)
 	is[*bool](&x.Linking)
 	is[*uint64](&x.Links)
+	is[*uint64](&x.Anchor)
+	is[*uint64](&x.Names)
+	is[*uint64](&x.Volume)
+	is[*uint64](&x.Stored)
+	is[*[]*wire.Presence](&x.Presences)
+	is[*bool](&x.Replica)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
 	is[func() int64](x.GetAtime)
 	is[func() int64](x.GetCtime)
 	is[func() uint32](x.GetGid)
@@ -1264,15 +1586,20 @@ func _(x *wire.Attr, value func() wire.Attr) {
 	is[func() uint64](x.GetLinks)
 	is[func() uint32](x.GetMode)
 	is[func() int64](x.GetMtime)
+	is[func() uint64](x.GetNames)
 	is[func() uint64](x.GetOwner)
 	is[func() *wire.Policies](x.GetPolicies)
+	is[func() []*wire.Presence](x.GetPresences)
 	is[func() bool](x.GetReleased)
 	is[func() bool](x.GetRemoved)
+	is[func() bool](x.GetReplica)
 	is[func() uint64](x.GetSize)
+	is[func() uint64](x.GetStored)
 	is[func() []byte](x.GetSymlink)
 	is[func() bool](x.GetTransient)
 	is[func() uint32](x.GetUid)
 	is[func() *wire.Usage](x.GetUsage)
+	is[func() uint64](x.GetVolume)
 	is[func() map[string][]byte](x.GetXattrs)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1347,9 +1674,11 @@ func _(x *wire.BadBlock, value func() wire.BadBlock) {
 func _(x *wire.BeginLink, value func() wire.BeginLink) {
 	is[*uint64](&x.File)
 	is[*uint64](&x.Size)
+	is[*uint64](&x.Volume)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetSize)
+	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1384,8 +1713,12 @@ func _(x *wire.BlockInfo, value func() wire.BlockInfo) {
 	is[*uint64](&x.Id)
 	is[*uint32](&x.Size)
 	is[*int64](&x.Written)
+	is[*[]byte](&x.Label)
+	is[*uint32](&x.Crc)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetCrc)
 	is[func() uint64](x.GetId)
+	is[func() []byte](x.GetLabel)
 	is[func() uint32](x.GetSize)
 	is[func() int64](x.GetWritten)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -1408,6 +1741,7 @@ func _(x *wire.BlockReply, value func() wire.BlockReply) {
 	is[*bool](&x.End)
 	is[*bool](&x.Queued)
 	is[*bool](&x.Admitted)
+	is[*[]*wire.BlockReply](&x.Puts)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetAdmitted)
 	is[func() []*wire.BlockInfo](x.GetBlocks)
@@ -1416,6 +1750,7 @@ func _(x *wire.BlockReply, value func() wire.BlockReply) {
 	is[func() *wire.Error](x.GetError)
 	is[func() uint32](x.GetFirstPage)
 	is[func() *wire.Proof](x.GetProof)
+	is[func() []*wire.BlockReply](x.GetPuts)
 	is[func() bool](x.GetQueued)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1439,6 +1774,7 @@ func _(x *wire.BlockRequest, value func() wire.BlockRequest) {
 	_ = x.GetOp
 	is[func() wire.BlockRequest_Priority](x.GetPriority)
 	is[func() *wire.PutBlock](x.GetPut)
+	is[func() *wire.PutBlocks](x.GetPuts)
 	is[func() *wire.PutZeros](x.GetZeros)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1501,12 +1837,45 @@ func _(x *wire.BlockRequest_Put, value func() wire.BlockRequest_Put) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.BlockRequest_Puts, value func() wire.BlockRequest_Puts) {
+	is[**wire.PutBlocks](&x.Puts)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.BlockRequest_Zeros, value func() wire.BlockRequest_Zeros) {
 	is[**wire.PutZeros](&x.Zeros)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.BlockSearch, value func() wire.BlockSearch) {
+	is[*uint64](&x.FirstBlock)
+	is[*[]uint64](&x.Disks)
+	is[*bool](&x.Unresolved)
+	is[*uint64](&x.LastFile)
+	is[*bool](&x.Begun)
+	is[*uint64](&x.Round)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetBegun)
+	is[func() []uint64](x.GetDisks)
+	is[func() uint64](x.GetFirstBlock)
+	is[func() uint64](x.GetLastFile)
+	is[func() uint64](x.GetRound)
+	is[func() bool](x.GetUnresolved)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
 func _(x *wire.BlocksLeased, value func() wire.BlocksLeased) {
@@ -1605,14 +1974,20 @@ func _(x *wire.CdcAnswer, value func() wire.CdcAnswer) {
 	is[**wire.Faults](&x.Check)
 	is[*[]*wire.KeyFact](&x.Keys)
 	is[**wire.FactsDelta](&x.FactsDelta)
+	is[*[]uint64](&x.Volumes)
+	is[**wire.SnapshotCatalog](&x.Catalog)
+	is[*[]*wire.Mirror](&x.Mirrors)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.SnapshotCatalog](x.GetCatalog)
 	is[func() *wire.Faults](x.GetCheck)
 	is[func() *wire.Error](x.GetError)
 	is[func() *wire.Facts](x.GetFacts)
 	is[func() *wire.FactsDelta](x.GetFactsDelta)
 	is[func() []*wire.KeyFact](x.GetKeys)
+	is[func() []*wire.Mirror](x.GetMirrors)
 	is[func() uint64](x.GetParent)
 	is[func() *wire.CdcStatAnswer](x.GetStat)
+	is[func() []uint64](x.GetVolumes)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1649,10 +2024,20 @@ func _(x *wire.CdcEntry, value func() wire.CdcEntry) {
 	is[*uint32](&x.Spares)
 	is[*[]uint64](&x.Taken)
 	is[*[]uint64](&x.Spoilt)
+	is[*bool](&x.OpenEpoch)
+	is[*uint64](&x.CommitEpoch)
+	is[*uint64](&x.AbandonEpoch)
+	is[*bool](&x.ExpireSnapshots)
+	is[*bool](&x.SkipSchedules)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAbandonEpoch)
 	is[func() []*wire.CdcRequest](x.GetBegin)
 	is[func() int64](x.GetClock)
+	is[func() uint64](x.GetCommitEpoch)
 	is[func() []*wire.CdcDone](x.GetDone)
+	is[func() bool](x.GetExpireSnapshots)
+	is[func() bool](x.GetOpenEpoch)
+	is[func() bool](x.GetSkipSchedules)
 	is[func() uint32](x.GetSpares)
 	is[func() []uint64](x.GetSpoilt)
 	is[func() []uint64](x.GetTaken)
@@ -1670,12 +2055,17 @@ func _(x *wire.CdcEntry, value func() wire.CdcEntry) {
 
 func _(x *wire.CdcQuery, value func() wire.CdcQuery) {
 	_ = &x.Query
+	is[**wire.Confinement](&x.Confinement)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.CdcStat](x.GetCdcStat)
 	is[func() *wire.CheckShard](x.GetCheck)
+	is[func() *wire.Confinement](x.GetConfinement)
 	is[func() *wire.GetFacts](x.GetGetFacts)
 	is[func() *wire.GetParent](x.GetGetParent)
 	is[func() *wire.ListKeys](x.GetListKeys)
+	is[func() *wire.ListMirrors](x.GetListMirrors)
+	is[func() *wire.ListNamedSnapshots](x.GetListNamedSnapshots)
+	is[func() *wire.ListVolumes](x.GetListVolumes)
 	_ = x.GetQuery
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1728,6 +2118,30 @@ func _(x *wire.CdcQuery_ListKeys, value func() wire.CdcQuery_ListKeys) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.CdcQuery_ListMirrors, value func() wire.CdcQuery_ListMirrors) {
+	is[**wire.ListMirrors](&x.ListMirrors)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.CdcQuery_ListNamedSnapshots, value func() wire.CdcQuery_ListNamedSnapshots) {
+	is[**wire.ListNamedSnapshots](&x.ListNamedSnapshots)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.CdcQuery_ListVolumes, value func() wire.CdcQuery_ListVolumes) {
+	is[**wire.ListVolumes](&x.ListVolumes)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.CdcReply, value func() wire.CdcReply) {
 	is[**wire.Error](&x.Error)
 	is[*uint64](&x.Session)
@@ -1736,12 +2150,20 @@ func _(x *wire.CdcReply, value func() wire.CdcReply) {
 	is[*uint64](&x.Replaced)
 	is[*uint64](&x.Version)
 	is[*bool](&x.Delegated)
+	is[**wire.Stub](&x.Stub)
+	is[*[]*wire.EndedLink](&x.EndedLinks)
+	is[**wire.NamedSnapshot](&x.Snapshot)
+	is[**wire.Mirror](&x.Mirror)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetDelegated)
+	is[func() []*wire.EndedLink](x.GetEndedLinks)
 	is[func() *wire.Error](x.GetError)
 	is[func() uint64](x.GetId)
+	is[func() *wire.Mirror](x.GetMirror)
 	is[func() uint64](x.GetReplaced)
 	is[func() uint64](x.GetSession)
+	is[func() *wire.NamedSnapshot](x.GetSnapshot)
+	is[func() *wire.Stub](x.GetStub)
 	is[func() int64](x.GetTime)
 	is[func() uint64](x.GetVersion)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -1764,28 +2186,41 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	is[*uint64](&x.Holder)
 	is[*uint64](&x.Client)
 	is[*[]*wire.RegistrationId](&x.Registrations)
+	is[**wire.Confinement](&x.Confinement)
+	is[*uint64](&x.Key)
+	is[*uint64](&x.MirrorToken)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.AddLink](x.GetAddLink)
+	is[func() *wire.AnchorFile](x.GetAnchorFile)
 	is[func() uint64](x.GetClient)
+	is[func() *wire.Confinement](x.GetConfinement)
 	is[func() *wire.DeleteVersion](x.GetDeleteVersion)
 	is[func() *wire.HardUnlink](x.GetHardUnlink)
+	is[func() *wire.HoldSnapshot](x.GetHoldSnapshot)
 	is[func() uint64](x.GetHolder)
 	is[func() uint64](x.GetIfVersion)
+	is[func() uint64](x.GetKey)
 	is[func() *wire.LinkFile](x.GetLinkFile)
 	is[func() uint64](x.GetLowest)
+	is[func() *wire.MakeSnapshot](x.GetMakeSnapshot)
+	is[func() uint64](x.GetMirrorToken)
 	is[func() *wire.Mkdir](x.GetMkdir)
 	_ = x.GetOp
 	is[func() *wire.OpenSession](x.GetOpenSession)
 	is[func() *wire.PutCluster](x.GetPutCluster)
 	is[func() *wire.PutDisk](x.GetPutDisk)
 	is[func() *wire.PutKey](x.GetPutKey)
+	is[func() *wire.PutMirror](x.GetPutMirror)
 	is[func() *wire.PutNode](x.GetPutNode)
 	is[func() *wire.PutReplicas](x.GetPutReplicas)
 	is[func() []*wire.RegistrationId](x.GetRegistrations)
 	is[func() *wire.RemoveNode](x.GetRemoveNode)
+	is[func() *wire.RemoveSnapshot](x.GetRemoveSnapshot)
 	is[func() *wire.RenameDirectory](x.GetRenameDirectory)
 	is[func() *wire.RenameFile](x.GetRenameFile)
 	is[func() *wire.ResurrectDirectory](x.GetResurrectDirectory)
 	is[func() *wire.Rmdir](x.GetRmdir)
+	is[func() *wire.SnapshotSchedule](x.GetScheduleSnapshots)
 	is[func() uint64](x.GetSequence)
 	is[func() uint64](x.GetSession)
 	is[func() *wire.SetObjectLock](x.GetSetObjectLock)
@@ -1798,6 +2233,22 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.CdcRequest_AddLink, value func() wire.CdcRequest_AddLink) {
+	is[**wire.AddLink](&x.AddLink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.CdcRequest_AnchorFile, value func() wire.CdcRequest_AnchorFile) {
+	is[**wire.AnchorFile](&x.AnchorFile)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
 }
 
 func _(x *wire.CdcRequest_DeleteVersion, value func() wire.CdcRequest_DeleteVersion) {
@@ -1816,8 +2267,24 @@ func _(x *wire.CdcRequest_HardUnlink, value func() wire.CdcRequest_HardUnlink) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.CdcRequest_HoldSnapshot, value func() wire.CdcRequest_HoldSnapshot) {
+	is[**wire.HoldSnapshot](&x.HoldSnapshot)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.CdcRequest_LinkFile, value func() wire.CdcRequest_LinkFile) {
 	is[**wire.LinkFile](&x.LinkFile)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.CdcRequest_MakeSnapshot, value func() wire.CdcRequest_MakeSnapshot) {
+	is[**wire.MakeSnapshot](&x.MakeSnapshot)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1864,6 +2331,14 @@ func _(x *wire.CdcRequest_PutKey, value func() wire.CdcRequest_PutKey) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.CdcRequest_PutMirror, value func() wire.CdcRequest_PutMirror) {
+	is[**wire.PutMirror](&x.PutMirror)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.CdcRequest_PutNode, value func() wire.CdcRequest_PutNode) {
 	is[**wire.PutNode](&x.PutNode)
 	compares(x)
@@ -1882,6 +2357,14 @@ func _(x *wire.CdcRequest_PutReplicas, value func() wire.CdcRequest_PutReplicas)
 
 func _(x *wire.CdcRequest_RemoveNode, value func() wire.CdcRequest_RemoveNode) {
 	is[**wire.RemoveNode](&x.RemoveNode)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.CdcRequest_RemoveSnapshot, value func() wire.CdcRequest_RemoveSnapshot) {
+	is[**wire.RemoveSnapshot](&x.RemoveSnapshot)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1914,6 +2397,14 @@ func _(x *wire.CdcRequest_ResurrectDirectory, value func() wire.CdcRequest_Resur
 
 func _(x *wire.CdcRequest_Rmdir, value func() wire.CdcRequest_Rmdir) {
 	is[**wire.Rmdir](&x.Rmdir)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.CdcRequest_ScheduleSnapshots, value func() wire.CdcRequest_ScheduleSnapshots) {
+	is[**wire.SnapshotSchedule](&x.ScheduleSnapshots)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1974,14 +2465,18 @@ func _(x *wire.CdcState, value func() wire.CdcState) {
 	is[*uint64](&x.Directories)
 	is[*uint64](&x.Facts)
 	is[*uint32](&x.Protocol)
+	is[*uint32](&x.Volumes)
+	is[**wire.SnapshotState](&x.Snapshots)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDirectories)
 	is[func() uint64](x.GetFacts)
 	is[func() uint64](x.GetNextDirectory)
 	is[func() uint64](x.GetNextTransaction)
 	is[func() uint32](x.GetProtocol)
+	is[func() *wire.SnapshotState](x.GetSnapshots)
 	is[func() int64](x.GetTime)
 	is[func() uint32](x.GetVersion)
+	is[func() uint32](x.GetVolumes)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2000,6 +2495,7 @@ func _(x *wire.CdcTransaction, value func() wire.CdcTransaction) {
 	is[*uint64](&x.Spare)
 	is[*bool](&x.Spoilt)
 	is[*bool](&x.OneStep)
+	is[*uint64](&x.Volume)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetBegun)
 	is[func() uint64](x.GetId)
@@ -2007,6 +2503,7 @@ func _(x *wire.CdcTransaction, value func() wire.CdcTransaction) {
 	is[func() *wire.CdcRequest](x.GetRequest)
 	is[func() uint64](x.GetSpare)
 	is[func() bool](x.GetSpoilt)
+	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2026,10 +2523,12 @@ func _(x *wire.Certificate, value func() wire.Certificate) {
 	is[*uint64](&x.Mark)
 	is[*[]byte](&x.Mac)
 	is[*bool](&x.Open)
+	is[*[]byte](&x.Label)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBlock)
 	is[func() uint32](x.GetCrc)
 	is[func() uint64](x.GetDisk)
+	is[func() []byte](x.GetLabel)
 	is[func() []byte](x.GetMac)
 	is[func() uint64](x.GetMark)
 	is[func() bool](x.GetOpen)
@@ -2223,6 +2722,23 @@ func _(x *wire.Choice, value func() wire.Choice) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Clearance, value func() wire.Clearance) {
+	is[*uint64](&x.Epoch)
+	is[*uint64](&x.Removals)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetEpoch)
+	is[func() uint64](x.GetRemovals)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.ClientConnection, value func() wire.ClientConnection) {
 	is[*string](&x.Address)
 	is[*string](&x.Software)
@@ -2233,12 +2749,14 @@ func _(x *wire.ClientConnection, value func() wire.ClientConnection) {
 	is[*int64](&x.Since)
 	is[*int64](&x.LastRequest)
 	is[*bool](&x.Watches)
+	is[*uint32](&x.Protocol)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
 	is[func() uint64](x.GetKey)
 	is[func() string](x.GetKeyName)
 	is[func() int64](x.GetLastRequest)
 	is[func() *wire.Process](x.GetProcess)
+	is[func() uint32](x.GetProtocol)
 	is[func() string](x.GetRole)
 	is[func() int64](x.GetSince)
 	is[func() string](x.GetSoftware)
@@ -2296,6 +2814,27 @@ func _(x *wire.CondemnSpan, value func() wire.CondemnSpan) {
 	is[*uint64](&x.File)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetFile)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Confinement, value func() wire.Confinement) {
+	is[*uint64](&x.Volume)
+	is[*bool](&x.OverBytes)
+	is[*bool](&x.OverFiles)
+	is[*bool](&x.OverStored)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetOverBytes)
+	is[func() bool](x.GetOverFiles)
+	is[func() bool](x.GetOverStored)
+	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2416,13 +2955,19 @@ func _(x *wire.CreateDirectory, value func() wire.CreateDirectory) {
 	is[*uint32](&x.Uid)
 	is[*uint32](&x.Gid)
 	is[**wire.Delegate](&x.Delegate)
+	is[*uint64](&x.Volume)
+	is[**wire.Policies](&x.Policies)
+	is[*[]*wire.NamedValue](&x.Xattrs)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Delegate](x.GetDelegate)
 	is[func() uint32](x.GetGid)
 	is[func() uint64](x.GetId)
 	is[func() uint32](x.GetMode)
 	is[func() uint64](x.GetOwner)
+	is[func() *wire.Policies](x.GetPolicies)
 	is[func() uint32](x.GetUid)
+	is[func() uint64](x.GetVolume)
+	is[func() []*wire.NamedValue](x.GetXattrs)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2445,13 +2990,17 @@ func _(x *wire.CreateEdge, value func() wire.CreateEdge) {
 	is[*bool](&x.FromBelow)
 	is[*string](&x.From)
 	is[**wire.ObjectLock](&x.ObjectLock)
+	is[*uint64](&x.Anchor)
+	is[*[]*wire.Presence](&x.Presences)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetFrom)
 	is[func() bool](x.GetFromBelow)
 	is[func() bool](x.GetLock)
 	is[func() string](x.GetName)
 	is[func() *wire.ObjectLock](x.GetObjectLock)
+	is[func() []*wire.Presence](x.GetPresences)
 	is[func() bool](x.GetReplaceFile)
 	is[func() uint64](x.GetReplaced)
 	is[func() uint64](x.GetTarget)
@@ -2492,8 +3041,10 @@ func _(x *wire.DeleteVersion, value func() wire.DeleteVersion) {
 	is[**wire.EdgeRef](&x.Latest)
 	is[*bool](&x.Restore)
 	is[*bool](&x.BypassGovernance)
+	is[**wire.Clearance](&x.Clearance)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetBypassGovernance)
+	is[func() *wire.Clearance](x.GetClearance)
 	is[func() uint64](x.GetDir)
 	is[func() *wire.EdgeRef](x.GetEdge)
 	is[func() *wire.EdgeRef](x.GetLatest)
@@ -2636,6 +3187,8 @@ func _(x *wire.DiskStatus, value func() wire.DiskStatus) {
 	is[*int64](&x.Opened)
 	is[*bool](&x.NoInodes)
 	is[**wire.ScrubStatus](&x.Scrub)
+	is[*string](&x.ReadOnly)
+	is[*bool](&x.LostBlocks)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBlocks)
 	is[func() uint64](x.GetCapacity)
@@ -2644,10 +3197,12 @@ func _(x *wire.DiskStatus, value func() wire.DiskStatus) {
 	is[func() string](x.GetError)
 	is[func() uint64](x.GetFree)
 	is[func() uint64](x.GetId)
+	is[func() bool](x.GetLostBlocks)
 	is[func() bool](x.GetNoInodes)
 	is[func() uint64](x.GetNode)
 	is[func() int64](x.GetOpened)
 	is[func() string](x.GetPath)
+	is[func() string](x.GetReadOnly)
 	is[func() *wire.ScrubStatus](x.GetScrub)
 	is[func() *wire.DiskWork](x.GetWork)
 	is[func() bool](x.GetWritable)
@@ -2676,6 +3231,23 @@ func _(x *wire.DiskWork, value func() wire.DiskWork) {
 	is[func() uint64](x.GetWriteMicroseconds)
 	is[func() uint64](x.GetWrites)
 	is[func() uint64](x.GetWritten)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.DropLink, value func() wire.DropLink) {
+	is[*uint64](&x.Stub)
+	is[*uint64](&x.Anchor)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() uint64](x.GetStub)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2728,7 +3300,11 @@ func _(x *wire.EdgeSeen, value func() wire.EdgeSeen) {
 	is[*int64](&x.Time)
 	is[*uint64](&x.Replaced)
 	is[**wire.Usage](&x.Usage)
+	is[*uint64](&x.Anchor)
+	is[*[]*wire.Presence](&x.Presences)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() []*wire.Presence](x.GetPresences)
 	is[func() uint64](x.GetReplaced)
 	is[func() uint64](x.GetTarget)
 	is[func() int64](x.GetTime)
@@ -2795,6 +3371,23 @@ func _(x *wire.EndLink, value func() wire.EndLink) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.EndedLink, value func() wire.EndedLink) {
+	is[*uint64](&x.Stub)
+	is[*uint64](&x.Anchor)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() uint64](x.GetStub)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Entries, value func() wire.Entries) {
 	is[*[]*wire.Entry](&x.Entries)
 	is[*bool](&x.End)
@@ -2830,7 +3423,9 @@ func _(x *wire.Entry, value func() wire.Entry) {
 	is[**wire.Spans](&x.Spans)
 	is[*int64](&x.Origin)
 	is[**wire.ObjectLock](&x.ObjectLock)
+	is[*uint64](&x.Anchor)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
 	is[func() *wire.Attr](x.GetAttr)
 	is[func() uint64](x.GetHash)
 	is[func() bool](x.GetLocked)
@@ -2851,6 +3446,41 @@ func _(x *wire.Entry, value func() wire.Entry) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.EpochStep, value func() wire.EpochStep) {
+	is[*wire.EpochStep_Kind](&x.Kind)
+	is[*uint64](&x.Epoch)
+	is[*int64](&x.HoldNs)
+	is[*[]uint64](&x.Pinned)
+	is[*uint64](&x.Removals)
+	is[*uint64](&x.Volume)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetEpoch)
+	is[func() int64](x.GetHoldNs)
+	is[func() wire.EpochStep_Kind](x.GetKind)
+	is[func() []uint64](x.GetPinned)
+	is[func() uint64](x.GetRemovals)
+	is[func() uint64](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.EpochStep_Kind, value func() wire.EpochStep_Kind) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.EpochStep_Kind](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
 }
 
 func _(x *wire.EraseBlock, value func() wire.EraseBlock) {
@@ -2974,6 +3604,8 @@ func _(x *wire.Extent, value func() wire.Extent) {
 	is[*uint64](&x.HolderBytes)
 	is[*bool](&x.Nameless)
 	is[*[]*wire.SpanClass](&x.Layouts)
+	is[*uint64](&x.References)
+	is[*uint64](&x.ReferencesEver)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetHolder)
 	is[func() uint64](x.GetHolderBytes)
@@ -2981,6 +3613,8 @@ func _(x *wire.Extent, value func() wire.Extent) {
 	is[func() []*wire.SpanClass](x.GetLayouts)
 	is[func() bool](x.GetNameless)
 	is[func() uint64](x.GetOffset)
+	is[func() uint64](x.GetReferences)
+	is[func() uint64](x.GetReferencesEver)
 	is[func() uint64](x.GetSize)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3174,6 +3808,23 @@ func _(x *wire.FilesPolicy, value func() wire.FilesPolicy) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ForgetLink, value func() wire.ForgetLink) {
+	is[*uint64](&x.Stub)
+	is[*uint64](&x.Size)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetSize)
+	is[func() uint64](x.GetStub)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.GetBlock, value func() wire.GetBlock) {
 	is[**wire.Certificate](&x.Certificate)
 	is[*uint32](&x.Offset)
@@ -3352,6 +4003,37 @@ func _(x *wire.Guard, value func() wire.Guard) {
 	})(x)
 }
 
+func _(x *wire.GuardVolume, value func() wire.GuardVolume) {
+	is[*uint64](&x.Volume)
+	is[*int64](&x.Version)
+	is[*wire.GuardVolume_Stage](&x.Stage)
+	is[*uint64](&x.Token)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() wire.GuardVolume_Stage](x.GetStage)
+	is[func() uint64](x.GetToken)
+	is[func() int64](x.GetVersion)
+	is[func() uint64](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.GuardVolume_Stage, value func() wire.GuardVolume_Stage) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.GuardVolume_Stage](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
 func _(x *wire.Handler, value func() wire.Handler) {
 	_ = (*func(ctx context.Context, body []byte, from *wire.Hello) (wire.Message, error))(x)
 }
@@ -3362,7 +4044,9 @@ func _(x *wire.HardUnlink, value func() wire.HardUnlink) {
 	is[*int64](&x.Time)
 	is[*uint64](&x.Target)
 	is[*int64](&x.Removed)
+	is[**wire.Clearance](&x.Clearance)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Clearance](x.GetClearance)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetName)
 	is[func() int64](x.GetRemoved)
@@ -3399,8 +4083,10 @@ func _(x *wire.HashGroups, value func() wire.HashGroups) {
 func _(x *wire.Heartbeat, value func() wire.Heartbeat) {
 	is[*uint64](&x.Client)
 	is[*[]uint32](&x.Shards)
+	is[**wire.Confinement](&x.Confinement)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetClient)
+	is[func() *wire.Confinement](x.GetConfinement)
 	is[func() []uint32](x.GetShards)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3468,6 +4154,27 @@ func _(x *wire.Hello, value func() wire.Hello) {
 	is[func() *wire.Process](x.GetProcess)
 	is[func() string](x.GetSoftware)
 	is[func() int64](x.GetStart)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.HoldSnapshot, value func() wire.HoldSnapshot) {
+	is[*uint64](&x.Root)
+	is[*string](&x.Name)
+	is[*uint64](&x.Epoch)
+	is[*bool](&x.Release)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetEpoch)
+	is[func() string](x.GetName)
+	is[func() bool](x.GetRelease)
+	is[func() uint64](x.GetRoot)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3568,6 +4275,7 @@ func _(x *wire.InitiateSpan, value func() wire.InitiateSpan) {
 	is[*uint64](&x.After)
 	is[*bool](&x.ByDefault)
 	is[*[]uint64](&x.Disks)
+	is[*[][]byte](&x.Labels)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
 	is[func() []uint64](x.GetApart)
@@ -3581,6 +4289,7 @@ func _(x *wire.InitiateSpan, value func() wire.InitiateSpan) {
 	is[func() uint32](x.GetD)
 	is[func() []uint64](x.GetDisks)
 	is[func() uint64](x.GetFile)
+	is[func() [][]byte](x.GetLabels)
 	is[func() uint64](x.GetOffset)
 	is[func() uint32](x.GetP)
 	is[func() bool](x.GetReplace)
@@ -3604,6 +4313,29 @@ func _(x *wire.InlinePolicy, value func() wire.InlinePolicy) {
 	is[*uint32](&x.MaxSize)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint32](x.GetMaxSize)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.InodeChanges, value func() wire.InodeChanges) {
+	is[*[]uint64](&x.Dirs)
+	is[*[]uint64](&x.Files)
+	is[*[]uint64](&x.FirstDirs)
+	is[*[]uint64](&x.Anchors)
+	is[*[]byte](&x.Cursor)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetAnchors)
+	is[func() []byte](x.GetCursor)
+	is[func() []uint64](x.GetDirs)
+	is[func() []uint64](x.GetFiles)
+	is[func() []uint64](x.GetFirstDirs)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3702,6 +4434,7 @@ func _(x *wire.KeyFact, value func() wire.KeyFact) {
 	is[*int64](&x.Made)
 	is[*int64](&x.Revoked)
 	is[*string](&x.Signer)
+	is[*uint64](&x.Volume)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetId)
 	is[func() int64](x.GetMade)
@@ -3709,6 +4442,7 @@ func _(x *wire.KeyFact, value func() wire.KeyFact) {
 	is[func() int64](x.GetRevoked)
 	is[func() string](x.GetRole)
 	is[func() string](x.GetSigner)
+	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3866,12 +4600,14 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[**wire.ObjectLock](&x.ObjectLock)
 	is[*int64](&x.Origin)
 	is[*uint64](&x.Size)
+	is[*int64](&x.DirTime)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetArchive)
 	is[func() bool](x.GetAssumesFree)
 	is[func() []byte](x.GetCookie)
 	is[func() int64](x.GetCtime)
 	is[func() uint64](x.GetDir)
+	is[func() int64](x.GetDirTime)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetFollows)
 	is[func() int64](x.GetFreeSince)
@@ -3914,10 +4650,33 @@ func _(x *wire.ListBlocks, value func() wire.ListBlocks) {
 	is[*uint64](&x.Disk)
 	is[*uint64](&x.After)
 	is[*uint32](&x.Limit)
+	is[*[]*wire.BlockInfo](&x.Labeled)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
 	is[func() uint64](x.GetDisk)
+	is[func() []*wire.BlockInfo](x.GetLabeled)
 	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListChanges, value func() wire.ListChanges) {
+	is[*uint64](&x.From)
+	is[*uint64](&x.To)
+	is[*uint64](&x.Volume)
+	is[*[]byte](&x.Cursor)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCursor)
+	is[func() uint64](x.GetFrom)
+	is[func() uint64](x.GetTo)
+	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4017,7 +4776,47 @@ func _(x *wire.ListFiles, value func() wire.ListFiles) {
 }
 
 func _(x *wire.ListKeys, value func() wire.ListKeys) {
+	is[*[]uint64](&x.Ids)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetIds)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListMirrors, value func() wire.ListMirrors) {
+	is[*uint64](&x.After)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListNamedSnapshots, value func() wire.ListNamedSnapshots) {
+	is[*[]uint64](&x.Roots)
+	is[*uint32](&x.Skip)
+	is[*uint64](&x.UnlessVersion)
+	is[*string](&x.Name)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetName)
+	is[func() []uint64](x.GetRoots)
+	is[func() uint32](x.GetSkip)
+	is[func() uint64](x.GetUnlessVersion)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4077,6 +4876,7 @@ func _(x *wire.ListSnapshots, value func() wire.ListSnapshots) {
 	is[*int64](&x.Before)
 	is[*bool](&x.Back)
 	is[*int64](&x.Since)
+	is[*bool](&x.Presences)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
 	is[func() bool](x.GetBack)
@@ -4084,7 +4884,21 @@ func _(x *wire.ListSnapshots, value func() wire.ListSnapshots) {
 	is[func() uint64](x.GetDir)
 	is[func() uint32](x.GetLimit)
 	is[func() string](x.GetName)
+	is[func() bool](x.GetPresences)
 	is[func() int64](x.GetSince)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListStored, value func() wire.ListStored) {
+	is[func() ([]byte, []int)](x.Descriptor)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4163,6 +4977,19 @@ func _(x *wire.ListUsage, value func() wire.ListUsage) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ListVolumes, value func() wire.ListVolumes) {
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Listener, value func() wire.Listener) {
 	is[func(name string) net.Listener](x.ALPN)
 	is[func() net.Addr](x.Addr)
@@ -4198,10 +5025,12 @@ func _(x *wire.LockConflict, value func() wire.LockConflict) {
 	is[*uint64](&x.Client)
 	is[**wire.Process](&x.Process)
 	is[**wire.LockRange](&x.Range)
+	is[*bool](&x.Widened)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetClient)
 	is[func() *wire.Process](x.GetProcess)
 	is[func() *wire.LockRange](x.GetRange)
+	is[func() bool](x.GetWidened)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4215,8 +5044,10 @@ func _(x *wire.LockConflict, value func() wire.LockConflict) {
 
 func _(x *wire.LockDirectory, value func() wire.LockDirectory) {
 	is[*uint64](&x.Dir)
+	is[*uint64](&x.Volume)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
+	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4289,10 +5120,52 @@ func _(x *wire.Lookup, value func() wire.Lookup) {
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
 	is[*int64](&x.At)
+	is[*uint64](&x.Epoch)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetAt)
 	is[func() uint64](x.GetDir)
+	is[func() uint64](x.GetEpoch)
 	is[func() string](x.GetName)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.MakeSnapshot, value func() wire.MakeSnapshot) {
+	is[*uint64](&x.Root)
+	is[*string](&x.Name)
+	is[*int64](&x.ExpireAfterNs)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetExpireAfterNs)
+	is[func() string](x.GetName)
+	is[func() uint64](x.GetRoot)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.MakeStub, value func() wire.MakeStub) {
+	is[*uint64](&x.Anchor)
+	is[*uint64](&x.File)
+	is[**wire.Policies](&x.Policies)
+	is[*uint64](&x.Volume)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() uint64](x.GetFile)
+	is[func() *wire.Policies](x.GetPolicies)
+	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4411,6 +5284,119 @@ func _(x *wire.Minute, value func() wire.Minute) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Mirror, value func() wire.Mirror) {
+	is[*uint64](&x.Volume)
+	is[*wire.Mirror_State](&x.State)
+	is[*uint64](&x.Token)
+	is[*int64](&x.Version)
+	is[*int64](&x.Since)
+	is[*[]string](&x.SourceAddresses)
+	is[*string](&x.SourcePath)
+	is[*int64](&x.MaxLagNs)
+	is[*string](&x.Round)
+	is[*string](&x.Base)
+	is[*int64](&x.Synced)
+	is[*int64](&x.Finished)
+	is[*[]string](&x.Failed)
+	is[*string](&x.Error)
+	is[*uint64](&x.SourceCluster)
+	is[*uint64](&x.SourceRoot)
+	is[*int64](&x.RoundTime)
+	is[*int64](&x.BaseTime)
+	is[*uint64](&x.BaseEpoch)
+	is[*bool](&x.Resync)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetBase)
+	is[func() uint64](x.GetBaseEpoch)
+	is[func() int64](x.GetBaseTime)
+	is[func() string](x.GetError)
+	is[func() []string](x.GetFailed)
+	is[func() int64](x.GetFinished)
+	is[func() int64](x.GetMaxLagNs)
+	is[func() bool](x.GetResync)
+	is[func() string](x.GetRound)
+	is[func() int64](x.GetRoundTime)
+	is[func() int64](x.GetSince)
+	is[func() []string](x.GetSourceAddresses)
+	is[func() uint64](x.GetSourceCluster)
+	is[func() string](x.GetSourcePath)
+	is[func() uint64](x.GetSourceRoot)
+	is[func() wire.Mirror_State](x.GetState)
+	is[func() int64](x.GetSynced)
+	is[func() uint64](x.GetToken)
+	is[func() int64](x.GetVersion)
+	is[func() uint64](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.MirrorStatus, value func() wire.MirrorStatus) {
+	is[*uint64](&x.Volume)
+	is[*int64](&x.LagNs)
+	is[*int64](&x.MaxLagNs)
+	is[*bool](&x.InRound)
+	is[*uint32](&x.Failed)
+	is[*string](&x.Error)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetError)
+	is[func() uint32](x.GetFailed)
+	is[func() bool](x.GetInRound)
+	is[func() int64](x.GetLagNs)
+	is[func() int64](x.GetMaxLagNs)
+	is[func() uint64](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.MirrorSummary, value func() wire.MirrorSummary) {
+	is[*int64](&x.Time)
+	is[*uint32](&x.Count)
+	is[*uint32](&x.Lagging)
+	is[*[]*wire.MirrorStatus](&x.Mirrors)
+	is[*uint32](&x.Abandoned)
+	is[*[]*wire.NamedSnapshot](&x.OldestAbandoned)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetAbandoned)
+	is[func() uint32](x.GetCount)
+	is[func() uint32](x.GetLagging)
+	is[func() []*wire.MirrorStatus](x.GetMirrors)
+	is[func() []*wire.NamedSnapshot](x.GetOldestAbandoned)
+	is[func() int64](x.GetTime)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Mirror_State, value func() wire.Mirror_State) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.Mirror_State](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
 func _(x *wire.Mkdir, value func() wire.Mkdir) {
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
@@ -4418,13 +5404,19 @@ func _(x *wire.Mkdir, value func() wire.Mkdir) {
 	is[*uint32](&x.Uid)
 	is[*uint32](&x.Gid)
 	is[**wire.Delegate](&x.Delegate)
+	is[*uint64](&x.Volume)
+	is[**wire.Policies](&x.NewVolume)
+	is[*[]*wire.NamedValue](&x.Xattrs)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Delegate](x.GetDelegate)
 	is[func() uint64](x.GetDir)
 	is[func() uint32](x.GetGid)
 	is[func() uint32](x.GetMode)
 	is[func() string](x.GetName)
+	is[func() *wire.Policies](x.GetNewVolume)
 	is[func() uint32](x.GetUid)
+	is[func() uint64](x.GetVolume)
+	is[func() []*wire.NamedValue](x.GetXattrs)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4440,10 +5432,14 @@ func _(x *wire.NameLocks, value func() wire.NameLocks) {
 	is[*string](&x.Name)
 	is[*wire.NameLocks_Kind](&x.Kind)
 	is[*[]*wire.LockRange](&x.Ranges)
+	is[*[]uint64](&x.Files)
+	is[*bool](&x.Widened)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetFiles)
 	is[func() wire.NameLocks_Kind](x.GetKind)
 	is[func() string](x.GetName)
 	is[func() []*wire.LockRange](x.GetRanges)
+	is[func() bool](x.GetWidened)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4463,6 +5459,64 @@ func _(x *wire.NameLocks_Kind, value func() wire.NameLocks_Kind) {
 	is[func() protoreflect.EnumNumber](value().Number)
 	is[func() string](value().String)
 	is[func() protoreflect.EnumType](value().Type)
+}
+
+func _(x *wire.NamedSnapshot, value func() wire.NamedSnapshot) {
+	is[*uint64](&x.Root)
+	is[*string](&x.Name)
+	is[*uint64](&x.Epoch)
+	is[*int64](&x.Time)
+	is[*int64](&x.Expires)
+	is[*wire.NamedSnapshot_Hold](&x.Hold)
+	is[*uint64](&x.Key)
+	is[*string](&x.KeyName)
+	is[*uint64](&x.Volume)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetEpoch)
+	is[func() int64](x.GetExpires)
+	is[func() wire.NamedSnapshot_Hold](x.GetHold)
+	is[func() uint64](x.GetKey)
+	is[func() string](x.GetKeyName)
+	is[func() string](x.GetName)
+	is[func() uint64](x.GetRoot)
+	is[func() int64](x.GetTime)
+	is[func() uint64](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.NamedSnapshot_Hold, value func() wire.NamedSnapshot_Hold) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.NamedSnapshot_Hold](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
+func _(x *wire.NamedValue, value func() wire.NamedValue) {
+	is[*string](&x.Name)
+	is[*[]byte](&x.Value)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetName)
+	is[func() []byte](x.GetValue)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
 func _(x *wire.NamesOrdered, value func() wire.NamesOrdered) {
@@ -4572,8 +5626,14 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[**wire.FactsDelta](&x.FactsDelta)
 	is[*bool](&x.MembersOmitted)
 	is[**wire.RebalanceStatus](&x.Rebalance)
+	is[*uint64](&x.Anchors)
+	is[**wire.OldClients](&x.OldClients)
+	is[**wire.VolumeList](&x.Volumes)
+	is[**wire.SnapshotSummary](&x.Snapshots)
+	is[**wire.MirrorSummary](&x.Mirrors)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
+	is[func() uint64](x.GetAnchors)
 	is[func() *wire.BackupStatus](x.GetBackup)
 	is[func() *wire.CdcStatAnswer](x.GetCdc)
 	is[func() uint64](x.GetCluster)
@@ -4592,13 +5652,17 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[func() bool](x.GetMembersOmitted)
 	is[func() uint64](x.GetMemory)
 	is[func() []*wire.Minute](x.GetMinutes)
+	is[func() *wire.MirrorSummary](x.GetMirrors)
 	is[func() uint64](x.GetNarrowSpans)
+	is[func() *wire.OldClients](x.GetOldClients)
 	is[func() []*wire.Problem](x.GetProblems)
 	is[func() bool](x.GetReady)
 	is[func() *wire.RebalanceStatus](x.GetRebalance)
 	is[func() *wire.Safety](x.GetSafety)
+	is[func() *wire.SnapshotSummary](x.GetSnapshots)
 	is[func() int64](x.GetStarted)
 	is[func() string](x.GetVersion)
+	is[func() *wire.VolumeList](x.GetVolumes)
 	is[func() *wire.Work](x.GetWork)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4620,6 +5684,25 @@ func _(x *wire.ObjectLock, value func() wire.ObjectLock) {
 	is[func() bool](x.GetCompliance)
 	is[func() bool](x.GetLegalHold)
 	is[func() int64](x.GetUntil)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.OldClients, value func() wire.OldClients) {
+	is[*uint32](&x.Mounts)
+	is[*uint32](&x.Unidentified)
+	is[*[]*wire.ClientConnection](&x.Listed)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.ClientConnection](x.GetListed)
+	is[func() uint32](x.GetMounts)
+	is[func() uint32](x.GetUnidentified)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4723,12 +5806,14 @@ func _(x *wire.Policies, value func() wire.Policies) {
 	is[**wire.QuotaPolicy](&x.Quota)
 	is[**wire.FilesPolicy](&x.Files)
 	is[**wire.VersionsPolicy](&x.Versions)
+	is[**wire.StoredPolicy](&x.Stored)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.FilesPolicy](x.GetFiles)
 	is[func() *wire.InlinePolicy](x.GetInline)
 	is[func() *wire.QuotaPolicy](x.GetQuota)
 	is[func() *wire.SnapshotPolicy](x.GetSnapshot)
 	is[func() *wire.SpanPolicy](x.GetSpan)
+	is[func() *wire.StoredPolicy](x.GetStored)
 	is[func() *wire.StripePolicy](x.GetStripe)
 	is[func() *wire.VersionsPolicy](x.GetVersions)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -4749,6 +5834,25 @@ func _(x *wire.Pong, value func() wire.Pong) {
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetClock)
 	is[func() int64](x.GetHeld)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Presence, value func() wire.Presence) {
+	is[*uint64](&x.Dir)
+	is[*uint64](&x.First)
+	is[*uint64](&x.Last)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetDir)
+	is[func() uint64](x.GetFirst)
+	is[func() uint64](x.GetLast)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4836,6 +5940,21 @@ func _(x *wire.PutBlock, value func() wire.PutBlock) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.PutBlocks, value func() wire.PutBlocks) {
+	is[*[]*wire.Certificate](&x.Certificates)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.Certificate](x.GetCertificates)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.PutCluster, value func() wire.PutCluster) {
 	is[*uint64](&x.Id)
 	is[*uint32](&x.Replicas)
@@ -4903,6 +6022,33 @@ func _(x *wire.PutKey, value func() wire.PutKey) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.PutMirror, value func() wire.PutMirror) {
+	is[*wire.PutMirror_Change](&x.Change)
+	is[**wire.Mirror](&x.Mirror)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() wire.PutMirror_Change](x.GetChange)
+	is[func() *wire.Mirror](x.GetMirror)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.PutMirror_Change, value func() wire.PutMirror_Change) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.PutMirror_Change](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
 }
 
 func _(x *wire.PutNode, value func() wire.PutNode) {
@@ -5020,6 +6166,7 @@ func _(x *wire.ReadDir, value func() wire.ReadDir) {
 	is[*bool](&x.Dirs)
 	is[*bool](&x.ByName)
 	is[*string](&x.AfterName)
+	is[*uint64](&x.Epoch)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
 	is[func() string](x.GetAfterName)
@@ -5028,6 +6175,7 @@ func _(x *wire.ReadDir, value func() wire.ReadDir) {
 	is[func() bool](x.GetByName)
 	is[func() uint64](x.GetDir)
 	is[func() bool](x.GetDirs)
+	is[func() uint64](x.GetEpoch)
 	is[func() uint32](x.GetLimit)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5100,6 +6248,37 @@ func _(x *wire.RecallReason, value func() wire.RecallReason) {
 	_ = (*int32)(x)
 	is[func() protoreflect.EnumDescriptor](value().Descriptor)
 	is[func() *wire.RecallReason](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
+func _(x *wire.RecordSearch, value func() wire.RecordSearch) {
+	is[*wire.RecordSearch_Step](&x.Step)
+	is[*[]uint64](&x.Disks)
+	is[*bool](&x.Unresolved)
+	is[*uint64](&x.Round)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetDisks)
+	is[func() uint64](x.GetRound)
+	is[func() wire.RecordSearch_Step](x.GetStep)
+	is[func() bool](x.GetUnresolved)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RecordSearch_Step, value func() wire.RecordSearch_Step) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.RecordSearch_Step](value().Enum)
 	is[func() ([]byte, []int)](value().EnumDescriptor)
 	is[func() protoreflect.EnumNumber](value().Number)
 	is[func() string](value().String)
@@ -5303,9 +6482,34 @@ func _(x *wire.ReleaseDirectory, value func() wire.ReleaseDirectory) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.RelocateSpan, value func() wire.RelocateSpan) {
+	is[*uint64](&x.File)
+	is[*uint64](&x.Offset)
+	is[*[]uint64](&x.Old)
+	is[**wire.Location](&x.Location)
+	is[*uint32](&x.Class)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetClass)
+	is[func() uint64](x.GetFile)
+	is[func() *wire.Location](x.GetLocation)
+	is[func() uint64](x.GetOffset)
+	is[func() []uint64](x.GetOld)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.RemoveDirectory, value func() wire.RemoveDirectory) {
 	is[*uint64](&x.Dir)
+	is[**wire.Clearance](&x.Clearance)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Clearance](x.GetClearance)
 	is[func() uint64](x.GetDir)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5324,7 +6528,9 @@ func _(x *wire.RemoveEdge, value func() wire.RemoveEdge) {
 	is[*int64](&x.Time)
 	is[*uint64](&x.Target)
 	is[*int64](&x.Removed)
+	is[**wire.Clearance](&x.Clearance)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Clearance](x.GetClearance)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetName)
 	is[func() int64](x.GetRemoved)
@@ -5375,10 +6581,33 @@ func _(x *wire.RemoveOwner, value func() wire.RemoveOwner) {
 	is[*uint64](&x.Dir)
 	is[*int64](&x.Time)
 	is[*bool](&x.Plain)
+	is[*bool](&x.Volume)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
 	is[func() bool](x.GetPlain)
 	is[func() int64](x.GetTime)
+	is[func() bool](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RemoveSnapshot, value func() wire.RemoveSnapshot) {
+	is[*uint64](&x.Root)
+	is[*string](&x.Name)
+	is[*uint64](&x.Epoch)
+	is[*bool](&x.Routine)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetEpoch)
+	is[func() string](x.GetName)
+	is[func() uint64](x.GetRoot)
+	is[func() bool](x.GetRoutine)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -5397,7 +6626,9 @@ func _(x *wire.RemoveSnapshotEdge, value func() wire.RemoveSnapshotEdge) {
 	is[*uint64](&x.Target)
 	is[*bool](&x.Owned)
 	is[*int64](&x.Removed)
+	is[**wire.Clearance](&x.Clearance)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Clearance](x.GetClearance)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetName)
 	is[func() bool](x.GetOwned)
@@ -5444,9 +6675,11 @@ func _(x *wire.Rename, value func() wire.Rename) {
 	is[*uint64](&x.Replaces)
 	is[*bool](&x.AssumesFree)
 	is[**wire.ObjectLock](&x.ObjectLock)
+	is[*int64](&x.DirTime)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetAssumesFree)
 	is[func() uint64](x.GetDir)
+	is[func() int64](x.GetDirTime)
 	is[func() bool](x.GetExchange)
 	is[func() string](x.GetFrom)
 	is[func() bool](x.GetNoReplace)
@@ -5618,6 +6851,23 @@ func _(x *wire.ReportBad, value func() wire.ReportBad) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ReportStored, value func() wire.ReportStored) {
+	is[*uint64](&x.Volume)
+	is[*uint64](&x.Bytes)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetBytes)
+	is[func() uint64](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.ReportUsage, value func() wire.ReportUsage) {
 	is[*uint64](&x.Dir)
 	is[*uint64](&x.Child)
@@ -5673,6 +6923,27 @@ func _(x *wire.ReservedName, value func() wire.ReservedName) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ResizeLink, value func() wire.ResizeLink) {
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[*uint64](&x.Anchor)
+	is[*uint64](&x.Size)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() uint64](x.GetDir)
+	is[func() string](x.GetName)
+	is[func() uint64](x.GetSize)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.RestoreOwner, value func() wire.RestoreOwner) {
 	is[*uint64](&x.Dir)
 	is[*uint64](&x.Owner)
@@ -5708,6 +6979,7 @@ func _(x *wire.Result, value func() wire.Result) {
 	is[func() *wire.SessionOpened](x.GetSessionOpened)
 	is[func() *wire.SpanCondemned](x.GetSpanCondemned)
 	is[func() *wire.SpanInitiated](x.GetSpanInitiated)
+	is[func() *wire.Stub](x.GetStub)
 	is[func() *wire.SymlinkMade](x.GetSymlinkMade)
 	is[func() *wire.Unlinked](x.GetUnlinked)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -5833,6 +7105,14 @@ func _(x *wire.Result_SpanInitiated, value func() wire.Result_SpanInitiated) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Result_Stub, value func() wire.Result_Stub) {
+	is[**wire.Stub](&x.Stub)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Result_SymlinkMade, value func() wire.Result_SymlinkMade) {
 	is[**wire.SymlinkMade](&x.SymlinkMade)
 	compares(x)
@@ -5868,6 +7148,23 @@ func _(x *wire.ResurrectDirectory, value func() wire.ResurrectDirectory) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Retarget, value func() wire.Retarget) {
+	is[**wire.AnchorFile](&x.File)
+	is[**wire.Stub](&x.Stub)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.AnchorFile](x.GetFile)
+	is[func() *wire.Stub](x.GetStub)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.RewriteSpan, value func() wire.RewriteSpan) {
 	is[*uint64](&x.File)
 	is[*uint64](&x.Offset)
@@ -5875,12 +7172,14 @@ func _(x *wire.RewriteSpan, value func() wire.RewriteSpan) {
 	is[*[]byte](&x.Cookie)
 	is[*[]uint64](&x.Old)
 	is[*bool](&x.ByDefault)
+	is[*uint64](&x.ReferencesEver)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetByDefault)
 	is[func() []byte](x.GetCookie)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetOffset)
 	is[func() []uint64](x.GetOld)
+	is[func() uint64](x.GetReferencesEver)
 	is[func() uint64](x.GetScratch)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5898,11 +7197,13 @@ func _(x *wire.Rmdir, value func() wire.Rmdir) {
 	is[*string](&x.Name)
 	is[*uint64](&x.Target)
 	is[*bool](&x.Plain)
+	is[*bool](&x.Volume)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetName)
 	is[func() bool](x.GetPlain)
 	is[func() uint64](x.GetTarget)
+	is[func() bool](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -6075,6 +7376,27 @@ func _(x *wire.SafetyPage, value func() wire.SafetyPage) {
 	is[func() uint64](x.GetNext)
 	is[func() *wire.Safety](x.GetSafety)
 	is[func() []uint64](x.GetUnreadable)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ScheduledPeriod, value func() wire.ScheduledPeriod) {
+	is[*string](&x.Name)
+	is[*uint32](&x.Keep)
+	is[*int64](&x.Last)
+	is[*int64](&x.Since)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetKeep)
+	is[func() int64](x.GetLast)
+	is[func() string](x.GetName)
+	is[func() int64](x.GetSince)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -6300,9 +7622,31 @@ func _(x *wire.SetXattr, value func() wire.SetXattr) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.SettleStub, value func() wire.SettleStub) {
+	is[*uint64](&x.Stub)
+	is[*uint64](&x.Anchor)
+	is[*bool](&x.Refused)
+	is[*bool](&x.First)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() bool](x.GetFirst)
+	is[func() bool](x.GetRefused)
+	is[func() uint64](x.GetStub)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	is[**wire.Error](&x.Error)
 	_ = &x.Answer
+	is[*uint64](&x.Removals)
 	is[func() ([]byte, []int)](x.Descriptor)
 	_ = x.GetAnswer
 	is[func() *wire.DiskBlocks](x.GetBlocksOnDisk)
@@ -6313,19 +7657,23 @@ func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	is[func() *wire.DiskFiles](x.GetFilesOnDisk)
 	is[func() *wire.Extents](x.GetGetExtents)
 	is[func() *wire.Spans](x.GetGetSpans)
+	is[func() *wire.InodeChanges](x.GetListChanges)
 	is[func() *wire.ColocatedSpans](x.GetListColocated)
 	is[func() *wire.Dirs](x.GetListDirs)
 	is[func() *wire.Files](x.GetListFiles)
 	is[func() *wire.NarrowSpans](x.GetListNarrow)
 	is[func() *wire.Registrations](x.GetListRegistrations)
 	is[func() *wire.SnapshotEdges](x.GetListSnapshots)
+	is[func() *wire.StoredBytes](x.GetListStored)
 	is[func() *wire.TransientFiles](x.GetListTransient)
 	is[func() *wire.Files](x.GetListUnsafe)
 	is[func() *wire.ChangedDirs](x.GetListUsage)
 	is[func() *wire.Entry](x.GetLookup)
 	is[func() *wire.Entries](x.GetReadDir)
+	is[func() uint64](x.GetRemovals)
 	is[func() *wire.ShardStatAnswer](x.GetShardStat)
 	is[func() *wire.Attrs](x.GetStat)
+	is[func() *wire.VolumeList](x.GetStatVolumes)
 	is[func() *wire.LocksSet](x.GetTestLock)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -6394,6 +7742,14 @@ func _(x *wire.ShardAnswer_GetSpans, value func() wire.ShardAnswer_GetSpans) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardAnswer_ListChanges, value func() wire.ShardAnswer_ListChanges) {
+	is[**wire.InodeChanges](&x.ListChanges)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardAnswer_ListColocated, value func() wire.ShardAnswer_ListColocated) {
 	is[**wire.ColocatedSpans](&x.ListColocated)
 	compares(x)
@@ -6436,6 +7792,14 @@ func _(x *wire.ShardAnswer_ListRegistrations, value func() wire.ShardAnswer_List
 
 func _(x *wire.ShardAnswer_ListSnapshots, value func() wire.ShardAnswer_ListSnapshots) {
 	is[**wire.SnapshotEdges](&x.ListSnapshots)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardAnswer_ListStored, value func() wire.ShardAnswer_ListStored) {
+	is[**wire.StoredBytes](&x.ListStored)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -6498,6 +7862,14 @@ func _(x *wire.ShardAnswer_Stat, value func() wire.ShardAnswer_Stat) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardAnswer_StatVolumes, value func() wire.ShardAnswer_StatVolumes) {
+	is[**wire.VolumeList](&x.StatVolumes)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardAnswer_TestLock, value func() wire.ShardAnswer_TestLock) {
 	is[**wire.LocksSet](&x.TestLock)
 	compares(x)
@@ -6553,21 +7925,25 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[*uint32](&x.Shard)
 	_ = &x.Query
 	is[*uint64](&x.Holder)
+	is[**wire.Confinement](&x.Confinement)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.BlocksOnDisk](x.GetBlocksOnDisk)
 	is[func() *wire.Browse](x.GetBrowse)
 	is[func() *wire.CheckShard](x.GetCheckShard)
+	is[func() *wire.Confinement](x.GetConfinement)
 	is[func() *wire.CountSafety](x.GetCountSafety)
 	is[func() *wire.FilesOnDisk](x.GetFilesOnDisk)
 	is[func() *wire.GetExtents](x.GetGetExtents)
 	is[func() *wire.GetSpans](x.GetGetSpans)
 	is[func() uint64](x.GetHolder)
+	is[func() *wire.ListChanges](x.GetListChanges)
 	is[func() *wire.ListColocated](x.GetListColocated)
 	is[func() *wire.ListDirs](x.GetListDirs)
 	is[func() *wire.ListFiles](x.GetListFiles)
 	is[func() *wire.ListNarrow](x.GetListNarrow)
 	is[func() *wire.ListRegistrations](x.GetListRegistrations)
 	is[func() *wire.ListSnapshots](x.GetListSnapshots)
+	is[func() *wire.ListStored](x.GetListStored)
 	is[func() *wire.ListTransient](x.GetListTransient)
 	is[func() *wire.ListUnsafe](x.GetListUnsafe)
 	is[func() *wire.ListUsage](x.GetListUsage)
@@ -6578,6 +7954,7 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[func() uint32](x.GetShard)
 	is[func() *wire.ShardStat](x.GetShardStat)
 	is[func() *wire.Stat](x.GetStat)
+	is[func() *wire.StatVolumes](x.GetStatVolumes)
 	is[func() *wire.TestLock](x.GetTestLock)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -6646,6 +8023,14 @@ func _(x *wire.ShardQuery_GetSpans, value func() wire.ShardQuery_GetSpans) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardQuery_ListChanges, value func() wire.ShardQuery_ListChanges) {
+	is[**wire.ListChanges](&x.ListChanges)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardQuery_ListColocated, value func() wire.ShardQuery_ListColocated) {
 	is[**wire.ListColocated](&x.ListColocated)
 	compares(x)
@@ -6688,6 +8073,14 @@ func _(x *wire.ShardQuery_ListRegistrations, value func() wire.ShardQuery_ListRe
 
 func _(x *wire.ShardQuery_ListSnapshots, value func() wire.ShardQuery_ListSnapshots) {
 	is[**wire.ListSnapshots](&x.ListSnapshots)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardQuery_ListStored, value func() wire.ShardQuery_ListStored) {
+	is[**wire.ListStored](&x.ListStored)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -6758,6 +8151,14 @@ func _(x *wire.ShardQuery_Stat, value func() wire.ShardQuery_Stat) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardQuery_StatVolumes, value func() wire.ShardQuery_StatVolumes) {
+	is[**wire.StatVolumes](&x.StatVolumes)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardQuery_TestLock, value func() wire.ShardQuery_TestLock) {
 	is[**wire.TestLock](&x.TestLock)
 	compares(x)
@@ -6772,12 +8173,18 @@ func _(x *wire.ShardReply, value func() wire.ShardReply) {
 	is[*int64](&x.Time)
 	is[*[]*wire.ShardReply](&x.Steps)
 	is[**wire.Lease](&x.Lease)
+	is[*[]*wire.EndedLink](&x.EndedLinks)
+	is[*bool](&x.MoreToPrune)
+	is[*[]*wire.Process](&x.Unflushed)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.EndedLink](x.GetEndedLinks)
 	is[func() *wire.Error](x.GetError)
 	is[func() *wire.Lease](x.GetLease)
+	is[func() bool](x.GetMoreToPrune)
 	is[func() []*wire.Result](x.GetResults)
 	is[func() []*wire.ShardReply](x.GetSteps)
 	is[func() int64](x.GetTime)
+	is[func() []*wire.Process](x.GetUnflushed)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -6801,12 +8208,18 @@ func _(x *wire.ShardRequest, value func() wire.ShardRequest) {
 	is[*bool](&x.Answered)
 	is[*uint64](&x.Client)
 	is[*[]*wire.RegistrationId](&x.Registrations)
+	is[**wire.Confinement](&x.Confinement)
+	is[**wire.EpochStep](&x.Epoch)
+	is[*uint64](&x.MirrorToken)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetAnswered)
 	is[func() uint64](x.GetClient)
+	is[func() *wire.Confinement](x.GetConfinement)
+	is[func() *wire.EpochStep](x.GetEpoch)
 	is[func() *wire.Fence](x.GetFence)
 	is[func() uint64](x.GetHolder)
 	is[func() uint64](x.GetLowest)
+	is[func() uint64](x.GetMirrorToken)
 	is[func() []*wire.RegistrationId](x.GetRegistrations)
 	is[func() uint64](x.GetSequence)
 	is[func() uint64](x.GetSession)
@@ -6825,7 +8238,9 @@ func _(x *wire.ShardRequest, value func() wire.ShardRequest) {
 }
 
 func _(x *wire.ShardStat, value func() wire.ShardStat) {
+	is[*bool](&x.Search)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetSearch)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -6848,12 +8263,16 @@ func _(x *wire.ShardStatAnswer, value func() wire.ShardStatAnswer) {
 	is[*uint64](&x.Sessions)
 	is[*uint64](&x.Unreported)
 	is[*uint64](&x.Narrow)
+	is[**wire.BlockSearch](&x.Search)
+	is[*uint64](&x.Anchors)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchors)
 	is[func() uint64](x.GetBlocks)
 	is[func() uint64](x.GetDirectories)
 	is[func() uint64](x.GetEdges)
 	is[func() uint64](x.GetFiles)
 	is[func() uint64](x.GetNarrow)
+	is[func() *wire.BlockSearch](x.GetSearch)
 	is[func() uint64](x.GetSessions)
 	is[func() uint64](x.GetSnapshotEdges)
 	is[func() uint64](x.GetSpans)
@@ -6897,6 +8316,31 @@ func _(x *wire.ShareSpans, value func() wire.ShareSpans) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.SnapshotCatalog, value func() wire.SnapshotCatalog) {
+	is[*[]*wire.NamedSnapshot](&x.Snapshots)
+	is[*[]*wire.SnapshotSchedule](&x.Schedules)
+	is[*bool](&x.More)
+	is[*uint64](&x.Version)
+	is[*uint64](&x.Closed)
+	is[*uint64](&x.Removals)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetClosed)
+	is[func() bool](x.GetMore)
+	is[func() uint64](x.GetRemovals)
+	is[func() []*wire.SnapshotSchedule](x.GetSchedules)
+	is[func() []*wire.NamedSnapshot](x.GetSnapshots)
+	is[func() uint64](x.GetVersion)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.SnapshotEdge, value func() wire.SnapshotEdge) {
 	is[*string](&x.Name)
 	is[*uint64](&x.Target)
@@ -6907,13 +8351,17 @@ func _(x *wire.SnapshotEdge, value func() wire.SnapshotEdge) {
 	is[*int64](&x.Origin)
 	is[**wire.ObjectLock](&x.ObjectLock)
 	is[*bool](&x.Hidden)
+	is[*uint64](&x.Anchor)
+	is[*[]*wire.Presence](&x.Presences)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
 	is[func() bool](x.GetCurrent)
 	is[func() bool](x.GetHidden)
 	is[func() string](x.GetName)
 	is[func() *wire.ObjectLock](x.GetObjectLock)
 	is[func() int64](x.GetOrigin)
 	is[func() bool](x.GetOwned)
+	is[func() []*wire.Presence](x.GetPresences)
 	is[func() uint64](x.GetTarget)
 	is[func() bool](x.GetThin)
 	is[func() int64](x.GetTime)
@@ -6936,6 +8384,7 @@ func _(x *wire.SnapshotEdges, value func() wire.SnapshotEdges) {
 	is[**wire.Attr](&x.Dir)
 	is[*int64](&x.Due)
 	is[*uint64](&x.Basis)
+	is[*uint64](&x.RemovedLinks)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBasis)
 	is[func() *wire.Attr](x.GetDir)
@@ -6944,6 +8393,7 @@ func _(x *wire.SnapshotEdges, value func() wire.SnapshotEdges) {
 	is[func() bool](x.GetEnd)
 	is[func() uint64](x.GetNext)
 	is[func() int64](x.GetNow)
+	is[func() uint64](x.GetRemovedLinks)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -6972,6 +8422,87 @@ func _(x *wire.SnapshotPolicy, value func() wire.SnapshotPolicy) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.SnapshotSchedule, value func() wire.SnapshotSchedule) {
+	is[*uint64](&x.Root)
+	is[*[]*wire.ScheduledPeriod](&x.Periods)
+	is[*uint64](&x.Volume)
+	is[*bool](&x.Suspended)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.ScheduledPeriod](x.GetPeriods)
+	is[func() uint64](x.GetRoot)
+	is[func() bool](x.GetSuspended)
+	is[func() uint64](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.SnapshotState, value func() wire.SnapshotState) {
+	is[*uint64](&x.Epoch)
+	is[*int64](&x.Opened)
+	is[*uint64](&x.Transaction)
+	is[*uint64](&x.Version)
+	is[*uint64](&x.Removals)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetEpoch)
+	is[func() int64](x.GetOpened)
+	is[func() uint64](x.GetRemovals)
+	is[func() uint64](x.GetTransaction)
+	is[func() uint64](x.GetVersion)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.SnapshotSummary, value func() wire.SnapshotSummary) {
+	is[*int64](&x.Time)
+	is[*uint32](&x.Count)
+	is[*uint32](&x.Held)
+	is[*int64](&x.Oldest)
+	is[*[]*wire.NamedSnapshot](&x.Newest)
+	is[*uint32](&x.Schedules)
+	is[*uint32](&x.Overdue)
+	is[*uint32](&x.Suspended)
+	is[*[]*wire.SnapshotSchedule](&x.Failing)
+	is[*int64](&x.DelayNs)
+	is[*string](&x.Paused)
+	is[*string](&x.Error)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetCount)
+	is[func() int64](x.GetDelayNs)
+	is[func() string](x.GetError)
+	is[func() []*wire.SnapshotSchedule](x.GetFailing)
+	is[func() uint32](x.GetHeld)
+	is[func() []*wire.NamedSnapshot](x.GetNewest)
+	is[func() int64](x.GetOldest)
+	is[func() uint32](x.GetOverdue)
+	is[func() string](x.GetPaused)
+	is[func() uint32](x.GetSchedules)
+	is[func() uint32](x.GetSuspended)
+	is[func() int64](x.GetTime)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Span, value func() wire.Span) {
 	is[*uint64](&x.Offset)
 	is[*uint64](&x.Size)
@@ -6984,6 +8515,7 @@ func _(x *wire.Span, value func() wire.Span) {
 	is[*uint32](&x.WantP)
 	is[*[]uint64](&x.Damaged)
 	is[*bool](&x.Provisional)
+	is[*uint64](&x.Origin)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint32](x.GetClass)
 	is[func() uint32](x.GetCrc)
@@ -6991,6 +8523,7 @@ func _(x *wire.Span, value func() wire.Span) {
 	is[func() []byte](x.GetInline)
 	is[func() []*wire.Location](x.GetLocations)
 	is[func() uint64](x.GetOffset)
+	is[func() uint64](x.GetOrigin)
 	is[func() bool](x.GetProvisional)
 	is[func() uint64](x.GetSize)
 	is[func() wire.SpanState](x.GetState)
@@ -7114,8 +8647,61 @@ func _(x *wire.Spans, value func() wire.Spans) {
 
 func _(x *wire.Stat, value func() wire.Stat) {
 	is[*[]uint64](&x.Ids)
+	is[*int64](&x.At)
+	is[*uint64](&x.Epoch)
+	is[*bool](&x.Presences)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetAt)
+	is[func() uint64](x.GetEpoch)
+	is[func() []uint64](x.GetIds)
+	is[func() bool](x.GetPresences)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.StatVolumes, value func() wire.StatVolumes) {
+	is[*[]uint64](&x.Ids)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []uint64](x.GetIds)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.StoredBytes, value func() wire.StoredBytes) {
+	is[*[]uint64](&x.Volumes)
+	is[*[]uint64](&x.Bytes)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetBytes)
+	is[func() []uint64](x.GetVolumes)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.StoredPolicy, value func() wire.StoredPolicy) {
+	is[*uint64](&x.MaxBytes)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetMaxBytes)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -7146,6 +8732,25 @@ func _(x *wire.StripePolicy, value func() wire.StripePolicy) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Stub, value func() wire.Stub) {
+	is[*uint64](&x.Id)
+	is[*uint64](&x.Anchor)
+	is[*uint64](&x.Size)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() uint64](x.GetId)
+	is[func() uint64](x.GetSize)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Survey, value func() wire.Survey) {
 	is[*[]*wire.Fault](&x.Faults)
 	is[*[]uint64](&x.Dirs)
@@ -7162,22 +8767,38 @@ func _(x *wire.Survey, value func() wire.Survey) {
 	is[*[]uint64](&x.LinkSums)
 	is[*[]uint64](&x.Holders)
 	is[*[]uint64](&x.Sharers)
+	is[*[]*wire.SurveyLink](&x.HardLinks)
+	is[*uint64](&x.Anchors)
+	is[*[]uint64](&x.VolumeDirs)
+	is[*[]uint64](&x.Volumes)
+	is[*[]uint64](&x.LinkVolumes)
+	is[*[]uint64](&x.LooseVolumes)
+	is[*uint64](&x.Epoch)
+	is[*[]uint64](&x.PinnedEpochs)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchors)
 	is[func() []uint64](x.GetDirSums)
 	is[func() []uint64](x.GetDirs)
+	is[func() uint64](x.GetEpoch)
 	is[func() []*wire.Fault](x.GetFaults)
 	is[func() uint64](x.GetFiles)
+	is[func() []*wire.SurveyLink](x.GetHardLinks)
 	is[func() []uint64](x.GetHolders)
 	is[func() []uint64](x.GetLinkDirs)
 	is[func() []byte](x.GetLinkKinds)
 	is[func() []uint64](x.GetLinkSums)
 	is[func() []uint64](x.GetLinkTargets)
+	is[func() []uint64](x.GetLinkVolumes)
 	is[func() []uint64](x.GetLoose)
+	is[func() []uint64](x.GetLooseVolumes)
 	is[func() []*wire.SurveyName](x.GetNames)
 	is[func() uint64](x.GetNextBlock)
 	is[func() []uint64](x.GetOwners)
+	is[func() []uint64](x.GetPinnedEpochs)
 	is[func() []uint64](x.GetSharers)
 	is[func() []*wire.SurveySpan](x.GetSpans)
+	is[func() []uint64](x.GetVolumeDirs)
+	is[func() []uint64](x.GetVolumes)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -7210,6 +8831,37 @@ func _(x *wire.SurveyGroup, value func() wire.SurveyGroup) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.SurveyLink, value func() wire.SurveyLink) {
+	is[*wire.SurveyLink_Kind](&x.Kind)
+	is[*uint64](&x.Stub)
+	is[*uint64](&x.Anchor)
+	is[*uint64](&x.Dir)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() uint64](x.GetDir)
+	is[func() wire.SurveyLink_Kind](x.GetKind)
+	is[func() uint64](x.GetStub)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.SurveyLink_Kind, value func() wire.SurveyLink_Kind) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.SurveyLink_Kind](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
 func _(x *wire.SurveyName, value func() wire.SurveyName) {
 	is[*uint64](&x.Target)
 	is[*uint64](&x.Dir)
@@ -7239,6 +8891,7 @@ func _(x *wire.SurveySpan, value func() wire.SurveySpan) {
 	is[*bool](&x.Unfinished)
 	is[*[]uint64](&x.Disks)
 	is[*[]uint64](&x.Blocks)
+	is[*uint64](&x.Origin)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint32](x.GetBlockSize)
 	is[func() []uint64](x.GetBlocks)
@@ -7246,6 +8899,7 @@ func _(x *wire.SurveySpan, value func() wire.SurveySpan) {
 	is[func() []uint64](x.GetDisks)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetOffset)
+	is[func() uint64](x.GetOrigin)
 	is[func() bool](x.GetUnfinished)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -7391,9 +9045,11 @@ func _(x *wire.TransientFiles, value func() wire.TransientFiles) {
 	is[*int64](&x.Now)
 	is[*bool](&x.End)
 	is[*[]uint64](&x.BlockLeases)
+	is[*[]*wire.EndedLink](&x.EndedLinks)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []uint64](x.GetBlockLeases)
 	is[func() bool](x.GetEnd)
+	is[func() []*wire.EndedLink](x.GetEndedLinks)
 	is[func() []*wire.TransientFile](x.GetFiles)
 	is[func() int64](x.GetNow)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -7451,8 +9107,10 @@ func _(x *wire.Unlink, value func() wire.Unlink) {
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
 	is[*uint64](&x.Target)
+	is[*int64](&x.DirTime)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
+	is[func() int64](x.GetDirTime)
 	is[func() string](x.GetName)
 	is[func() uint64](x.GetTarget)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -7580,7 +9238,9 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.AddDeleteMarker](x.GetAddDeleteMarker)
 	is[func() *wire.AddInline](x.GetAddInline)
 	is[func() *wire.AddLeasedSpan](x.GetAddLeasedSpan)
+	is[func() *wire.AddLink](x.GetAddLink)
 	is[func() *wire.AdoptSpan](x.GetAdoptSpan)
+	is[func() *wire.AnchorFile](x.GetAnchorFile)
 	is[func() *wire.AssessSpans](x.GetAssessSpans)
 	is[func() *wire.BeginLink](x.GetBeginLink)
 	is[func() *wire.CertifySpan](x.GetCertifySpan)
@@ -7590,9 +9250,12 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.CreateDirectory](x.GetCreateDirectory)
 	is[func() *wire.CreateEdge](x.GetCreateEdge)
 	is[func() *wire.DeleteVersion](x.GetDeleteVersion)
+	is[func() *wire.DropLink](x.GetDropLink)
 	is[func() *wire.EndBlockLease](x.GetEndBlockLease)
 	is[func() *wire.EndLink](x.GetEndLink)
 	is[func() *wire.Evict](x.GetEvict)
+	is[func() *wire.ForgetLink](x.GetForgetLink)
+	is[func() *wire.GuardVolume](x.GetGuardVolume)
 	is[func() *wire.InitiateSpan](x.GetInitiateSpan)
 	is[func() *wire.JoinFile](x.GetJoinFile)
 	is[func() *wire.LeaseBlocks](x.GetLeaseBlocks)
@@ -7601,14 +9264,17 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.LinkFile](x.GetLinkFile)
 	is[func() *wire.LockDirectory](x.GetLockDirectory)
 	is[func() *wire.LockEdge](x.GetLockEdge)
+	is[func() *wire.MakeStub](x.GetMakeStub)
 	is[func() *wire.MakeTransient](x.GetMakeTransient)
 	is[func() *wire.MarkDamaged](x.GetMarkDamaged)
 	is[func() *wire.OpenSession](x.GetOpenSession)
 	is[func() *wire.OrderNames](x.GetOrderNames)
+	is[func() *wire.RecordSearch](x.GetRecordSearch)
 	is[func() *wire.RecountUsage](x.GetRecountUsage)
 	is[func() *wire.Register](x.GetRegister)
 	is[func() *wire.Release](x.GetRelease)
 	is[func() *wire.ReleaseDirectory](x.GetReleaseDirectory)
+	is[func() *wire.RelocateSpan](x.GetRelocateSpan)
 	is[func() *wire.RemoveDirectory](x.GetRemoveDirectory)
 	is[func() *wire.RemoveEdge](x.GetRemoveEdge)
 	is[func() *wire.RemoveFile](x.GetRemoveFile)
@@ -7616,9 +9282,12 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.RemoveSnapshotEdge](x.GetRemoveSnapshotEdge)
 	is[func() *wire.RemoveSpan](x.GetRemoveSpan)
 	is[func() *wire.Rename](x.GetRename)
+	is[func() *wire.ReportStored](x.GetReportStored)
 	is[func() *wire.ReportUsage](x.GetReportUsage)
 	is[func() *wire.Reserve](x.GetReserve)
+	is[func() *wire.ResizeLink](x.GetResizeLink)
 	is[func() *wire.RestoreOwner](x.GetRestoreOwner)
+	is[func() *wire.Retarget](x.GetRetarget)
 	is[func() *wire.RewriteSpan](x.GetRewriteSpan)
 	is[func() *wire.Scrap](x.GetScrap)
 	is[func() *wire.SetAttr](x.GetSetAttr)
@@ -7627,6 +9296,7 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.SetOwner](x.GetSetOwner)
 	is[func() *wire.SetPolicy](x.GetSetPolicy)
 	is[func() *wire.SetXattr](x.GetSetXattr)
+	is[func() *wire.SettleStub](x.GetSettleStub)
 	is[func() *wire.ShareSpans](x.GetShareSpans)
 	is[func() *wire.SwapSpan](x.GetSwapSpan)
 	is[func() *wire.Symlink](x.GetSymlink)
@@ -7674,8 +9344,24 @@ func _(x *wire.Verb_AddLeasedSpan, value func() wire.Verb_AddLeasedSpan) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_AddLink, value func() wire.Verb_AddLink) {
+	is[**wire.AddLink](&x.AddLink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_AdoptSpan, value func() wire.Verb_AdoptSpan) {
 	is[**wire.AdoptSpan](&x.AdoptSpan)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_AnchorFile, value func() wire.Verb_AnchorFile) {
+	is[**wire.AnchorFile](&x.AnchorFile)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -7754,6 +9440,14 @@ func _(x *wire.Verb_DeleteVersion, value func() wire.Verb_DeleteVersion) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_DropLink, value func() wire.Verb_DropLink) {
+	is[**wire.DropLink](&x.DropLink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_EndBlockLease, value func() wire.Verb_EndBlockLease) {
 	is[**wire.EndBlockLease](&x.EndBlockLease)
 	compares(x)
@@ -7772,6 +9466,22 @@ func _(x *wire.Verb_EndLink, value func() wire.Verb_EndLink) {
 
 func _(x *wire.Verb_Evict, value func() wire.Verb_Evict) {
 	is[**wire.Evict](&x.Evict)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_ForgetLink, value func() wire.Verb_ForgetLink) {
+	is[**wire.ForgetLink](&x.ForgetLink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_GuardVolume, value func() wire.Verb_GuardVolume) {
+	is[**wire.GuardVolume](&x.GuardVolume)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -7842,6 +9552,14 @@ func _(x *wire.Verb_LockEdge, value func() wire.Verb_LockEdge) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_MakeStub, value func() wire.Verb_MakeStub) {
+	is[**wire.MakeStub](&x.MakeStub)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_MakeTransient, value func() wire.Verb_MakeTransient) {
 	is[**wire.MakeTransient](&x.MakeTransient)
 	compares(x)
@@ -7874,6 +9592,14 @@ func _(x *wire.Verb_OrderNames, value func() wire.Verb_OrderNames) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_RecordSearch, value func() wire.Verb_RecordSearch) {
+	is[**wire.RecordSearch](&x.RecordSearch)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_RecountUsage, value func() wire.Verb_RecountUsage) {
 	is[**wire.RecountUsage](&x.RecountUsage)
 	compares(x)
@@ -7900,6 +9626,14 @@ func _(x *wire.Verb_Release, value func() wire.Verb_Release) {
 
 func _(x *wire.Verb_ReleaseDirectory, value func() wire.Verb_ReleaseDirectory) {
 	is[**wire.ReleaseDirectory](&x.ReleaseDirectory)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_RelocateSpan, value func() wire.Verb_RelocateSpan) {
+	is[**wire.RelocateSpan](&x.RelocateSpan)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -7962,6 +9696,14 @@ func _(x *wire.Verb_Rename, value func() wire.Verb_Rename) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_ReportStored, value func() wire.Verb_ReportStored) {
+	is[**wire.ReportStored](&x.ReportStored)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_ReportUsage, value func() wire.Verb_ReportUsage) {
 	is[**wire.ReportUsage](&x.ReportUsage)
 	compares(x)
@@ -7978,8 +9720,24 @@ func _(x *wire.Verb_Reserve, value func() wire.Verb_Reserve) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_ResizeLink, value func() wire.Verb_ResizeLink) {
+	is[**wire.ResizeLink](&x.ResizeLink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_RestoreOwner, value func() wire.Verb_RestoreOwner) {
 	is[**wire.RestoreOwner](&x.RestoreOwner)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_Retarget, value func() wire.Verb_Retarget) {
+	is[**wire.Retarget](&x.Retarget)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -8044,6 +9802,14 @@ func _(x *wire.Verb_SetPolicy, value func() wire.Verb_SetPolicy) {
 
 func _(x *wire.Verb_SetXattr, value func() wire.Verb_SetXattr) {
 	is[**wire.SetXattr](&x.SetXattr)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_SettleStub, value func() wire.Verb_SettleStub) {
+	is[**wire.SettleStub](&x.SettleStub)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -8153,6 +9919,56 @@ func _(x *wire.VersionsPolicy, value func() wire.VersionsPolicy) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.VolumeList, value func() wire.VolumeList) {
+	is[*[]*wire.VolumeStatus](&x.Volumes)
+	is[*uint32](&x.Count)
+	is[*uint32](&x.NearLimit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetCount)
+	is[func() uint32](x.GetNearLimit)
+	is[func() []*wire.VolumeStatus](x.GetVolumes)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.VolumeStatus, value func() wire.VolumeStatus) {
+	is[*uint64](&x.Id)
+	is[*uint64](&x.Owner)
+	is[*[]byte](&x.Path)
+	is[*uint64](&x.Bytes)
+	is[*uint64](&x.Files)
+	is[*uint64](&x.Stored)
+	is[*uint64](&x.MaxBytes)
+	is[*uint64](&x.MaxFiles)
+	is[*uint64](&x.MaxStored)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetBytes)
+	is[func() uint64](x.GetFiles)
+	is[func() uint64](x.GetId)
+	is[func() uint64](x.GetMaxBytes)
+	is[func() uint64](x.GetMaxFiles)
+	is[func() uint64](x.GetMaxStored)
+	is[func() uint64](x.GetOwner)
+	is[func() []byte](x.GetPath)
+	is[func() uint64](x.GetStored)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Wake, value func() wire.Wake) {
 	is[*net.Conn](&x.Conn)
 	compares(x)
@@ -8244,6 +10060,8 @@ func _(x *wire.Work, value func() wire.Work) {
 }
 
 var constants = []constant{
+	{"client.AccessACL", client.AccessACL, string("system.posix_acl_access")},
+	{"client.DefaultACL", client.DefaultACL, string("system.posix_acl_default")},
 	{"client.DefaultTimeout", client.DefaultTimeout, time.Duration(30000000000)},
 	{"client.Degraded", client.Degraded, string("degraded")},
 	{"client.Fcntl", client.Fcntl, registration.LockKind(1)},
@@ -8257,8 +10075,15 @@ var constants = []constant{
 	{"client.MaxChangeableXattrBytes", client.MaxChangeableXattrBytes, int(4060)},
 	{"client.NoTimeout", client.NoTimeout, time.Duration(3153600000000000000)},
 	{"client.PolicyKeep", client.PolicyKeep, time.Duration(5000000000)},
+	{"client.TagFiles", client.TagFiles, int(16)},
+	{"client.TagInline", client.TagInline, int(8)},
+	{"client.TagSnapshot", client.TagSnapshot, int(1)},
+	{"client.TagSpan", client.TagSpan, int(2)},
+	{"client.TagStripe", client.TagStripe, int(4)},
+	{"client.TagVersions", client.TagVersions, int(32)},
 	{"client.Unavailable", client.Unavailable, string("unavailable")},
 	{"client.UnfinishedLife", client.UnfinishedLife, eggs.Time(7200000000000)},
+	{"eggs.AnchorName", eggs.AnchorName, string("f")},
 	{"eggs.BadDisk", eggs.BadDisk, eggs.Kind(23)},
 	{"eggs.BadSession", eggs.BadSession, eggs.Kind(22)},
 	{"eggs.Busy", eggs.Busy, eggs.Kind(27)},
@@ -8293,6 +10118,7 @@ var constants = []constant{
 	{"eggs.MaxInline", eggs.MaxInline, int(65536)},
 	{"eggs.MaxName", eggs.MaxName, int(255)},
 	{"eggs.MaxParity", eggs.MaxParity, int(16)},
+	{"eggs.MaxSnapshotName", eggs.MaxSnapshotName, int(128)},
 	{"eggs.MaxSpan", eggs.MaxSpan, int(134217728)},
 	{"eggs.MaxSpanBatch", eggs.MaxSpanBatch, int(1024)},
 	{"eggs.MaxStripes", eggs.MaxStripes, int(64)},
@@ -8330,6 +10156,8 @@ var constants = []constant{
 	{"wire.ALPNGossip", wire.ALPNGossip, string("eggs-gossip/1")},
 	{"wire.ALPNRPC", wire.ALPNRPC, string("eggs-rpc/1")},
 	{"wire.ALPNRaft", wire.ALPNRaft, string("eggs-raft/1")},
+	{"wire.AddDiskVersion", wire.AddDiskVersion, int(7)},
+	{"wire.BetweenVolumes", wire.BetweenVolumes, string("files and directories cannot move between volumes")},
 	{"wire.BlockRequest_CLIENT", wire.BlockRequest_CLIENT, wire.BlockRequest_Priority(0)},
 	{"wire.BlockRequest_REPAIR", wire.BlockRequest_REPAIR, wire.BlockRequest_Priority(1)},
 	{"wire.BlockRequest_SCRUB", wire.BlockRequest_SCRUB, wire.BlockRequest_Priority(2)},
@@ -8337,24 +10165,50 @@ var constants = []constant{
 	{"wire.ChangeMembers_PROMOTE", wire.ChangeMembers_PROMOTE, wire.ChangeMembers_Change(1)},
 	{"wire.ChangeMembers_REMOVE", wire.ChangeMembers_REMOVE, wire.ChangeMembers_Change(2)},
 	{"wire.ChangeMembers_TRANSFER", wire.ChangeMembers_TRANSFER, wire.ChangeMembers_Change(3)},
+	{"wire.ChangeableVersion", wire.ChangeableVersion, int(6)},
 	{"wire.DefaultMaxConns", wire.DefaultMaxConns, int(32768)},
 	{"wire.DefaultPing", wire.DefaultPing, time.Duration(2000000000)},
+	{"wire.DirGroupsVersion", wire.DirGroupsVersion, int(4)},
+	{"wire.DirTimesVersion", wire.DirTimesVersion, int(13)},
+	{"wire.EpochStep_CONFIRM", wire.EpochStep_CONFIRM, wire.EpochStep_Kind(2)},
+	{"wire.EpochStep_FLUSH", wire.EpochStep_FLUSH, wire.EpochStep_Kind(0)},
+	{"wire.EpochStep_START", wire.EpochStep_START, wire.EpochStep_Kind(1)},
+	{"wire.EpochStep_UNPIN", wire.EpochStep_UNPIN, wire.EpochStep_Kind(3)},
+	{"wire.GuardVolume_CLOSING", wire.GuardVolume_CLOSING, wire.GuardVolume_Stage(0)},
+	{"wire.GuardVolume_OPEN", wire.GuardVolume_OPEN, wire.GuardVolume_Stage(2)},
+	{"wire.GuardVolume_READ_ONLY", wire.GuardVolume_READ_ONLY, wire.GuardVolume_Stage(1)},
 	{"wire.HeartbeatInterval", wire.HeartbeatInterval, time.Duration(5000000000)},
+	{"wire.HostNamesVersion", wire.HostNamesVersion, int(7)},
+	{"wire.IdleCollectorVersion", wire.IdleCollectorVersion, int(2)},
+	{"wire.IsReplica", wire.IsReplica, string("the volume is the replica of a mirror")},
+	{"wire.JoinedPutsVersion", wire.JoinedPutsVersion, int(14)},
+	{"wire.JoinedSyncBytes", wire.JoinedSyncBytes, int(2097152)},
+	{"wire.KeyRolesVersion", wire.KeyRolesVersion, int(4)},
+	{"wire.KeySignersVersion", wire.KeySignersVersion, int(7)},
+	{"wire.LabelVersion", wire.LabelVersion, int(13)},
 	{"wire.LargeClusterVersion", wire.LargeClusterVersion, int(10)},
+	{"wire.LeaseVersion", wire.LeaseVersion, int(4)},
 	{"wire.LinkCurrent", wire.LinkCurrent, int(0)},
 	{"wire.LinkLocked", wire.LinkLocked, int(2)},
 	{"wire.LinkPast", wire.LinkPast, int(1)},
+	{"wire.LinksVersion", wire.LinksVersion, int(14)},
 	{"wire.ListUnsafe_CROWDED", wire.ListUnsafe_CROWDED, wire.ListUnsafe_Class(1)},
 	{"wire.ListUnsafe_DAMAGED", wire.ListUnsafe_DAMAGED, wire.ListUnsafe_Class(0)},
+	{"wire.LockFilesVersion", wire.LockFilesVersion, int(13)},
 	{"wire.MaxBlockFrame", wire.MaxBlockFrame, int(65536)},
 	{"wire.MaxBody", wire.MaxBody, int(16777216)},
 	{"wire.MaxHello", wire.MaxHello, int(4096)},
+	{"wire.MaxJoinedBlock", wire.MaxJoinedBlock, int(520192)},
+	{"wire.MaxJoinedPuts", wire.MaxJoinedPuts, int(128)},
+	{"wire.MaxLabeled", wire.MaxLabeled, int(100)},
 	{"wire.MaxLeaseBlocks", wire.MaxLeaseBlocks, int(192)},
 	{"wire.MaxLeaseSlots", wire.MaxLeaseSlots, int(32)},
+	{"wire.MaxLockFiles", wire.MaxLockFiles, int(32)},
 	{"wire.MaxLockRanges", wire.MaxLockRanges, int(1024)},
 	{"wire.MaxOpenBlock", wire.MaxOpenBlock, int(4194304)},
 	{"wire.MaxRegisteredNames", wire.MaxRegisteredNames, int(4096)},
 	{"wire.MaxRegistrations", wire.MaxRegistrations, int(1024)},
+	{"wire.MaxVolumes", wire.MaxVolumes, int(5000)},
 	{"wire.MethodAddDisk", wire.MethodAddDisk, wire.Method(21)},
 	{"wire.MethodCdc", wire.MethodCdc, wire.Method(3)},
 	{"wire.MethodCdcQuery", wire.MethodCdcQuery, wire.Method(4)},
@@ -8379,13 +10233,31 @@ var constants = []constant{
 	{"wire.MethodWatchRecalls", wire.MethodWatchRecalls, wire.Method(16)},
 	{"wire.MethodWatchRoutes", wire.MethodWatchRoutes, wire.Method(5)},
 	{"wire.MinHDDBlock", wire.MinHDDBlock, int(983040)},
+	{"wire.MirrorFenced", wire.MirrorFenced, string("another process has taken over the mirror, or its volume has been promoted")},
+	{"wire.Mirror_FOLLOWING", wire.Mirror_FOLLOWING, wire.Mirror_State(1)},
+	{"wire.Mirror_PROMOTING", wire.Mirror_PROMOTING, wire.Mirror_State(2)},
+	{"wire.Mirror_STARTING", wire.Mirror_STARTING, wire.Mirror_State(0)},
+	{"wire.MirrorsVersion", wire.MirrorsVersion, int(17)},
 	{"wire.NameLocks_FLOCK", wire.NameLocks_FLOCK, wire.NameLocks_Kind(0)},
 	{"wire.NameLocks_POSIX", wire.NameLocks_POSIX, wire.NameLocks_Kind(1)},
+	{"wire.NameOrderVersion", wire.NameOrderVersion, int(5)},
+	{"wire.NamedSnapshot_BY_KEY", wire.NamedSnapshot_BY_KEY, wire.NamedSnapshot_Hold(1)},
+	{"wire.NamedSnapshot_BY_OPERATOR", wire.NamedSnapshot_BY_OPERATOR, wire.NamedSnapshot_Hold(2)},
+	{"wire.NamedSnapshot_NONE", wire.NamedSnapshot_NONE, wire.NamedSnapshot_Hold(0)},
+	{"wire.NarrowSpanVersion", wire.NarrowSpanVersion, int(3)},
 	{"wire.ObjectLockVersion", wire.ObjectLockVersion, int(11)},
+	{"wire.OverBytes", wire.OverBytes, string("the volume has exceeded its quota of bytes")},
+	{"wire.OverFiles", wire.OverFiles, string("the volume has exceeded its quota of files")},
+	{"wire.OverStored", wire.OverStored, string("the volume has exceeded its limit of stored bytes, which counts deleted and unfinished files too")},
 	{"wire.PlainBlockMagic", wire.PlainBlockMagic, string("EGGSBLK1")},
+	{"wire.PreallocationVersion", wire.PreallocationVersion, int(2)},
 	{"wire.PutCluster_OFF", wire.PutCluster_OFF, wire.PutCluster_Rebalance(2)},
 	{"wire.PutCluster_ON", wire.PutCluster_ON, wire.PutCluster_Rebalance(1)},
 	{"wire.PutCluster_UNSET", wire.PutCluster_UNSET, wire.PutCluster_Rebalance(0)},
+	{"wire.PutMirror_CREATE", wire.PutMirror_CREATE, wire.PutMirror_Change(0)},
+	{"wire.PutMirror_REMOVE", wire.PutMirror_REMOVE, wire.PutMirror_Change(3)},
+	{"wire.PutMirror_TAKE_OVER", wire.PutMirror_TAKE_OVER, wire.PutMirror_Change(1)},
+	{"wire.PutMirror_UPDATE", wire.PutMirror_UPDATE, wire.PutMirror_Change(2)},
 	{"wire.RebalanceStatus_MOVING", wire.RebalanceStatus_MOVING, wire.RebalanceStatus_State(0)},
 	{"wire.RebalanceStatus_OFF", wire.RebalanceStatus_OFF, wire.RebalanceStatus_State(1)},
 	{"wire.RebalanceStatus_STUCK", wire.RebalanceStatus_STUCK, wire.RebalanceStatus_State(3)},
@@ -8393,16 +10265,29 @@ var constants = []constant{
 	{"wire.RecallReason_RECALL_DELEGATION", wire.RecallReason_RECALL_DELEGATION, wire.RecallReason(1)},
 	{"wire.RecallReason_RECALL_NONE", wire.RecallReason_RECALL_NONE, wire.RecallReason(0)},
 	{"wire.RecallReason_RECALL_REMOVAL", wire.RecallReason_RECALL_REMOVAL, wire.RecallReason(2)},
+	{"wire.RecordSearch_BEGIN", wire.RecordSearch_BEGIN, wire.RecordSearch_Step(0)},
+	{"wire.RecordSearch_END", wire.RecordSearch_END, wire.RecordSearch_Step(2)},
+	{"wire.RecordSearch_PASS", wire.RecordSearch_PASS, wire.RecordSearch_Step(1)},
+	{"wire.RecordSearch_REOPEN", wire.RecordSearch_REOPEN, wire.RecordSearch_Step(3)},
 	{"wire.Register_KEEP", wire.Register_KEEP, wire.Register_Delegation(0)},
 	{"wire.Register_RETURN", wire.Register_RETURN, wire.Register_Delegation(2)},
 	{"wire.Register_WANT", wire.Register_WANT, wire.Register_Delegation(1)},
 	{"wire.RegistrationOverdue", wire.RegistrationOverdue, time.Duration(30000000000)},
 	{"wire.RegistrationTrust", wire.RegistrationTrust, time.Duration(20000000000)},
 	{"wire.RegistrationVersion", wire.RegistrationVersion, int(8)},
+	{"wire.SafetyVersion", wire.SafetyVersion, int(7)},
+	{"wire.SharedRewriteVersion", wire.SharedRewriteVersion, int(13)},
 	{"wire.SharingVersion", wire.SharingVersion, int(12)},
 	{"wire.SmallFilesVersion", wire.SmallFilesVersion, int(9)},
+	{"wire.SnapshotsVersion", wire.SnapshotsVersion, int(16)},
 	{"wire.SpanState_CLEAN", wire.SpanState_CLEAN, wire.SpanState(0)},
 	{"wire.SpanState_CONDEMNED", wire.SpanState_CONDEMNED, wire.SpanState(2)},
 	{"wire.SpanState_DIRTY", wire.SpanState_DIRTY, wire.SpanState(1)},
 	{"wire.StreamWindow", wire.StreamWindow, int(1048576)},
+	{"wire.SurveyLink_EDGE", wire.SurveyLink_EDGE, wire.SurveyLink_Kind(4)},
+	{"wire.SurveyLink_ENDED", wire.SurveyLink_ENDED, wire.SurveyLink_Kind(3)},
+	{"wire.SurveyLink_ORPHANED_STUB", wire.SurveyLink_ORPHANED_STUB, wire.SurveyLink_Kind(2)},
+	{"wire.SurveyLink_PENDING_STUB", wire.SurveyLink_PENDING_STUB, wire.SurveyLink_Kind(1)},
+	{"wire.SurveyLink_STUB", wire.SurveyLink_STUB, wire.SurveyLink_Kind(0)},
+	{"wire.VolumesVersion", wire.VolumesVersion, int(15)},
 }

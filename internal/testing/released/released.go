@@ -7,11 +7,12 @@
 // name if the old one stays as an alias; it may get more fields and methods. An interface may not: somebody may
 // implement it.
 //
-// api.go was generated from commit a12f85b by the program in record, and includes all that eeefd7c and 2cd27ce
-// exported. Generate it again for each release, and check that the diff removes no name:
+// api.go was generated from release 0.3 by the program in record, and includes all that earlier releases exported.
+// Generate it again for each release, whose commit is in docs/guide/upgrade.md, and check that the diff removes no
+// name:
 //
 //	go build -o /tmp/record ./internal/testing/released/record
-//	git worktree add /tmp/release a12f85b && cd /tmp/release
+//	git worktree add /tmp/release COMMIT && cd /tmp/release
 //	/tmp/record eggsfs eggsfs/client eggsfs/eggs eggsfs/wire >PATH/internal/testing/released/api.go
 package released
 
