@@ -57,7 +57,7 @@ func TestBadInput(t *testing.T) {
 		refused(t, "must be 1, 3, 5 or 7", "--data", other+"/x", "--replicas", "2")
 		refused(t, "unknown flag", "--data", other+"/x", "--nonsense")
 	})
-	t.Run("a data folder in use", func(t *testing.T) {
+	t.Run("a data directory in use", func(t *testing.T) {
 		refused(t, "another eggsnode", "--data", n.Data, "--listen", free(), "--key-file", c.Key())
 	})
 	t.Run("an address in use", func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestBadInput(t *testing.T) {
 		require.NoError(t, os.WriteFile(bad, []byte("nonsense\n"), 0o600))
 		refused(t, "bad.key", "--data", other+"/badkey", "--listen", free(), "--join", n.Addr, "--key-file", bad)
 	})
-	t.Run("another cluster's data folder", func(t *testing.T) {
+	t.Run("another cluster's data directory", func(t *testing.T) {
 		require.NoError(t, second.Node(0).Stop())
 		refused(t, "belongs to cluster", "--data", second.Node(0).Data, "--listen", free(), "--join", n.Addr,
 			"--key-file", c.Key())

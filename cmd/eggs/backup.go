@@ -36,7 +36,7 @@ backup of the same cluster; a device or a pipe is written to. It contains no key
 it, and store both outside the cluster. 'eggs restore' creates a cluster from it. For scheduled backups, use
 'eggsnode --backup-dir'.
 
-With --data it reads the data folder of a stopped node instead, and needs no cluster. Use this to recover from one
+With --data it reads the data directory of a stopped node instead, and needs no cluster. Use this to recover from one
 surviving node. Changes that this node had not received are missing. The folder is not modified; its log and state are
 copied to a temporary folder next to FILE. If the metadata is inconsistent, the file is kept and the exit code is 1.
 
@@ -65,7 +65,7 @@ copied to a temporary folder next to FILE. If the metadata is inconsistent, the 
 			})(cmd, a)
 		},
 	}
-	cmd.Flags().StringVar(&data, "data", "", "read this data folder of a stopped node instead of the cluster")
+	cmd.Flags().StringVar(&data, "data", "", "read this data directory of a stopped node instead of the cluster")
 	return cmd
 }
 

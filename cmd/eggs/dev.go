@@ -79,7 +79,8 @@ Exit codes: 0 stopped, 1 failure, 2 usage.`,
 		},
 	}
 	cmd.Flags().IntVar(&d.nodes, "nodes", 3, "number of nodes, 1 to 9")
-	cmd.Flags().StringVar(&d.data, "data", "", "data folder for the nodes (default: a temporary one, removed on exit)")
+	cmd.Flags().StringVar(&d.data, "data", "",
+		"data directory for the nodes (default: a temporary one, removed on exit)")
 	cmd.Flags().StringVar(&d.mount, "mount", "", "mount the file system at this path")
 	cmd.Flags().StringVar(&d.changeable, "changeable", "",
 		"give a new cluster a directory of this `NAME` for changeable files, and explain EROFS")

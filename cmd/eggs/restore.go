@@ -25,12 +25,12 @@ func restoreCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE --data DIR [-- FLAGS]", Short: "restore a cluster from a backup",
 		Args: args(cobra.MinimumNArgs(1)),
-		Long: `restore creates DIR on this machine as the data folder of the first node of a cluster restored from
+		Long: `restore creates DIR on this machine as the data directory of the first node of a cluster restored from
 the backup in FILE. It refuses while a node listed in the backup responds: replace a single lost node with
---join instead. FLAGS are eggsnode flags; it warns about those that the data folder does not store. Then run:
+--join instead. FLAGS are eggsnode flags; it warns about those that the data directory does not store. Then run:
 
   1  eggsnode --data DIR                          the first node, with all names and small files
-  2  eggsnode --data NEW --join … --disk OLD      the other nodes, with new data folders and the old disks
+  2  eggsnode --data NEW --join … --disk OLD      the other nodes, with new data directories and the old disks
   3  eggs fsck                                    reports what was lost since the backup
 
 Files with blocks on missing disks become readable once those disks are attached. Offline disks are not retired
@@ -78,7 +78,7 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 			return checkBackup(o, a[0])
 		},
 	}
-	cmd.Flags().StringVar(&data, "data", "", "data folder to create")
+	cmd.Flags().StringVar(&data, "data", "", "data directory to create")
 	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup")
 	cmd.Flags().BoolVar(&drill, "drill", false, "create an isolated copy without disks, to test the backup")
 	return cmd

@@ -22,7 +22,7 @@ import (
 )
 
 const long = `eggsnode is the EggsFS server. The first node creates a cluster; the others
-join it with the same key. The data folder then stores the node's identity,
+join it with the same key. The data directory then stores the node's identity,
 its address and its peers, so later starts need only --data. To start all nodes
 with the same settings, create the key with 'eggs key new', list each node in
 --join, and add --create-cluster.
@@ -33,7 +33,7 @@ stops the node; SIGKILL at any time loses no acknowledged write.
 
 Every flag can be set in the environment (EGGS_LISTEN for --listen) and in the
 --config file (listen: …). The order of precedence is flag, environment, file,
-then the values stored in the data folder. --check prints the effective
+then the values stored in the data directory. --check prints the effective
 settings without starting the node.
 
 A node with the role meta holds replicas of the metadata. The leader of a shard
@@ -90,7 +90,7 @@ func addFlags(f *pflag.FlagSet) {
 	add("string", "test-clock-file", "", "for tests: file with the clock offset, in ns")
 	add("bool", "unsafe-test-knobs", "", "for tests: allow settings that can lose data")
 	f.Lookup("unsafe-test-knobs").NoOptDefVal = "true"
-	f.Bool("print-paths", false, "for eggsfs-generator: print the paths of the data folder and the disks, and exit")
+	f.Bool("print-paths", false, "for eggsfs-generator: print the paths of the data directory and the disks, and exit")
 	for _, name := range []string{"test-clock-file", "unsafe-test-knobs", "print-paths"} {
 		if err := f.MarkHidden(name); err != nil {
 			panic(err) // the name is not one of those above

@@ -296,6 +296,6 @@ func TestCheck(t *testing.T) {
 		t.Errorf("http: got %q", h)
 	}
 	if _, err := os.Stat(cfg.Data); !os.IsNotExist(err) || cfg.GCInterval != 2*time.Minute {
-		t.Error("a check made the data folder, or read another interval")
+		t.Error("a check made the data directory, or read another interval")
 	}
 }

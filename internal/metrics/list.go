@@ -63,9 +63,9 @@ var (
 		"groups with a replica on this node whose leader is unknown or down")
 	Memory     = ofNode.gauge("node_resident_bytes", "resident memory")
 	ClockWrong = ofNode.gauge("node_clock_wrong", "1 when the node's clock is or may be skewed")
-	DataFree   = ofNode.gauge("node_data_free_bytes", "free space in the data folder, for the Raft log and metadata")
+	DataFree   = ofNode.gauge("node_data_free_bytes", "free space in the data directory, for the Raft log and metadata")
 	DataShort  = ofNode.gauge("node_data_short",
-		"1 when the data folder is low on free space")
+		"1 when the data directory is low on free space")
 	BackupAge = ofNode.gauge("backup_age_seconds",
 		"age of the newest automatic backup in this node's backup folder; absent while there is none")
 	BackupFailing = ofNode.gauge("backup_failing",

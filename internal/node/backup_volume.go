@@ -40,8 +40,8 @@ func (v *backupVolume) check() error {
 	}
 	if data, err := deviceNumber(v.data); err == nil && data == device && !v.warned {
 		v.warned = true
-		v.event("warn", fmt.Sprintf("the automatic backups in %s are on the same file system as the data folder, and "+
-			"would be lost with it: mount their volume, or choose another --backup-dir", v.dir))
+		v.event("warn", fmt.Sprintf("the automatic backups in %s are on the same file system as the data directory, "+
+			"and would be lost with it: mount their volume, or choose another --backup-dir", v.dir))
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func TestBackupsNeedTheirVolume(t *testing.T) {
 func TestBackupsBesideTheDataFolder(t *testing.T) {
 	n := startNode(t, Config{BlockServices: -1, BackupDir: t.TempDir()})
 	wait.Until(t, "the first backup", func() bool { return n.backupStatus().Last != 0 })
-	if text := backupWarning(n); !strings.Contains(text, "same file system as the data folder") {
+	if text := backupWarning(n); !strings.Contains(text, "same file system as the data directory") {
 		t.Errorf("the warning is %q", text)
 	}
 }

@@ -60,8 +60,8 @@ func (c *cloneDetector) refuse(ctx context.Context) error {
 		}
 	}
 	if m := view.member(c.id); hasEpoch(id) && m.GetEpoch() > id.Epoch {
-		return c.cloneError("this data folder is an outdated copy, such as a clone or a snapshot: node %s has run at "+
-			"%s with a newer one, so this one lacks votes and writes; start the newer folder, or, if it is lost, move "+
+		return c.cloneError("this data directory is an outdated copy, such as a clone or a snapshot: node %s has run "+
+			"at %s with a newer one, so this one lacks votes and writes; start the newer one, or, if it is lost, move "+
 			"this one aside and join as a new node (runbook: clones)", c.id, m.Address)
 	}
 	return nil
@@ -79,8 +79,8 @@ func (c *cloneDetector) refuseRunningAt(ctx context.Context, addr string) error 
 		switch {
 		case node == c.id:
 			return c.cloneError("node %s is already running at %s, so this process is a clone of it; to move the "+
-				"node, stop it there before you copy its data folder; to add a node, use a new data folder and new "+
-				"disks (runbook: clones)", c.id, addr)
+				"node, stop it there before you copy its data directory; to add a node, use a new data directory and "+
+				"new disks (runbook: clones)", c.id, addr)
 		case !stalled || !moved:
 			if moved && node == 0 {
 				c.suspects.add(addr, formerAddressWatch)

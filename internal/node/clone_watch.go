@@ -92,7 +92,7 @@ func (c *cloneDetector) watch(ctx context.Context, announce func(), rejoin func(
 // advanceEpoch raises the epoch above all that were announced with this node's id.
 func (c *cloneDetector) advanceEpoch() {
 	if _, err := c.dir.AdvanceEpoch(c.suspects.epoch.Load()); err != nil {
-		c.log.Warn("cannot advance the epoch of the data folder", "err", err)
+		c.log.Warn("cannot advance the epoch of the data directory", "err", err)
 	}
 }
 

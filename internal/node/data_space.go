@@ -34,7 +34,7 @@ func (n *Node) refuseWithoutSpace(id eggs.GroupID, grows bool) error {
 		return nil
 	}
 	return eggs.E(noDataSpace, eggs.NoSpace, fmt.Sprintf("%d of the %d nodes that hold this group have no space "+
-		"left for log and state in their data folders: remove files, or free up space there", count, len(voters)))
+		"left for log and state in their data directories: remove files, or free up space there", count, len(voters)))
 }
 
 // countShort counts the voters that are short of space. It returns 0 while the others are a majority.

@@ -140,7 +140,7 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 func mayEnrol(id *datadir.Identity, facts *wire.Facts) error {
 	switch {
 	case facts.Cluster != 0 && facts.Cluster != uint64(id.ClusterID()):
-		return eggs.E("node.Enrol", eggs.WrongCluster, "this data folder belongs to cluster "+id.Cluster)
+		return eggs.E("node.Enrol", eggs.WrongCluster, "this data directory belongs to cluster "+id.Cluster)
 	case !id.First && len(facts.Nodes) == 0:
 		return eggs.E("node.Enrol", eggs.Unavailable, "the first node is not a member yet")
 	}

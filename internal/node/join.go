@@ -29,8 +29,8 @@ func (n *Node) learnCluster() error {
 		return n.sameCluster()
 	}
 	if len(n.cfg.Join) == 0 {
-		return config.Invalid("%s is the data folder of a node that has not joined its cluster yet: give --join; "+
-			"a new cluster needs a new data folder", n.cfg.Data)
+		return config.Invalid("%s is the data directory of a node that has not joined its cluster yet: give --join; "+
+			"a new cluster needs a new data directory", n.cfg.Data)
 	}
 	c := &newcomer{n: n}
 	defer c.done.Store(true)
@@ -139,7 +139,7 @@ func (n *Node) sameCluster() error {
 			if errors.Is(err, eggs.Permission) || errors.Is(err, eggs.WrongCluster) {
 				return &eggs.Error{
 					Op: "node.Join", Name: n.cfg.Data, Kind: eggs.WrongCluster,
-					Err: fmt.Errorf("this data folder belongs to cluster %s, which goes on without --join: %w",
+					Err: fmt.Errorf("this data directory belongs to cluster %s, which goes on without --join: %w",
 						n.dir.Identity().Cluster, err),
 				}
 			}
@@ -192,6 +192,6 @@ func (n *Node) supersededBy(seed string) error {
 		return nil
 	}
 	return &eggs.Error{Op: "node.Join", Name: n.cfg.Data, Kind: eggs.WrongCluster, Err: fmt.Errorf(
-		"this data folder belongs to cluster %s, and %s to cluster %s, which was restored from a backup of it: %w",
+		"this data directory belongs to cluster %s, and %s to cluster %s, which was restored from a backup of it: %w",
 		n.dir.Identity().Cluster, seed, eggs.ClusterID(st.Cluster), errSuperseded)}
 }

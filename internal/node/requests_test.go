@@ -22,7 +22,7 @@ func TestNarrowSpansAreNoFailure(t *testing.T) {
 		}
 		r.count(t.Context(), method, time.Second, nil, eggs.E(noDataSpace, eggs.NoSpace, ""))
 		if got := r.failed[method].Load(); got != 1 {
-			t.Errorf("no space in the data folder for %s: %d failures", methods[method].name, got)
+			t.Errorf("no space in the data directory for %s: %d failures", methods[method].name, got)
 		}
 	}
 }

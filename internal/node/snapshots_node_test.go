@@ -257,7 +257,7 @@ func (x *snapshotNode) checkFullDataFolder() {
 
 	_, err = c.MakeSnapshot(ctx, dir, "new", client.SnapshotOptions{})
 	for _, err := range []error{err, c.ScheduleSnapshots(ctx, eggs.Root, hourly)} {
-		if !errors.Is(err, eggs.NoSpace) || !strings.Contains(err.Error(), "data folders") {
+		if !errors.Is(err, eggs.NoSpace) || !strings.Contains(err.Error(), "data directories") {
 			x.Errorf("without space: %v", err)
 		}
 	}
@@ -265,7 +265,7 @@ func (x *snapshotNode) checkFullDataFolder() {
 	x.skip(3 * time.Hour)
 	wait.Until(x, "three attempts fail", func() bool { return x.metric(metrics.SnapshotFailures) >= 3 })
 	events := slices.DeleteFunc(x.n.events.all(), func(e *wire.Event) bool { return !strings.Contains(e.Text, "snapshots") })
-	if p := x.problem(); !strings.Contains(p, "1 schedule are overdue") || !strings.Contains(p, "data folders") ||
+	if p := x.problem(); !strings.Contains(p, "1 schedule are overdue") || !strings.Contains(p, "data directories") ||
 		len(events) != 1 || x.metric(metrics.RequestFailures) != failedRequests {
 		x.Errorf("the problem is %q, the events are %v, and %v more requests have failed", p, events,
 			x.metric(metrics.RequestFailures)-failedRequests)

@@ -66,7 +66,7 @@ var alertFaults = []alertFault{
 		},
 	},
 	{
-		"folder-fills-up", "a tenth of one node's data folder is free",
+		"folder-fills-up", "a tenth of one node's data directory is free",
 		[]string{"EggsDataFolderFull"},
 		func(ctx context.Context, c *brokenCluster) error {
 			c.data[0].SetSpace(diskSize, diskSize/10)
@@ -74,7 +74,7 @@ var alertFaults = []alertFault{
 		},
 	},
 	{
-		"folders-full", "no data folder has free space",
+		"folders-full", "no data directory has free space",
 		[]string{"EggsDataFolderFull", "EggsRequestsFail"},
 		func(ctx context.Context, c *brokenCluster) error {
 			for _, d := range c.data {

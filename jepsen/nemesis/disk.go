@@ -52,11 +52,11 @@ var diskKinds = []Kind{
 		disk(func(*rand.Rand) lossy.Fault { return lossy.Fault{Calls: lossy.All, Full: true} }),
 	},
 	{
-		"folder-full", "one node's data folder is full; its files can still be overwritten",
+		"folder-full", "one node's data directory is full; its files can still be overwritten",
 		Disks | Many, "disk",
 		disk(func(*rand.Rand) lossy.Fault { return lossy.Fault{Calls: lossy.All, Full: true, Grow: true} }),
 	},
-	{"blocks-full", "all block disks of all nodes are full; the data folders are not", Disks, "disk", fillDisks},
+	{"blocks-full", "all block disks of all nodes are full; the data directories are not", Disks, "disk", fillDisks},
 	{
 		"power-one", "one node loses its power, and what it had not synced", Disks, "process",
 		losePower(func(int) int { return 1 }),

@@ -31,8 +31,8 @@ var memberKinds = []Kind{
 		"grow", "a node joins, takes its share, is drained and removed", Many, "process", grow,
 	},
 	{
-		"replace", "one node loses its data folder and joins under a new id; the old identity is declared lost", Five,
-		"process", replace,
+		"replace", "one node loses its data directory and joins under a new id; the old identity is declared lost",
+		Five, "process", replace,
 	},
 	{
 		"rot-log", "bits flip in one node's Raft log or state; it must say so, and is repaired by the runbook", Many,

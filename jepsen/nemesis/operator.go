@@ -36,7 +36,7 @@ var operatorKinds = []Kind{
 		Many | Network, operatorClass, mistake(restoreBeside),
 	},
 	{
-		"empty-node", "a node, often the first, starts with its settings, disks and key, and an empty data folder",
+		"empty-node", "a node, often the first, starts with its settings, disks and key, and an empty data directory",
 		Many, operatorClass, mistake(emptyNode),
 	},
 	{
@@ -48,7 +48,7 @@ var operatorKinds = []Kind{
 		Many, operatorClass, mistake(swapDisks),
 	},
 	{
-		"move-folder", "a node's data folder is copied and started at another path, and the old one is deleted",
+		"move-folder", "a node's data directory is copied and started at another path, and the old one is deleted",
 		Many, operatorClass, mistake(moveDataDir),
 	},
 }

@@ -112,5 +112,5 @@ func (s *scenario) startOutdatedClone(ctx context.Context, n, clone *cluster.Nod
 	if err := startRemembered(clone); err != nil {
 		return false, err
 	}
-	return !s.checkRefusal(ctx, "the start of an outdated clone", clone, "this data folder is an outdated copy"), nil
+	return !s.checkRefusal(ctx, "the start of an outdated clone", clone, "this data directory is an outdated copy"), nil
 }

@@ -73,13 +73,13 @@ func moveDataDir(ctx context.Context, s *scenario) (remedy, error) {
 		return nil, err
 	}
 	n.Data = to
-	const step = "a moved data folder"
+	const step = "a moved data directory"
 	s.check(step, expectStartable(ctx, n))
 	if err := startRemembered(n); err != nil {
 		return nil, err
 	}
 	s.check(step, n.WaitReady(ctx))
-	s.checkLogged(step, n, fmt.Sprintf("the data folder has moved from %s to %s", from, to))
+	s.checkLogged(step, n, fmt.Sprintf("the data directory has moved from %s to %s", from, to))
 	s.check(step, s.waitServed(ctx, want))
 	return func(ctx context.Context) error {
 		if err := s.waitHealthy(ctx); err != nil {

@@ -121,7 +121,7 @@ func TestRestore(t *testing.T) {
 		t.Errorf("restored beside the running cluster: %v", err)
 	}
 	if _, err := os.Stat(beside); err == nil {
-		t.Error("a refused restore made a data folder")
+		t.Error("a refused restore made a data directory")
 	}
 	stop()
 
@@ -314,6 +314,6 @@ func TestDamage(t *testing.T) {
 		t.Errorf("restored from a damaged file: %v", err)
 	}
 	if _, err := os.Stat(data); err == nil {
-		t.Error("a data folder was made of a damaged file")
+		t.Error("a data directory was made of a damaged file")
 	}
 }

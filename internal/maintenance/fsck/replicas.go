@@ -73,7 +73,7 @@ func (k *check) replicas(ctx context.Context) error {
 func (r *replicas) report() {
 	for _, g := range slices.Sorted(maps.Keys(r.differ)) {
 		r.k.report.fault(32, "groups whose replicas differ", "stop the node that differs from the others, "+
-			"move its data folder away, --join as a new node, and 'eggs node remove --lost' the old one").
+			"move its data directory away, --join as a new node, and 'eggs node remove --lost' the old one").
 			add(0, "%s", r.differ[g].text)
 		delete(r.left, g)
 	}

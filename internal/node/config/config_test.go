@@ -12,7 +12,7 @@ func TestValidate(t *testing.T) {
 		say string
 		cfg Config
 	}{
-		{"no data folder", Config{}},
+		{"no data directory", Config{}},
 		{"an even number of replicas", Config{Data: "x", Replicas: 4}},
 		{"a port out of range", Config{Data: "x", Listen: "127.0.0.1:70000"}},
 		{"joining no host", Config{Data: "x", Join: []string{":3447"}}},

@@ -252,5 +252,5 @@ func (id *Identity) RememberPeers(peers map[eggs.NodeID]string) (changed bool) {
 
 // JoinAsNewNode is the advice for a node whose identity can't be used any more. Its directory and its disks may hold
 // the only copy of blocks, or the newest replica of a group.
-const JoinAsNewNode = "--join as a new node with another --data folder, and keep this folder and the node's disks " +
+const JoinAsNewNode = "--join as a new node with another --data directory, and keep this one and the node's disks " +
 	"as they are until 'eggs status' says healthy"

@@ -31,7 +31,7 @@ func checkOwner(data string) error {
 		name, sudo = u.Username, u.Username
 	}
 	return &eggs.Error{Op: "node.Lock", Name: data, Kind: eggs.Permission, Err: fmt.Errorf(
-		"the data folder belongs to user %s, who could not read files that root creates: use systemctl, or run "+
+		"the data directory belongs to user %s, who could not read files that root creates: use systemctl, or run "+
 			"this command with 'sudo -u %s'", name, sudo)}
 }
 
@@ -69,7 +69,7 @@ func Lock(data string) (*os.File, error) {
 		n, _ := f.ReadAt(pid, 0)
 		f.Close()
 		return nil, fail(eggs.InUse,
-			fmt.Errorf("another eggsnode (pid %s) uses this data folder", pid[:n]))
+			fmt.Errorf("another eggsnode (pid %s) uses this data directory", pid[:n]))
 	}
 	err = f.Truncate(0)
 	if err == nil {

@@ -45,11 +45,11 @@ func (s Setup) reportMove(id *Identity) {
 	if id.movedFrom == "" {
 		return
 	}
-	s.Event("info", fmt.Sprintf("the data folder has moved from %s to %s", id.movedFrom, id.Data))
+	s.Event("info", fmt.Sprintf("the data directory has moved from %s to %s", id.movedFrom, id.Data))
 	for _, path := range append(id.DiskPaths(), id.KeyFile) {
 		_, here := below(id.Data, path)
 		if _, there := below(id.movedFrom, path); there && !here {
-			s.Event("warn", fmt.Sprintf("the settings name %s, which is in the old data folder: "+
+			s.Event("warn", fmt.Sprintf("the settings name %s, which is in the old data directory: "+
 				"change them before you remove %s", path, id.movedFrom))
 		}
 	}

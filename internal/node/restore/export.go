@@ -45,7 +45,7 @@ func export(cfg *config.Config, file string) (*Exported, error) {
 		return nil, err
 	}
 	if id == nil {
-		return nil, eggs.E("", eggs.NotExist, "there is no node.json: this is not the data folder of a node")
+		return nil, eggs.E("", eggs.NotExist, "there is no node.json: this is not the data directory of a node")
 	}
 	if len(id.Groups) < eggs.Groups {
 		return nil, incompleteReplicas(len(id.Groups))
@@ -96,7 +96,7 @@ func export(cfg *config.Config, file string) (*Exported, error) {
 
 func incompleteReplicas(complete int) error {
 	return eggs.E("", eggs.NotExist, fmt.Sprintf("the node has complete replicas of only %d of %d groups, and a "+
-		"backup needs all: use another node's data folder, or restore the last backup", complete, eggs.Groups))
+		"backup needs all: use another node's data directory, or restore the last backup", complete, eggs.Groups))
 }
 
 // learning counts the groups that were still being copied to a node.

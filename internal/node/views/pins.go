@@ -97,7 +97,8 @@ func pinExpired(age time.Duration, short bool) error {
 	case age >= maxPinAge:
 		return eggs.E("node.HoldViews", eggs.Stale, "a snapshot is kept for at most "+maxPinAge.String())
 	case age >= shortPinAge && short:
-		return eggs.E("node.HoldViews", eggs.Stale, "the node has dropped the snapshot: its data folder is nearly full")
+		return eggs.E("node.HoldViews", eggs.Stale,
+			"the node has dropped the snapshot: its data directory is nearly full")
 	}
 	return nil
 }

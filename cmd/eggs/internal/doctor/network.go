@@ -32,7 +32,7 @@ func (cfg Config) checkKey() (all findings, usable bool) {
 	switch eggs.KindOf(err) {
 	case eggs.NotExist, eggs.Corrupt:
 		do = "for a mount or program, get a key from an operator ('eggs key make'); nodes and operators need the " +
-			"cluster's key: cluster.key in a node's data folder, unless its --key-file says otherwise"
+			"cluster's key: cluster.key in a node's data directory, unless its --key-file says otherwise"
 	case eggs.Permission:
 		do = "a key gives access to the cluster: only its owner, or a group, may read it"
 	}
@@ -52,7 +52,7 @@ func (cfg Config) refusedKey(addr string, cause error) (all findings) {
 		return all
 	}
 	all.add(Fail, "copy the key from that node, and see that all nodes have the same: it is cluster.key in "+
-		"the data folder, unless --key-file says otherwise", "the node at %s has another key: %s", addr,
+		"the data directory, unless --key-file says otherwise", "the node at %s has another key: %s", addr,
 		innermost(cause))
 	return all
 }
