@@ -5,7 +5,7 @@ BIN       := bin
 # The S3 gateway and the CSI driver are Go modules of their own, which ./... leaves out.
 S3        := cmd/eggss3
 CSI       := cmd/eggscsi
-VERSION   := $(shell git describe --always --abbrev=8 --dirty 2>/dev/null || echo unknown)
+VERSION   := $(shell tools/version.sh program)
 LDFLAGS   := -X eggsfs/eggs.BuildVersion=$(VERSION)
 PREFIX    ?= /usr/local
 # The programs that users get, beside the S3 gateway.

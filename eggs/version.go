@@ -1,14 +1,8 @@
 package eggs
 
-import "runtime/debug"
+// release is the number of this release. It ends in "-dev" until the release is made. tools/version.sh reads this line,
+// and TestReleaseNumber keeps the changelog, the upgrade guide and the Helm chart in step with it.
+const release = "0.4-dev"
 
-// BuildVersion is the version of this binary, set when it is linked.
-var BuildVersion = "unknown"
-
-// A program that `go install` has built knows its module's version.
-func init() {
-	b, ok := debug.ReadBuildInfo()
-	if ok && BuildVersion == "unknown" && b.Main.Version != "" && b.Main.Version != "(devel)" {
-		BuildVersion = b.Main.Version
-	}
-}
+// BuildVersion is the version of EggsFS in this binary: the release number, to which make appends "+" and the commit.
+var BuildVersion = release

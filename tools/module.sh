@@ -51,4 +51,4 @@ go vet -C cmd/eggscsi ./...
 git add -A
 git diff --cached --quiet || git commit -q -m "EggsFS $from"
 echo "$out is $module. To publish it:"
-echo "    git -C $out tag v0.1.0 && git -C $out push --tags https://$module main"
+echo "    git -C $out tag v$(tools/version.sh semver) && git -C $out push --tags https://$module main"

@@ -4,7 +4,7 @@
 #
 #   DIST             where the packages go (dist)
 #   HOST_BIN         the same programs for this machine, if those of BIN are for another architecture
-#   PACKAGE_VERSION  RELEASE or RELEASE+SNAPSHOT, instead of the version that git gives
+#   PACKAGE_VERSION  RELEASE or RELEASE+SNAPSHOT, instead of the version that tools/version.sh prints
 #   MAINTAINER       the packager's name and address
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -12,17 +12,11 @@ umask 022
 export LC_ALL=C
 bin=$1 dist=${DIST:-dist}
 
-# The newest numbered entry of the changelog says which release this is, or comes after, unless a tag does. Both formats
-# sort 1.0~rc1 before 1.0.
-commit_version() {
-  git describe --tags --abbrev=8 --match 'v[0-9]*' 2>/dev/null | sed 's/^v//; s/-\([0-9]*\)-g/+\1.g/; s/-/~/g' && return
-  sed -n '/^## [0-9]/ { s/^## //p; q }' CHANGELOG.md | tr '\n' +
-  TZ=UTC git log -1 --abbrev=8 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h
-}
 build_setting() { go version -m "$bin/eggsnode" | sed -n "s/^\tbuild\t$1=//p"; }
 
-version=${PACKAGE_VERSION:-$(commit_version)}
-SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+version=${PACKAGE_VERSION:-$(tools/version.sh package)}
+# In an archive that git has made, each file has the commit's time.
+SOURCE_DATE_EPOCH=$(git --git-dir=.git log -1 --format=%ct 2>/dev/null || stat -c %Y CHANGELOG.md)
 ARCH=$(build_setting GOARCH)
 MAINTAINER=${MAINTAINER:-EggsFS <root@localhost>}
 # The newest symbol of the C library that a program uses. Programs built without cgo use none.

@@ -2,6 +2,7 @@ apiVersion: v2
 name: eggsfs
 description: The nodes, S3 gateway and CSI driver of EggsFS, a distributed file system
 type: application
-version: 0.1.0
+version: 0.4.0-dev
+appVersion: "0.4-dev"
 kubeVersion: ">=1.29.0-0"
 keywords: [storage, csi, s3]
