@@ -228,7 +228,7 @@ func (f *file) beginChange(by origin, e event) error {
 		return f.staleError(errMovedAway)
 	}
 	if transitions[f.state][e] == erofs {
-		return f.fs.refuseChange("fuse.write", f.info().via, "the file is finished, and can only be truncated to 0")
+		return f.fs.refuseChange("fuse.write", f.info().at, "the file is finished, and can only be truncated to 0")
 	}
 	if by.h != nil {
 		f.countOpen(by.h)

@@ -238,7 +238,7 @@ func (f *file) changePlaceholder(e event) error {
 		f.endPlaceholderLookup()
 		return nil
 	case transitions[f.state][e] == erofs:
-		return f.fs.refuseChange("fuse.write", f.info().via, "another mount has finished the file since it was opened")
+		return f.fs.refuseChange("fuse.write", f.info().at, "another mount has finished the file since it was opened")
 	}
 	if err := f.beginVersion(e); err != nil {
 		return err
