@@ -48,7 +48,7 @@ func (p *peers) copies(releases []release) {
 		for _, r := range releases {
 			got, err := p.c.EggsOf(p.t.Context(), r.bin, "cat", to+"/"+name)
 			if err != nil || string(got) != string(content) {
-				p.t.Errorf("eggs cat of %s prints %d other bytes for %s/%s (%v)", r.commit, len(got), to, name, err)
+				p.t.Errorf("eggs cat of %s prints %d other bytes for %s/%s (%v)", r.number, len(got), to, name, err)
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
@@ -81,10 +82,7 @@ func (u *linkUpgrade) upgradeNodes(t *testing.T) {
 		if err := os.Link(source, u.now.Dir+"/link"); !errors.Is(err, syscall.EPERM) {
 			t.Fatalf("link(2) with %d new nodes: %v, want EPERM", i, err)
 		}
-		require.NoError(t, n.Stop())
-		n.Bin = binaries
-		startNode(t, n)
-		waitHealthy(t, u.c)
+		upgradeNode(t, u.c, n)
 	}
 	waitProtocol(t, u.c, int(wire.MaxVersion))
 	if notes := u.notes(t); notes != "" {
@@ -143,6 +141,7 @@ func (u *linkUpgrade) checkStatus(t *testing.T) {
 // checkGateway reads links through the release's gateway, before and after a change through another name, and
 // deletes one.
 func (u *linkUpgrade) checkGateway(t *testing.T) {
+	needs.Programs(t, "/usr/bin/aws")
 	g, err := u.c.StartGateway(t.Context())
 	require.NoError(t, err)
 	u.sh(t, "bucket", "policy=changeable"+makeLinks)

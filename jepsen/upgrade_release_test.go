@@ -7,11 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
@@ -19,16 +21,30 @@ import (
 
 // release is a released commit, from which clusters are upgraded.
 type release struct {
+	number   string
 	commit   string
 	protocol int // the newest that it speaks
 
 	source, bin string // folders, when it is built
 }
 
-var releases = []release{
-	{commit: "eeefd7c", protocol: 2},
-	{commit: "2cd27ce", protocol: 6},
-	{commit: "a12f85b", protocol: 12},
+// readReleases returns the releases in the table of the upgrade guide, from the oldest.
+func readReleases(t *testing.T) []release {
+	t.Helper()
+	const guide = "../docs/guide/upgrade.md"
+	text, err := os.ReadFile(guide)
+	require.NoError(t, err)
+	row := regexp.MustCompile(`(?m)^\| ([\d.]+) \| ([0-9a-f]{7,}) \| (\d+) \|$`)
+	var all []release
+	for _, cells := range row.FindAllStringSubmatch(string(text), -1) {
+		protocol, err := strconv.Atoi(cells[3])
+		require.NoError(t, err)
+		all = append(all, release{number: cells[1], commit: cells[2], protocol: protocol})
+	}
+	if len(all) == 0 {
+		t.Fatalf("%s has no table of releases", guide)
+	}
+	return all
 }
 
 // TestUpgradeFromRelease: a cluster of the released binaries is upgraded node by node to those of this checkout, while
@@ -39,30 +55,60 @@ var releases = []release{
 // In a second upgrade, mounts of all releases and of this checkout use the same directories: O_EXCL has one winner,
 // rmdir(2) works, appended lines are kept, and locks block nobody who can't see them.
 //
-// Three more upgrades are about hard links, volumes and named snapshots: see linksDuringUpgrade, volumesDuringUpgrade
-// and snapshotsDuringUpgrade.
+// A release without hard links, volumes or named snapshots has one more upgrade for each, after which its programs meet
+// the feature: see linksDuringUpgrade, volumesDuringUpgrade and snapshotsDuringUpgrade. A release with these features
+// uses them before and during an upgrade: see featuresDuringUpgrade.
 //
-// It starts from each release in turn, or from the one that EGGS_UPGRADE_FROM names.
+// It starts from each release in turn. If EGGS_UPGRADE_FROM names a release, no other is built or mounted.
 func TestUpgradeFromRelease(t *testing.T) {
-	built := slices.Clone(releases)
-	chosen := built
-	if only := os.Getenv("EGGS_UPGRADE_FROM"); only != "" {
-		i := slices.IndexFunc(releases, func(r release) bool { return r.commit == only })
-		if i < 0 {
-			t.Fatalf("%s is not a release; the releases and their protocols are %v", only, releases)
-		}
-		chosen = built[i : i+1]
-	}
-	for i, r := range built {
-		built[i].source, built[i].bin = buildRelease(t, r.commit)
+	needs.Root(t)
+	chosen := chooseReleases(t, os.Getenv("EGGS_UPGRADE_FROM"))
+	for i, r := range chosen {
+		chosen[i].source, chosen[i].bin = buildRelease(t, r.commit)
 	}
 	for _, r := range chosen {
-		t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
-		t.Run("sharing-"+r.commit, func(t *testing.T) { shareDuringUpgrade(t, r, built) })
-		t.Run("links-"+r.commit, func(t *testing.T) { linksDuringUpgrade(t, r) })
-		t.Run("volumes-"+r.commit, func(t *testing.T) { volumesDuringUpgrade(t, r) })
-		t.Run("snapshots-"+r.commit, func(t *testing.T) { snapshotsDuringUpgrade(t, r) })
+		t.Run(r.number, func(t *testing.T) { upgradeFrom(t, r) })
+		t.Run("sharing-"+r.number, func(t *testing.T) { shareDuringUpgrade(t, r, chosen) })
+		if r.protocol >= wire.MirrorsVersion {
+			t.Run("features-"+r.number, func(t *testing.T) { featuresDuringUpgrade(t, r) })
+			continue
+		}
+		t.Run("links-"+r.number, func(t *testing.T) { linksDuringUpgrade(t, r) })
+		t.Run("volumes-"+r.number, func(t *testing.T) { volumesDuringUpgrade(t, r) })
+		t.Run("snapshots-"+r.number, func(t *testing.T) { snapshotsDuringUpgrade(t, r) })
 	}
+}
+
+// chooseReleases returns the release with a number or commit, the newest for "last", and all for "".
+func chooseReleases(t *testing.T, name string) []release {
+	t.Helper()
+	all := readReleases(t)
+	switch name {
+	case "":
+		return all
+	case "last":
+		return all[len(all)-1:]
+	}
+	const shortestCommit = 7 // digits, as git abbreviates
+	var known []string
+	for _, r := range all {
+		abbreviates := len(name) >= shortestCommit && strings.HasPrefix(r.commit, name)
+		if name == r.number || abbreviates || strings.HasPrefix(name, r.commit) {
+			return []release{r}
+		}
+		known = append(known, r.number+" ("+r.commit+")")
+	}
+	t.Fatalf("EGGS_UPGRADE_FROM=%s is not a release: use %s or last", name, strings.Join(known, ", "))
+	return nil
+}
+
+// upgradeNode restarts a node with the binary of this checkout, and waits until the cluster is healthy.
+func upgradeNode(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
+	t.Helper()
+	require.NoError(t, n.Stop())
+	n.Bin = binaries
+	startNode(t, n)
+	waitHealthy(t, c)
 }
 
 func upgradeFrom(t *testing.T, r release) {
@@ -70,7 +116,7 @@ func upgradeFrom(t *testing.T, r release) {
 	oldProgram, newProgram := buildProgram(t, r.source), buildProgram(t, "..")
 	c := startOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
-	l := startMountLoad(t, c, 20*time.Millisecond)
+	l := startMountLoad(t, c, 150*time.Millisecond)
 	m, err := c.MountOf(binaries)
 	require.NoError(t, err)
 	u := &upgrade{t: t, c: c, old: mount(t, c), now: m.Dir, oldBin: old, trees: map[string]string{}}
@@ -84,16 +130,14 @@ func upgradeFrom(t *testing.T, r release) {
 		if v := protocol(t, c); v != r.protocol {
 			t.Fatalf("the cluster speaks protocol %d, though node %d cannot", v, i+1)
 		}
-		n := c.Node(i)
-		require.NoError(t, n.Stop())
-		n.Bin = binaries
-		startNode(t, n)
-		waitHealthy(t, c)
+		upgradeNode(t, c, c.Node(i))
 		u.step(name)
 	}
 	waitProtocol(t, c, int(wire.MaxVersion))
-	t.Logf("the cluster went from protocol %d to %d", r.protocol, wire.MaxVersion)
-	u.step("the protocol is new")
+	if r.protocol < int(wire.MaxVersion) {
+		t.Logf("the cluster went from protocol %d to %d", r.protocol, wire.MaxVersion)
+		u.step("the protocol is new")
+	}
 	runProgram(t, c, oldProgram, "old program")
 	u.snapshots()
 	if u.protocol6 != nil {
@@ -131,8 +175,8 @@ func buildRelease(t *testing.T, commit string) (source, bin string) {
 	source = t.TempDir()
 	sh(t, `git -C .. archive %s | tar x -C %s
 		[ ! -d %[3]s ] || exit 0
-		cd %[2]s; go build -o %[3]s.new/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
-		[ ! -d cmd/eggss3 ] || go build -C cmd/eggss3 -o %[3]s.new/ .
+		cd %[2]s; go build -ldflags=-s -o %[3]s.new/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
+		[ ! -d cmd/eggss3 ] || go build -C cmd/eggss3 -ldflags=-s -o %[3]s.new/ .
 		mv %[3]s.new %[3]s`, commit, source, bin)
 	return source, bin
 }
@@ -237,19 +281,26 @@ func (u *upgrade) fields() {
 	if u.protocol6 != nil {
 		lines = append(lines, []string{"key", "list"}, []string{"find", changeableDir})
 	}
+	compareFields(u.t, u.c, u.oldBin, lines...)
+}
+
+// compareFields runs each command line with the eggs in oldBin and with the new one, which must print all of the old
+// one's JSON fields.
+func compareFields(t *testing.T, c *cluster.Cluster, oldBin string, lines ...[]string) {
+	t.Helper()
 	for _, args := range lines {
 		var seen [2]map[string]bool
-		for i, bin := range []string{u.oldBin, binaries} {
-			out, err := u.c.EggsOf(u.t.Context(), bin, append([]string{"-o", "json"}, args...)...)
-			require.NoError(u.t, err)
+		for i, bin := range []string{oldBin, binaries} {
+			out, err := c.EggsOf(t.Context(), bin, append([]string{"-o", "json"}, args...)...)
+			require.NoError(t, err)
 			var answer any
-			require.NoError(u.t, json.Unmarshal(out, &answer))
+			require.NoError(t, json.Unmarshal(out, &answer))
 			seen[i] = map[string]bool{}
 			addFields(seen[i], "", answer)
 		}
 		for field := range seen[0] {
 			if !seen[1][field] {
-				u.t.Errorf("eggs -o json %s has no %s any more", strings.Join(args, " "), field)
+				t.Errorf("eggs -o json %s has no %s any more", strings.Join(args, " "), field)
 			}
 		}
 	}

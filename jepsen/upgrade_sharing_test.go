@@ -33,7 +33,7 @@ type peer struct {
 	protocol int // the newest that it speaks
 }
 
-// peers are mounts of all releases and of this checkout on one cluster.
+// peers are mounts of releases and of this checkout on one cluster.
 type peers struct {
 	t        *testing.T
 	c        *cluster.Cluster
@@ -43,8 +43,8 @@ type peers struct {
 	dirs     int
 }
 
-// shareDuringUpgrade has mounts of all releases and of this checkout use the same directories, while the nodes are
-// upgraded from one release.
+// shareDuringUpgrade has mounts of the given releases and of this checkout use the same directories, while the nodes
+// are upgraded from one release.
 func shareDuringUpgrade(t *testing.T, from release, all []release) {
 	c := startOf(t, from.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, from.protocol)
@@ -53,7 +53,7 @@ func shareDuringUpgrade(t *testing.T, from release, all []release) {
 	p.mount("new with write-behind", binaries, int(wire.MaxVersion), "--write-behind")
 	p.current = slices.Clone(p.all)
 	for _, r := range all {
-		p.mount(r.commit, r.bin, r.protocol)
+		p.mount(r.number, r.bin, r.protocol)
 	}
 
 	// A name that is reserved and locked during the whole upgrade.
@@ -64,10 +64,7 @@ func shareDuringUpgrade(t *testing.T, from release, all []release) {
 	p.step("no node is new")
 	p.copies(all)
 	for i, n := range c.Nodes() {
-		require.NoError(t, n.Stop())
-		n.Bin = binaries
-		startNode(t, n)
-		waitHealthy(t, c)
+		upgradeNode(t, c, n)
 		if i == 0 {
 			p.step("one node is new")
 		}

@@ -37,10 +37,7 @@ func snapshotsDuringUpgrade(t *testing.T, r release) {
 	}
 	for _, n := range c.Nodes() {
 		u.sh(t, `refused "$neweggs snapshot make /data early"; cat error; grep 'upgrade all nodes first' error`)
-		require.NoError(t, n.Stop())
-		n.Bin = binaries
-		startNode(t, n)
-		waitHealthy(t, c)
+		upgradeNode(t, c, n)
 	}
 	waitProtocol(t, c, int(wire.MaxVersion))
 	want := manifest(t, u.old+"/data")
@@ -109,7 +106,7 @@ type collected struct{ Versions, Directories, Files, Blocks int }
 func (u *snapshotUpgrade) collect(t *testing.T) (sum collected) {
 	t.Helper()
 	forms := [][]string{{"/data"}, {}}
-	if u.r.protocol >= changeableProtocol { // eeefd7c has no --now
+	if u.r.protocol >= changeableProtocol { // 0.0 has no --now
 		forms = append([][]string{{"--now", "--yes", "/data"}, {"--now", "--yes", "/"}}, forms...)
 	}
 	for _, form := range forms {

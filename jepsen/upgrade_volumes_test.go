@@ -29,10 +29,7 @@ func volumesDuringUpgrade(t *testing.T, r release) {
 	}
 	for _, n := range c.Nodes() {
 		script(t, volumeIsRefused)
-		require.NoError(t, n.Stop())
-		n.Bin = binaries
-		startNode(t, n)
-		waitHealthy(t, c)
+		upgradeNode(t, c, n)
 	}
 	waitProtocol(t, c, int(wire.MaxVersion))
 	wait.NoError(t, "all nodes have learnt the protocol", func() error {
