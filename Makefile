@@ -25,7 +25,8 @@ help: ## list the targets
 	@echo "make jepsen SUITE=list shows the suites of jepsen; so do sim, bench and long."
 	@echo
 	@echo "New here?  make cluster    a three-node cluster, mounted at run/mnt, until Ctrl-C"
-	@echo "           make test       everything that must be green before a change lands"
+	@echo "           make test       the quick tests, for any user"
+	@echo "           make check      everything that must pass before a change lands (as root, after make deps)"
 
 build: build-main build-s3 build-csi ## build the binaries into bin/
 
@@ -40,8 +41,8 @@ build-csi:
 
 cluster: ## start three nodes on loopback under run/, mount at run/mnt, stop on Ctrl-C
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
-	@tools/needs.sh fusermount3
-	@$(BIN)/eggs dev --nodes 3 --data run --mount run/mnt
+	@[ "$$(id -u)" = 0 ] || tools/needs.sh fusermount3
+	@$(BIN)/eggs dev --nodes 3 --data run --mount run/mnt --changeable work
 
 include tools/test.mk tools/suites.mk
 

@@ -16,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/internal/mount/vfs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 )
 
 // stalling is a client that reports a stall when the test says so.
@@ -52,6 +53,7 @@ func (r *outageMount) stall(op string) {
 
 // start runs a Python program until it has printed a line.
 func (r *outageMount) start(program string) *exec.Cmd {
+	needs.Programs(r.T, "python3")
 	c := exec.Command("python3", "-uSc", "import os, signal\n"+program)
 	r.enter(c)
 	_, out := r.startPiped(c)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -282,8 +283,12 @@ func keepOffMount(c *exec.Cmd) *exec.Cmd {
 	return c
 }
 
+// optionalPrograms matches the programs of scripts that a minimal system lacks.
+var optionalPrograms = regexp.MustCompile(`\b([gs]etfacl|[gs]etfattr|git|python3|rsync|sqlite3)\b`)
+
 // try runs a script in the first mount, with $D and $O the two mounts.
 func (r *testMount) try(script string) (string, error) {
+	needs.Programs(r.T, optionalPrograms.FindAllString(script, -1)...)
 	c := exec.Command("bash", "-c", script)
 	r.enter(c)
 	c.Env = append(os.Environ(), "D="+r.dir, "O="+r.otherDir, "HOME="+os.TempDir(), "LC_ALL=C")

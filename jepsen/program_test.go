@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
@@ -14,6 +15,7 @@ import (
 // TestReleasedProgram: a program that was written for the released Go interface still compiles, in a module of
 // its own, and does what it did. Package released compares the interface name by name; this test runs it.
 func TestReleasedProgram(t *testing.T) {
+	needs.Mount(t)
 	t.Parallel()
 	program := buildProgram(t, "..")
 	c := start(t, 1, "--reserve", "1 MiB")

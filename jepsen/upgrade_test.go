@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
@@ -20,6 +21,7 @@ import (
 // automatically. From then on old binaries are refused, with the reason: as a new node; by the data folder; and, if the
 // folder has not recorded the protocol, by an entry in the log or state. All replicas have the same state.
 func TestUpgrade(t *testing.T) {
+	needs.Mount(t)
 	t.Parallel()
 	next := t.TempDir()
 	sh(t, "go build -ldflags '-s -w -X eggsfs/wire.ahead=+' -o %s/ eggsfs/cmd/eggsnode", next)

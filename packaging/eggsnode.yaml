@@ -7,7 +7,7 @@
 #
 # prints the effective settings, and what a start would do.
 
-# data folder of this node (required)
+# data directory of this node (required)
 #data: /var/lib/eggsfs
 
 # listen address, HOST:PORT, TCP and UDP (default 127.0.0.1:3447)

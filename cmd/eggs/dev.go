@@ -274,7 +274,8 @@ func (d *devCluster) unmount() error {
 		return nil
 	}
 	d.daemon.Stop(devMountStop)
-	if _, err := os.Stat(filepath.Join(d.mount, "probe")); errors.Is(err, syscall.ENOTCONN) { // eggsfuse was killed
+	_, err := os.Stat(filepath.Join(d.mount, "probe"))
+	if killed := errors.Is(err, syscall.ENOTCONN); killed && syscall.Unmount(d.mount, syscall.MNT_DETACH) != nil {
 		if out, err := exec.Command("fusermount3", "-uz", d.mount).CombinedOutput(); err != nil {
 			d.o.say("cannot remove the dead mount at %s: %v: %s", d.mount, err, out)
 		}

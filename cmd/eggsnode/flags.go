@@ -55,7 +55,7 @@ func addFlags(f *pflag.FlagSet) {
 		f.Var(&value{kind: kind}, name, usage)
 		f.Lookup(name).DefValue = preset
 	}
-	add("string", "data", "", "data folder of this node (required)")
+	add("string", "data", "", "data directory of this node (required)")
 	add("string", "listen", "", "listen address, HOST:PORT, TCP and UDP (default "+node.DefaultListen+")")
 	add("string", "advertise", "",
 		"address advertised to nodes and clients (default: the listen address, or for 0.0.0.0 this machine's)")

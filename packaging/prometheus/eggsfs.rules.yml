@@ -105,7 +105,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The data folder of {{ $labels.instance }} is low on free space for metadata and small files."
+          summary: "The data directory of {{ $labels.instance }} is low on free space for metadata and small files."
           runbook_url: docs/runbook/disk-full.md
       - alert: EggsRequestsFail
         expr: |-

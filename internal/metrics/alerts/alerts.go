@@ -245,7 +245,8 @@ func causeAlerts() []Alert {
 		{
 			"EggsDataFolderFull", "warning", "5m",
 			fmt.Sprintf("%s > 0", metrics.DataShort),
-			"The data folder of {{ $labels.instance }} is low on free space for metadata and small files.", "disk-full",
+			"The data directory of {{ $labels.instance }} is low on free space for metadata and small files.",
+			"disk-full",
 		},
 		{
 			"EggsRequestsFail", "warning", "10m",
