@@ -11,8 +11,8 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// Build returns a folder with the programs below the given source folders, and a function that releases it. `make check`
-// builds all programs once and names their folder in EGGS_TEST_BIN, since each link takes seconds.
+// Build returns a folder with the programs below the given source folders, and a function that releases it.
+// `make check` builds all programs once and names their folder in EGGS_TEST_BIN, since each link takes seconds.
 func Build(sources ...string) (dir string, release func(), err error) {
 	if dir := os.Getenv("EGGS_TEST_BIN"); dir != "" {
 		return dir, func() {}, nil
