@@ -317,10 +317,8 @@ func TestCopiedDisk(t *testing.T) {
 func tmpfs(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := syscall.Mount("eggs", dir, "tmpfs", 0, "size="+size); err != nil {
-		needs.Root(t)
-		t.Fatal(err)
-	}
+	needs.Root(t)
+	require.NoError(t, syscall.Mount("eggs", dir, "tmpfs", 0, "size="+size))
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
 	return dir
 }

@@ -56,7 +56,7 @@ func inOwnProcess(t *testing.T) bool {
 	case err != nil || !strings.Contains(string(out), "=== RUN   "+t.Name()):
 		t.Errorf("the test's process: %v", err)
 	case strings.Contains(string(out), "--- SKIP"):
-		t.SkipNow()
+		t.Skip("skipped in its own process, whose output has the reason")
 	}
 	return true
 }

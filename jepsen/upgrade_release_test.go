@@ -61,21 +61,34 @@ func readReleases(t *testing.T) []release {
 //
 // It starts from each release in turn. If EGGS_UPGRADE_FROM names a release, no other is built or mounted.
 func TestUpgradeFromRelease(t *testing.T) {
-	needs.Root(t)
+	needs.Mount(t)
+	needs.Programs(t, "git", "setfattr", "getfattr")
 	chosen := chooseReleases(t, os.Getenv("EGGS_UPGRADE_FROM"))
 	for i, r := range chosen {
 		chosen[i].source, chosen[i].bin = buildRelease(t, r.commit)
 	}
+	var parts []string
+	ran := false
 	for _, r := range chosen {
-		t.Run(r.number, func(t *testing.T) { upgradeFrom(t, r) })
-		t.Run("sharing-"+r.number, func(t *testing.T) { shareDuringUpgrade(t, r, chosen) })
+		part := func(prefix string, test func(*testing.T, release)) {
+			parts = append(parts, prefix+r.number)
+			t.Run(prefix+r.number, func(t *testing.T) {
+				ran = true
+				test(t, r)
+			})
+		}
+		part("", upgradeFrom)
+		part("sharing-", func(t *testing.T, r release) { shareDuringUpgrade(t, r, chosen) })
 		if r.protocol >= wire.MirrorsVersion {
-			t.Run("features-"+r.number, func(t *testing.T) { featuresDuringUpgrade(t, r) })
+			part("features-", featuresDuringUpgrade)
 			continue
 		}
-		t.Run("links-"+r.number, func(t *testing.T) { linksDuringUpgrade(t, r) })
-		t.Run("volumes-"+r.number, func(t *testing.T) { volumesDuringUpgrade(t, r) })
-		t.Run("snapshots-"+r.number, func(t *testing.T) { snapshotsDuringUpgrade(t, r) })
+		part("links-", linksDuringUpgrade)
+		part("volumes-", volumesDuringUpgrade)
+		part("snapshots-", snapshotsDuringUpgrade)
+	}
+	if !ran {
+		t.Errorf("no part was selected; these releases have the parts %v", parts)
 	}
 }
 
@@ -116,7 +129,7 @@ func upgradeFrom(t *testing.T, r release) {
 	oldProgram, newProgram := buildProgram(t, r.source), buildProgram(t, "..")
 	c := startOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
-	l := startMountLoad(t, c, 150*time.Millisecond)
+	l := startMountLoad(t, c, 20*time.Millisecond)
 	m, err := c.MountOf(binaries)
 	require.NoError(t, err)
 	u := &upgrade{t: t, c: c, old: mount(t, c), now: m.Dir, oldBin: old, trees: map[string]string{}}

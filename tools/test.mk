@@ -46,8 +46,12 @@ test: $(TOOLS)/gotestsum ## run the quick tests; needs only Go, and no root (2 m
 	@echo "Also left out: most seeds of the random tests, the S3 gateway, the CSI driver, the Helm chart, the linters,"
 	@echo "the fault harness and the upgrade test. To run everything, as root: make deps check"
 
+# What root creates in a user's checkout is given to that user, whose next make test writes there.
+GIVE_BACK := trap 'chown -f --reference=. run || :; chown -fhR --reference=. $(BIN) run/model run/whole run/jepsen || :' EXIT; \
+  trap 'exit 130' INT;
+
 deps: ## install the programs that make check needs; starts no service (as root, on Debian)
-	@GO='$(GO)' tools/deps.sh $(TOOLS) $(PROGRAMS)
+	@$(GIVE_BACK) GO='$(GO)' tools/deps.sh $(TOOLS) $(PROGRAMS)
 
 # What the tests run, beside promtool and helm.
 PROGRAMS := fusermount3 rsync git tar curl python3 sqlite3 setfattr setfacl ip nft systemd-analyze \
@@ -60,9 +64,9 @@ check: ## run everything that gates a change, and fail on a skipped test (half a
 	@tools/needs.sh $(PROGRAMS) promtool helm
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
-	+@$(PHASE) build $(SUBMAKE) build $(TOOLS)/gotestsum LDFLAGS='$(LDFLAGS)'
+	+@$(GIVE_BACK) $(PHASE) build $(SUBMAKE) build $(TOOLS)/gotestsum LDFLAGS='$(LDFLAGS)'
 	@# Two at a time, because many tests mostly wait.
-	+@EGGS_TEST_BIN=$(abspath $(BIN)) $(PHASE) all-checks $(SUBMAKE) -k -j2 $(CHECKS:%=timed-%)
+	+@$(GIVE_BACK) EGGS_TEST_BIN=$(abspath $(BIN)) $(PHASE) all-checks $(SUBMAKE) -k -j2 $(CHECKS:%=timed-%)
 	@echo; echo "The slowest tests:"
 	@cat $(RESULTS)/*.json | $(TOOLS)/gotestsum tool slowest --num 20 --jsonfile -
 	@echo; cat $(RESULTS)/phases
@@ -90,7 +94,8 @@ check-faults: jepsen-short
 check-lint: lint
 
 lint: $(TOOLS)/staticcheck $(TOOLS)/gofumpt ## run gofumpt, vet and staticcheck on all code; part of make check
-	@out=$$(git ls-files '*.go' ':!*.pb.go' | xargs $(TOOLS)/gofumpt -l) && [ -z "$$out" ] || \
+	@files=$$(git ls-files -co --exclude-standard '*.go' ':!*.pb.go') && out=$$($(TOOLS)/gofumpt -l $$files) || exit 1; \
+	  [ -z "$$out" ] || \
 	  { echo "not formatted by gofumpt:"; echo "$$out"; exit 1; }
 	@for module in $(MODULES); do \
 	  (cd $$module && $(GO) vet -tags $(TAGS) ./... && $(TOOLS)/staticcheck -tags $(TAGS) ./...) || exit 1; done

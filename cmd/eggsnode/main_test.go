@@ -51,7 +51,7 @@ func serve(t *testing.T, cmd *exec.Cmd) (stop func()) {
 
 // TestHungBackupVolume: a node neither started nor stopped while the file system of --backup-dir hung.
 func TestHungBackupVolume(t *testing.T) {
-	needs.Root(t)
+	needs.Mount(t)
 	device, err := syscall.Open("/dev/fuse", syscall.O_RDWR|syscall.O_CLOEXEC, 0) // nobody answers its requests
 	require.NoError(t, err)
 	defer syscall.Close(device)

@@ -52,7 +52,7 @@ type session struct {
 func newSession(t *testing.T) *session {
 	t.Helper()
 	needs.Nodes(t)
-	needs.Root(t)
+	needs.Mount(t)
 	needs.Programs(t, "bash", "ip")
 	bin, err := buildPrograms()
 	require.NoError(t, err)

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
 // TestReplacedRetiredDisks: only a retired disk is replaced, and only by an empty directory that is certainly a disk.
 func TestReplacedRetiredDisks(t *testing.T) {
+	needs.Root(t)
 	data := t.TempDir()
 	node := &Identity{Data: data}
 	facts := &wire.Facts{}
@@ -30,9 +32,7 @@ func TestReplacedRetiredDisks(t *testing.T) {
 	add(filepath.Join(blocks, "02"), 3, true, "identity")
 	add(filepath.Join(blocks, "03"), 4, true, "lost+found")
 	mount, err := os.MkdirTemp("/", "no-mount-") // on the system's own disk: perhaps a mount point without its disk
-	if err != nil {
-		t.Skip(err)
-	}
+	require.NoError(t, err)
 	defer os.RemoveAll(mount)
 	add(mount, 5, true, "")
 

@@ -6,6 +6,7 @@
 package needs
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"testing"
@@ -29,13 +30,17 @@ func Nodes(t testing.TB) {
 // does not count.
 func Root(t testing.TB) {
 	t.Helper()
-	skipUnless(t, privileged(), "root")
+	skipUnless(t, Privileged(), "root")
 }
 
-func privileged() bool {
+// Privileged reports whether the process has what Root asks for. It is for a test that covers more cases as root.
+func Privileged() bool {
+	const wanted = 1<<unix.CAP_SYS_ADMIN | 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_MKNOD
 	var sets [2]unix.CapUserData
 	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0])
-	return os.Geteuid() == 0 && err == nil && sets[0].Effective&(1<<unix.CAP_SYS_ADMIN) != 0
+	users, _ := os.ReadFile("/proc/self/uid_map") // it is missing without user namespaces
+	allUsers := len(users) == 0 || bytes.Contains(users, []byte("4294967295"))
+	return os.Geteuid() == 0 && allUsers && err == nil && sets[0].Effective&wanted == wanted
 }
 
 // Mount marks a test that mounts a FUSE file system as root.

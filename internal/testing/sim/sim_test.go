@@ -43,7 +43,7 @@ func runSeed(t *testing.T, seed Seed) (r *Report) {
 // useful only if it fails again.
 func TestReplay(t *testing.T) {
 	needs.Time(t)
-	for i := range uint64(seed.Sample(1, *replaysFlag)) {
+	for i := range uint64(*replaysFlag) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
 			seed := firstReplay + Seed(*firstFlag+i)

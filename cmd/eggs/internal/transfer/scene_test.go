@@ -20,6 +20,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
 
@@ -152,7 +153,7 @@ func (s *scene) richTree() {
 			s.must(os.Link("src/"+name, "src/"+link))
 		}
 	}
-	if os.Geteuid() == 0 {
+	if needs.Privileged() {
 		s.must(unix.Mknod("src/char", unix.S_IFCHR|0o600, int(unix.Mkdev(4095, 70000))),
 			unix.Mknod("src/block", unix.S_IFBLK|0o660, int(unix.Mkdev(240, 1))))
 		for i, name := range []string{".", "a/file", "setid", "symlink", "fifo", "char", "ro", "acl/own"} {
