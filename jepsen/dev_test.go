@@ -4,6 +4,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -24,8 +25,9 @@ func freePort(t *testing.T) string {
 	return port
 }
 
-// startDev starts "eggs dev" with a mount, and returns a function that stops it like Ctrl-C.
-func startDev(t *testing.T, data, mnt, port string) (interrupt func()) {
+// startDev starts "eggs dev" with a mount, and returns a function that stops it with a signal. SIGHUP is repeated,
+// as by a terminal that closes.
+func startDev(t *testing.T, data, mnt, port string, signal syscall.Signal) (interrupt func()) {
 	t.Helper()
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	require.NoError(t, err)
@@ -42,7 +44,11 @@ func startDev(t *testing.T, data, mnt, port string) (interrupt func()) {
 		if dev.ProcessState != nil {
 			return
 		}
-		require.NoError(t, dev.Process.Signal(syscall.SIGINT))
+		require.NoError(t, dev.Process.Signal(signal))
+		if signal == syscall.SIGHUP {
+			wait.Until(t, "eggs dev stops", func() bool { return strings.Contains(output(), "stopping") })
+			require.NoError(t, dev.Process.Signal(signal))
+		}
 		if err := dev.Wait(); err != nil {
 			t.Errorf("eggs dev: %v\n%s", err, output())
 		}
@@ -53,12 +59,22 @@ func startDev(t *testing.T, data, mnt, port string) (interrupt func()) {
 }
 
 // Ctrl-C of "eggs dev" shuts a busy mount down before the nodes. Open files are saved, and their names are free again.
-func TestDevSavesOpenFiles(t *testing.T) {
+func TestDevSavesOpenFiles(t *testing.T) { testDevSavesOpenFiles(t, syscall.SIGINT) }
+
+// The second SIGHUP of a closing terminal killed "eggs dev", so that the nodes stopped before the mount.
+func TestDevSurvivesHangup(t *testing.T) {
+	_, stop := signal.NotifyContext(t.Context(), syscall.SIGHUP) // under nohup(1), children would ignore it
+	defer stop()
+	testDevSavesOpenFiles(t, syscall.SIGHUP)
+}
+
+func testDevSavesOpenFiles(t *testing.T, signal syscall.Signal) {
 	// Not parallel: a process that another test forks would hold the open files too.
 	needs.Mount(t)
 	data, mnt, port := t.TempDir(), t.TempDir(), freePort(t)
 	eggs := binaries + "/eggs --key-file " + data + "/cluster.key --cluster 127.0.0.1:" + port
-	interrupt := startDev(t, data, mnt, port)
+	interrupt := startDev(t, data, mnt, port, signal)
+	sh(t, "%s/eggs dev --data %s --port %s 2>&1 | grep 'is running there'", binaries, data, port)
 	sh(t, "%[1]s mkdir /changeable; %[1]s policy set /changeable files=changeable", eggs)
 	for name, content := range map[string]string{"changeable/f": "published", "once": "unfinished", "empty": ""} {
 		f, err := os.OpenFile(filepath.Join(mnt, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
@@ -74,7 +90,7 @@ func TestDevSavesOpenFiles(t *testing.T) {
 	if !strings.Contains(string(log), "msg=unmounted") {
 		t.Fatalf("eggs dev exited before the mount had shut down:\n%s", log)
 	}
-	startDev(t, data, mnt, port)
+	startDev(t, data, mnt, port, syscall.SIGINT)
 	got := sh(t, "cd %s; %s undelete /once &>/dev/null; set -C; echo free > empty; cat changeable/f once empty", mnt, eggs)
 	if want := "publishedunfinishedfree"; got != want {
 		t.Errorf("after the restart the files hold %q, want %q", got, want)

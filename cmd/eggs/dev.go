@@ -117,6 +117,11 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	if err := os.MkdirAll(d.data, 0o755); err != nil {
 		return err
 	}
+	lock, err := d.lockData()
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	if err := d.planChangeable(); err != nil {
 		return err
 	}
@@ -152,6 +157,16 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	}
 	d.advise()
 	return d.watch(ctx)
+}
+
+// lockData refuses a second cluster in the data directory, before it truncates the logs of the first.
+func (d *devCluster) lockData() (*os.File, error) {
+	dir, err := os.Open(d.data)
+	if err == nil && syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == syscall.EWOULDBLOCK {
+		dir.Close()
+		return nil, fmt.Errorf("--data %s: another 'eggs dev' is running there", d.data)
+	}
+	return dir, err // where a directory can't be locked, the nodes' own locks still protect the data
 }
 
 func (d *devCluster) key() string       { return filepath.Join(d.data, "cluster.key") }
@@ -298,7 +313,7 @@ func (d *devCluster) command() string {
 func (d *devCluster) advise() {
 	d.o.say("")
 	if d.mount != "" {
-		d.o.say("  files         cp -a /usr/share/doc %s/ && ls %s/doc | head", d.mount, d.mount)
+		d.o.say("  files         cp -a /usr/share/doc %[1]s/ && ls %[1]s/doc | head", display.ShellWord(d.mount))
 	}
 	if d.gateway != nil {
 		d.gateway.advise(d.o.say)
@@ -318,7 +333,10 @@ func (d *devCluster) advise() {
 
 // watch waits for Ctrl-C; it reports a node that exits, and the others keep running.
 func (d *devCluster) watch(ctx context.Context) error {
-	var gateway <-chan struct{}
+	var gateway, mount <-chan struct{}
+	if d.daemon != nil {
+		mount = d.daemon.Done()
+	}
 	if d.gateway != nil {
 		gateway = d.gateway.Done()
 	}
@@ -341,6 +359,9 @@ func (d *devCluster) watch(ctx context.Context) error {
 				poll = nil
 				d.o.say("cannot show the mount's advice any longer: %v", err)
 			}
+		case <-mount:
+			mount = nil
+			d.o.say("the mount at %s ended; the nodes keep running. Its log: %s", d.mount, d.mountLog())
 		case <-gateway:
 			gateway = nil
 			d.o.say("the S3 gateway ended (%v). Its log: %s", d.gateway.Err(), filepath.Join(d.data, "s3.log"))
