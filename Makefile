@@ -13,6 +13,13 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 # The architectures of make release.
 ARCHES    := amd64 arm64
 
+# make splits paths at spaces, so other targets would write and remove files outside the checkout.
+ifneq ($(words $(CURDIR)),1)
+ifneq ($(filter-out help cluster build-main clean,$(MAKECMDGOALS)),)
+$(error make $(MAKECMDGOALS): the path "$(CURDIR)" contains a space; move the checkout to one without)
+endif
+endif
+
 .DEFAULT_GOAL := help
 .PHONY: help build build-main build-s3 build-csi cluster module proto clean
 .PHONY: build-release release install uninstall deb rpm deb-test package-test image
@@ -99,4 +106,5 @@ proto: ## generate code from the .proto files (needs Debian's protobuf-compiler)
 	@tools/proto.sh
 
 clean: ## remove bin/ and run/
+	@! mountpoint -q run/mnt || { echo "make clean: run/mnt is mounted; stop make cluster first" >&2; exit 1; }
 	rm -rf $(BIN) run

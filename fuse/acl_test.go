@@ -30,7 +30,10 @@ func newACLMount(t *testing.T, change ...func(*Config)) *testMount {
 // localDir returns a directory of the local file system that is like the root of a mount.
 func (r *testMount) localDir() string {
 	r.Helper()
-	dir := r.TempDir()
+	// TMPDIR may be a tmpfs. Unlike ext4 and XFS, that clears the set-group-id bit when an ACL is removed.
+	dir, err := os.MkdirTemp("/var/tmp", "eggs-acl-")
+	r.ok(err)
+	r.Cleanup(func() { os.RemoveAll(dir) })
 	if err := unix.Setxattr(dir, acl.Default, nil, 0); err != nil {
 		r.Fatalf("the temporary directory has no ACLs: %v", err)
 	}

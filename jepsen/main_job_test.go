@@ -35,6 +35,7 @@ func TestMainJob(t *testing.T) {
 
 	mountErr := tryMount(t)
 	if mountErr == nil {
+		run(t, c, "mkdir", "/tree") // the root directory belongs to root
 		require.NoError(t, os.CopyFS(mount(t, c)+"/tree", os.DirFS(source)))
 	} else {
 		run(t, c, "put", "-r", source, "/")

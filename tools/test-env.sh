@@ -7,7 +7,7 @@ export GODEBUG=madvdontneed=0${GODEBUG:+,$GODEBUG}
 
 case $PWD in
 */jepsen | */blackbox) ;; # the real programs choose their own rate
-*) export GOGC=400 ;;
+*) export GOGC=400 GOMEMLIMIT=3GiB ;;
 esac
 
 memory=/dev/shm need_kib=$((8 << 20))

@@ -109,7 +109,8 @@ func TestWaitingNode(t *testing.T) {
 	dir := t.TempDir()
 	_, err = auth.CreateKey(dir + "/key")
 	require.NoError(t, err)
-	notify, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: dir + "/notify", Net: "unixgram"})
+	socket := "@eggsnode-test-" + seed.Addr().String() // a path below TMPDIR may be too long
+	notify, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	require.NoError(t, err)
 	defer notify.Close()
 	logged, log, err := os.Pipe()
@@ -117,7 +118,7 @@ func TestWaitingNode(t *testing.T) {
 	logged.Close() // nobody reads
 	cmd := exec.Command(os.Args[0], "--data", dir+"/data", "--listen", "127.0.0.1:0", "--http", "off",
 		"--join", seed.Addr().String(), "--key-file", dir+"/key")
-	cmd.Env = append(os.Environ(), asNode+"=1", "NOTIFY_SOCKET="+dir+"/notify")
+	cmd.Env = append(os.Environ(), asNode+"=1", "NOTIFY_SOCKET="+socket)
 	cmd.Stdout, cmd.Stderr = log, log
 	require.NoError(t, cmd.Start())
 	late := time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() })

@@ -34,7 +34,9 @@ func (w *world) spread(n int) {
 	w.Helper()
 	wait.NoError(w, fmt.Sprint(n, " replicas of each group"), func() error {
 		s, err := w.c.ClusterStatus(w.ctx)
-		w.must(err)
+		if err != nil { // nodes that create hundreds of replicas on a busy machine answer late
+			return err
+		}
 		voters := 0
 		for _, st := range s.Nodes {
 			for _, g := range st.Groups {

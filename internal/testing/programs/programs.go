@@ -35,8 +35,12 @@ func Build(sources ...string) (dir string, release func(), err error) {
 func DependOn(t testing.TB, source string) {
 	t.Helper()
 	const format = "{{if and .Module .Module.Main}}{{.Dir}}{{end}}"
-	out, err := exec.Command("go", "list", "-C", source, "-deps", "-f", format, "./...").Output()
-	require.NoError(t, err)
+	list := exec.Command("go", "list", "-C", source, "-deps", "-f", format, "./...")
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		t.Fatalf("%v: %v", list, err)
+	}
 	for dir := range strings.Lines(string(out)) {
 		_, err := os.ReadDir(strings.TrimSuffix(dir, "\n")) // Go records the size and time of each entry
 		require.NoError(t, err)
