@@ -86,7 +86,12 @@ var Layers = []Layer{
 		[]string{"eggs"},
 		"a library knows no subsystem and no message",
 	},
-	{"protocol", []string{"eggs", "wire"}, nil, "ids, errors and messages are below everything else"},
+	{
+		"protocol",
+		[]string{"eggs", "wire", "internal/progress"},
+		nil,
+		"ids, errors, messages and their deadlines are below everything else",
+	},
 }
 
 // Ban forbids an import that Layers would allow, to protect an invariant.

@@ -43,6 +43,7 @@ type Network struct {
 	sockets map[string]*socket
 	conns   map[*conn]struct{}
 	traffic map[string]Traffic // by host
+	links   map[string]*link   // by host; only those with a limited rate
 	changed chan struct{}      // closed when paths change
 	used    int                // ports assigned to callers that asked for any
 }
@@ -52,6 +53,7 @@ func New(seed uint64) *Network {
 	n := &Network{
 		rng: rand.New(rand.NewPCG(seed, 1)), ports: map[string]*port{}, sockets: map[string]*socket{},
 		conns: map[*conn]struct{}{}, changed: make(chan struct{}), traffic: map[string]Traffic{},
+		links: map[string]*link{},
 	}
 	n.paths.Store(&map[hosts]Path{})
 	return n
@@ -74,6 +76,7 @@ func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.paths.Store(&map[hosts]Path{})
+	clear(n.links)
 	n.wakeAll()
 }
 

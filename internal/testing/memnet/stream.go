@@ -27,8 +27,12 @@ type stream struct {
 
 	mu          sync.Mutex
 	cond        *sync.Cond
+	unsent      []segment // waiting for a link with a limited rate
+	onLink      bool      // the last segment is still passing such a link
+	consumed    uint64    // bytes that were read
+	reported    uint64    // the last result of arrived
 	inflight    []segment // sent and not yet read, oldest first
-	bytes       int       // in inflight
+	bytes       int       // in unsent and inflight
 	last        time.Time
 	writeClosed bool // by the writer
 	readClosed  bool // by the reader
@@ -85,6 +89,7 @@ func (s *stream) read(b []byte) (int, error) {
 					s.inflight = s.inflight[1:]
 				}
 				s.bytes -= n
+				s.consumed += uint64(n)
 				s.cond.Broadcast()
 				return n, nil
 			}
@@ -119,13 +124,8 @@ func (s *stream) write(b []byte) (int, error) {
 
 // send adds a segment, which arrives after all earlier ones. mu is held.
 func (s *stream) send(p segment) {
-	p.due = time.Now().Add(s.net.delay(s.from, s.to))
-	if p.due.Before(s.last) {
-		p.due = s.last
-	}
-	s.last = p.due
-	s.inflight = append(s.inflight, p)
-	s.cond.Broadcast()
+	s.unsent = append(s.unsent, p)
+	s.transmit()
 }
 
 // closeWrite closes the writer's end. What was sent still arrives, unless reset is set.
@@ -138,7 +138,7 @@ func (s *stream) closeWrite(reset bool) {
 	s.writeClosed = true
 	err := io.EOF
 	if reset {
-		s.inflight, s.bytes = nil, 0
+		s.unsent, s.inflight, s.bytes = nil, nil, 0
 		err = os.NewSyscallError("read", syscall.ECONNRESET)
 	}
 	s.send(segment{err: err})
@@ -148,6 +148,6 @@ func (s *stream) closeWrite(reset bool) {
 func (s *stream) closeRead() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.readClosed, s.inflight, s.bytes = true, nil, 0
+	s.readClosed, s.unsent, s.inflight, s.bytes = true, nil, nil, 0
 	s.cond.Broadcast()
 }

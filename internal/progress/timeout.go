@@ -1,0 +1,143 @@
+// Package progress has the deadlines of transfers, which limit the time without progress instead of the total time.
+// docs/internals/client.md has the rule.
+//
+// Code that waits uses WithTimeout in place of context.WithTimeout. Code that moves bytes calls Mark with its context.
+// A write can block for long while the network makes progress, so the kernel is asked too: see StatsOf and Watch.
+package progress
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Meter records when some work last made progress. The zero value has seen none.
+type Meter struct{ last atomic.Pointer[time.Time] }
+
+// Mark records progress.
+func (m *Meter) Mark() {
+	now := time.Now()
+	m.last.Store(&now)
+}
+
+// Idle returns the time since the last progress, or centuries if there was none.
+func (m *Meter) Idle() time.Duration {
+	if last := m.last.Load(); last != nil {
+		return time.Since(*last)
+	}
+	return time.Since(time.Time{})
+}
+
+type observersKey struct{}
+
+// observer is an element of the list of meters that a context reports to.
+type observer struct {
+	meter *Meter
+	outer *observer
+}
+
+func observersOf(ctx context.Context) *observer {
+	o, _ := ctx.Value(observersKey{}).(*observer)
+	return o
+}
+
+// Mark reports that the work of ctx has made progress. That restarts every timeout of this package from which ctx is
+// derived. An attempt that will be repeated without end must not count as progress.
+func Mark(ctx context.Context) {
+	for o := observersOf(ctx); o != nil; o = o.outer {
+		o.meter.Mark()
+	}
+}
+
+// Isolate returns a context whose progress does not count for ctx. It is for a step that succeeds again in each attempt
+// of work that fails, such as a handshake.
+func Isolate(ctx context.Context) context.Context {
+	return context.WithValue(ctx, observersKey{}, (*observer)(nil))
+}
+
+// Observe returns a context whose progress is also recorded in m.
+func (m *Meter) Observe(ctx context.Context) context.Context {
+	return context.WithValue(ctx, observersKey{}, &observer{m, observersOf(ctx)})
+}
+
+// WithTimeout returns a context that ends with context.DeadlineExceeded when it has made no progress for the limit. Its
+// Deadline is that of the parent.
+func WithTimeout(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return newTimeout(parent, limit, nil)
+}
+
+// WithTimeout is the function WithTimeout for a caller that waits for other work, whose progress m records.
+func (m *Meter) WithTimeout(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return newTimeout(parent, limit, m)
+}
+
+// timeout is the context of WithTimeout. Value hides the inner context, so that derived contexts take their error from
+// Err. They would otherwise report context.Canceled.
+type timeout struct {
+	context.Context // the parent
+	inner           context.Context
+	end             context.CancelCauseFunc
+
+	limit    time.Duration
+	own      Meter
+	awaited  *Meter // may be nil
+	observer observer
+
+	mu    sync.Mutex
+	timer *time.Timer
+}
+
+var errExpired = errors.New("no progress")
+
+func newTimeout(parent context.Context, limit time.Duration, awaited *Meter) (context.Context, context.CancelFunc) {
+	t := &timeout{Context: parent, limit: limit, awaited: awaited}
+	t.observer = observer{&t.own, observersOf(parent)}
+	t.inner, t.end = context.WithCancelCause(parent)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.timer = time.AfterFunc(limit, t.check)
+	return t, t.cancel
+}
+
+func (t *timeout) check() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	idle := t.own.Idle()
+	if t.awaited != nil {
+		idle = min(idle, t.awaited.Idle())
+	}
+	if idle >= t.limit {
+		t.end(errExpired)
+	} else if t.inner.Err() == nil {
+		t.timer.Reset(t.limit - idle)
+	}
+}
+
+func (t *timeout) cancel() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.timer.Stop()
+	t.end(nil)
+}
+
+func (t *timeout) Done() <-chan struct{} { return t.inner.Done() }
+
+func (t *timeout) Err() error {
+	err := t.inner.Err()
+	if err != nil && context.Cause(t.inner) == errExpired {
+		return context.DeadlineExceeded
+	}
+	return err
+}
+
+func (t *timeout) Value(key any) any {
+	if key == (observersKey{}) {
+		return &t.observer
+	}
+	return t.Context.Value(key)
+}
+
+// AfterFunc lets package context derive from t without a goroutine.
+func (t *timeout) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(t.inner, f) }
