@@ -48,6 +48,7 @@ type conn struct {
 	failed bool      // the present request has failed
 
 	priority diskqueue.Priority // of the present request
+	unwatch  func()             // see begin
 }
 
 // errHangUp ends a connection on which the error was sent already, or can't be sent.

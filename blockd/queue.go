@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/diskqueue"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -77,15 +78,23 @@ func (c *conn) enqueue(req *wire.BlockRequest) (admitted bool, err error) {
 }
 
 // begin is Server.begin for the connection's present request, which lower priorities then yield to until end.
+// Meanwhile the peer gets more time whenever bytes move, since one call on a slow link can outlast any deadline.
 func (c *conn) begin(disk uint64, write bool) (*service, error) {
 	s, err := c.server.begin(disk, write)
 	if err == nil {
 		s.queue.Begin(c.priority)
+		stall := c.server.config.Stall
+		c.unwatch = progress.Watch(c.nc, min(stall, hungAfter)/4, func() {
+			c.nc.SetDeadline(time.Now().Add(stall))
+			s.slots.working.Mark()
+			c.server.slots.working.Mark()
+		})
 	}
 	return s, err
 }
 
 func (c *conn) end(s *service) {
+	c.unwatch()
 	s.queue.End(c.priority)
 	c.server.end(s)
 }

@@ -2,17 +2,17 @@ package blockd
 
 import (
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 )
 
 const (
 	// queueTime is how long a request waits for a slot before it is answered with Busy. A client gives up a read
 	// after 4 s without an answer, and the disk needs the rest of that time.
 	queueTime = 2 * time.Second
-	// hungAfter is how long all slots may stay with the same requests before their disk counts as hung. Clients wait
+	// hungAfter is how long all slots may stay with silent requests before their disk counts as hung. Clients wait
 	// no longer for any answer.
 	hungAfter = 10 * time.Second
 )
@@ -20,14 +20,10 @@ const (
 // slots limits the requests in progress, of one disk or of the node. Waiting requests are served in order of arrival.
 type slots struct {
 	taken   chan struct{}
-	granted atomic.Pointer[time.Time] // when a slot was last taken
+	working progress.Meter // a slot was taken, or a request has moved bytes
 }
 
-func newSlots(n int) *slots {
-	s, now := &slots{taken: make(chan struct{}, n)}, time.Now()
-	s.granted.Store(&now)
-	return s
-}
+func newSlots(n int) *slots { return &slots{taken: make(chan struct{}, n)} }
 
 // acquire takes a slot, and waits for one until the deadline. It fails with Kind Busy if waiting longer may help, and
 // with Unavailable if the requests in progress hang or stop is closed.
@@ -45,13 +41,12 @@ func (s *slots) acquire(deadline time.Time, stop <-chan struct{}) error {
 			return s.refusal()
 		}
 	}
-	now := time.Now()
-	s.granted.Store(&now)
+	s.working.Mark()
 	return nil
 }
 
 func (s *slots) refusal() error {
-	if stuck := time.Since(*s.granted.Load()); stuck >= hungAfter {
+	if stuck := s.working.Idle(); stuck >= hungAfter {
 		return eggs.E("", eggs.Unavailable, fmt.Sprintf(
 			"none of %d requests in progress has finished for %s", cap(s.taken), stuck.Truncate(time.Second)))
 	}
