@@ -26,6 +26,7 @@ import (
 	"eggsfs/internal/model/delta"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/lease"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -283,9 +284,9 @@ func (c *Client) Pending() int { return c.meta.pendingCount() }
 // spawn runs f in the background, unless the client is closed. Close waits for it.
 func (c *Client) spawn(f func()) bool { return c.rpc.Go(f) }
 
-// limit bounds a call by the client's own timeout.
+// limit ends a call that makes no progress for the client's timeout.
 func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, c.o.Timeout)
+	return progress.WithTimeout(ctx, c.o.Timeout)
 }
 
 // finiteTimeout is the client's timeout for a step that must end even with NoTimeout.

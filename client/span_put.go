@@ -100,9 +100,6 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 		})
 	}
 	wg.Wait()
-	if failures.err == nil {
-		u.file.c.blocks.SpanWritten()
-	}
 	return proofs, failures
 }
 
@@ -128,8 +125,9 @@ func (p *blockPuts) ended(i int, written bool) {
 	}
 }
 
-// stalled cancels the remaining writes, so that the span is relocated. It waits instead if there are too few other
-// disks, if the timer itself fired late, or if the relocation budget is used up and no recall can be waiting.
+// stalled cancels the remaining writes if their disks are silent, so that the span is relocated. It waits instead if
+// there are too few other disks, if the timer itself fired late, or if the budget is used up and no recall can be
+// waiting.
 func (p *blockPuts) stalled() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,15 +135,17 @@ func (p *blockPuts) stalled() {
 		return
 	}
 	b := p.u.file.c.blocks
-	avoid := b.Unwritable()
+	avoid, silent := b.Unwritable(), true
 	for i := range p.left {
-		avoid = append(avoid, diskOf(p.certs[i]))
+		d := diskOf(p.certs[i])
+		avoid = append(avoid, d)
+		silent = silent && b.WritesSilent(d, time.Since(p.started), p.u.stallAfter()/2)
 	}
 	late := time.Since(p.due) > minStall/4
 	tooFew := p.u.usableDisks(avoid) < len(p.certs) && !p.u.narrowsAround(avoid)
-	if late || tooFew || p.u.pending == nil && !b.MayRelocate() {
-		p.due = time.Now().Add(p.u.stallAfter())
-		p.timer.Reset(p.u.stallAfter())
+	if !silent || late || tooFew || p.u.pending == nil && !b.MayRelocate(len(p.certs), p.certs[0].Size) {
+		p.due = time.Now().Add(p.u.stallAfter() / 4)
+		p.timer.Reset(time.Until(p.due))
 		return
 	}
 	for _, end := range p.left {
@@ -153,17 +153,13 @@ func (p *blockPuts) stalled() {
 	}
 }
 
-// canSpare reports whether spans like this one can avoid a disk and still be spread as widely, because its failure
-// domain has enough others.
-func (u *spanUpload) canSpare(d eggs.DiskID) bool {
+// canSpare reports whether spans like this one can avoid some disks without more blocks in any failure domain.
+func (u *spanUpload) canSpare(disks ...eggs.DiskID) bool {
 	cluster := u.file.c.rpc.Map()
-	avoid := append(u.file.c.blocks.Unwritable(), d)
-	left, domain := make(map[string]int), ""
+	avoid := append(u.file.c.blocks.Unwritable(), disks...)
+	left := make(map[string]int)
 	for _, x := range cluster.Routes.Disks {
 		id := eggs.DiskID(x.Id)
-		if id == d {
-			domain = x.Domain
-		}
 		if !cluster.Reachable(id) || !u.fits(x) {
 			continue
 		}
@@ -172,5 +168,9 @@ func (u *spanUpload) canSpare(d eggs.DiskID) bool {
 			left[x.Domain]++
 		}
 	}
-	return left[domain]*len(left) >= u.enc.Layout.Parity.Blocks()
+	blocks, places := u.enc.Layout.Parity.Blocks(), 0
+	for _, n := range left {
+		places += min(n, (blocks+len(left)-1)/len(left))
+	}
+	return places >= blocks
 }

@@ -8,6 +8,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -147,6 +148,9 @@ func (u *spanUpload) transfer(ctx context.Context) error {
 		if relocations > maxRelocations || try >= maxRelocations && !u.outage.Pause(ctx, failures.err) {
 			return failures.final("client.Write")
 		}
+		if try == 1 { // the blocks that succeed in each attempt must not keep a caller waiting
+			ctx = progress.Isolate(ctx)
+		}
 		u.file.c.replaced.Add(1)
 		if try < maxRelocations {
 			u.file.c.log.Warn("a span's disks failed, others are chosen", "file", u.file.ID(),
@@ -159,7 +163,7 @@ func (u *spanUpload) transfer(ctx context.Context) error {
 
 // initiate requests disks for the span. failed are those on which it has failed. If there are too few disks for the
 // policy, it waits as long as a restart takes, unless it is pending, and then uses a narrower layout. The busy disks
-// are avoided only if enough others remain.
+// are avoided only if the span is as safe without them.
 func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, replace bool) (
 	[]*wire.Certificate, error,
 ) {
@@ -172,7 +176,9 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 		all := c.blocks.Unwritable()
 		own := slices.DeleteFunc(slices.Clone(failed), func(d eggs.DiskID) bool { return !slices.Contains(all, d) })
 		hurried := try < 2 && len(busy) == 0 && u.narrowsAround(all)
-		all = append(all, busy...)
+		if len(busy) > 0 && u.canSpare(busy...) {
+			all = append(all, busy...)
+		}
 		avoid := own
 		if try%2 == 0 || hurried { // disks on which other spans failed are avoided, too, unless that leaves too few
 			avoid = all

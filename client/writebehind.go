@@ -15,6 +15,7 @@ import (
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/lru"
 	"eggsfs/internal/model/lease"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -40,7 +41,8 @@ type writeBehind struct {
 	links       backlog.Links
 	losses      backlog.Losses
 	buffers     *backlog.Buffers
-	uploadSlots chan struct{} // holds a token for each file whose blocks are being written
+	uploadSlots chan struct{}  // holds a token for each file whose blocks are being written
+	stored      progress.Meter // of the pending uploads
 
 	mu            sync.Mutex
 	all           map[*pendingOp]struct{}
@@ -225,7 +227,7 @@ func (b *writeBehind) mayRequestLease(dir eggs.InodeID) bool {
 // admit waits until another operation may become pending. It returns false if that will not happen soon, or if g is not
 // committing. The caller must then commit its change synchronously.
 func (b *writeBehind) admit(ctx context.Context, g eggs.GroupID) (ok bool, err error) {
-	ctx, cancel := b.c.limit(ctx)
+	ctx, cancel := b.limit(ctx)
 	defer cancel()
 	for {
 		b.mu.Lock()
@@ -391,7 +393,7 @@ func (b *writeBehind) waitUnless(ctx context.Context, list []*pendingOp, skip fu
 	if len(list) == 0 {
 		return nil
 	}
-	ctx, cancel := b.c.limit(ctx)
+	ctx, cancel := b.limit(ctx)
 	defer cancel()
 	b.hurry()
 	for _, op := range list {
@@ -466,7 +468,7 @@ func (b *writeBehind) takeLost(dir eggs.InodeID) error {
 
 // close commits the pending operations, and reports those that it could not commit.
 func (b *writeBehind) close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), b.c.finiteTimeout())
+	ctx, cancel := b.stored.WithTimeout(context.Background(), b.c.finiteTimeout())
 	defer cancel()
 	err := b.sync(ctx)
 	if left := len(b.affecting(nil)); left > 0 {

@@ -39,6 +39,11 @@ func (b *writeBehind) admitUpload(ctx context.Context, l erasure.Layout) *backlo
 	return b.uploads.Admit(ctx, backlog.Cost(l.Parity.Blocks(), int64(l.BlockSize())), b.hurry)
 }
 
+// limit is Client.limit for a call that waits for pending operations. It lasts while their content is being stored.
+func (b *writeBehind) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return b.stored.WithTimeout(ctx, b.c.o.Timeout)
+}
+
 // startUploads starts all pending uploads, also those of later batches, since a removal may be waiting for them.
 func (b *writeBehind) startUploads() {
 	b.mu.Lock()
@@ -74,7 +79,7 @@ func (b *writeBehind) upload(ops []*pendingOp) {
 	}
 	if len(small) > 0 {
 		b.inUploadSlot(func() {
-			ctx := b.c.blocks.Gather(b.c.ctx, blocks)
+			ctx := b.c.blocks.Gather(b.stored.Observe(b.c.ctx), blocks)
 			var wg sync.WaitGroup
 			for _, op := range small {
 				wg.Go(func() { b.endUpload(op, op.created.span.transfer(ctx)) })
@@ -83,7 +88,7 @@ func (b *writeBehind) upload(ops []*pendingOp) {
 		})
 	}
 	for _, op := range large {
-		b.inUploadSlot(func() { b.endUpload(op, op.created.span.transfer(b.c.ctx)) })
+		b.inUploadSlot(func() { b.endUpload(op, op.created.span.transfer(b.stored.Observe(b.c.ctx))) })
 	}
 }
 
@@ -190,7 +195,7 @@ func (b *writeBehind) awaitLinks(ctx context.Context, name lease.Touch, unlinks 
 	}
 	b.startUploads()
 	b.hurry()
-	ctx, cancel := b.c.limit(ctx)
+	ctx, cancel := b.limit(ctx)
 	defer cancel()
 	ok, failed := barrier.Wait(ctx.Done())
 	if !ok {

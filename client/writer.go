@@ -1,12 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
@@ -130,7 +132,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 			return nil, err
 		}
 	}
-	w.ctx, w.cancel = context.WithCancel(c.ctx)
+	w.ctx, w.cancel = context.WithCancel(flow.WithUser(c.ctx, cmp.Or(flow.UserOf(ctx), any(o.UID))))
 	if token != 0 { // for the requests in the background
 		w.ctx = context.WithValue(w.ctx, mirrorTokenKey{}, token)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/flow"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
@@ -18,9 +19,10 @@ const (
 	writeStall   = 5 * time.Second  // a disk that accepts no bytes for this long has failed
 	proofStall   = 10 * time.Second // the same for one that does not make them durable
 	readStall    = 4 * time.Second  // the same for one that sends no bytes: reconstruction is faster
-	writeChunk   = 4 << 20          // bytes for which writeStall holds
+	writeChunk   = 4 << 20          // bytes of one write; its end is progress where the kernel can't be asked
 	readWindow   = 256 << 10        // bytes verified and copied at a time, to stay in the CPU cache
 	refusalTime  = 200 * time.Millisecond
+	listenAfter  = time.Second // a put that takes longer listens for an early refusal
 )
 
 // Exponential backoff after a Busy reply. Jitter keeps clients from retrying in step.
@@ -31,7 +33,7 @@ const (
 
 // exchange sends a request without a payload and reads the reply header.
 func (b *blockConn) exchange(req *wire.BlockRequest, wait time.Duration) (*wire.BlockReply, error) {
-	b.writeBy(writeStall)
+	b.transfer.Expect(writeStall)
 	if err := wire.WriteBlockFrame(b.Conn, req); err != nil {
 		return nil, err
 	}
@@ -44,7 +46,11 @@ func (b *blockConn) exchange(req *wire.BlockRequest, wait time.Duration) (*wire.
 }
 
 func (b *blockConn) reply(wait time.Duration) (*wire.BlockReply, error) {
-	b.readBy(wait)
+	b.transfer.Expect(wait)
+	return b.readReply()
+}
+
+func (b *blockConn) readReply() (*wire.BlockReply, error) {
 	reply := &wire.BlockReply{}
 	if err := wire.ReadBlockFrame(b.r, reply); err != nil {
 		if k := eggs.KindOf(err); k != eggs.Other { // a block service sends no such error
@@ -93,7 +99,9 @@ func intoBuffer(buf []byte, from uint32) target {
 // get reads and verifies the pages of a block that overlap [offset, offset+length). Kind Corrupt if a checksum does not
 // match. It waits no longer for a busy disk than for an unresponsive one, since parity can replace the block.
 func (c *Client) get(ctx context.Context, cert *wire.Certificate, offset, length uint32, t target) error {
-	r := diskRequest{op: "GetBlock", disk: diskOf(cert), busyWait: min(readStall, c.cfg.Timeout)}
+	r := diskRequest{
+		op: "GetBlock", disk: diskOf(cert), busyWait: min(readStall, c.cfg.Timeout), kind: flow.Read, bytes: length,
+	}
 	from, to := erasure.PageRange(offset, length)
 	return c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Get{Get: &wire.GetBlock{
@@ -122,7 +130,7 @@ func (b *blockConn) receive(cert *wire.Certificate, from, to uint32, t target) e
 	buf := erasure.NewBuffer(4 * int(to-from) / eggs.PageSize)
 	defer buf.Release()
 	table := buf.Bytes
-	b.readBy(readStall)
+	b.transfer.Expect(readStall)
 	if _, err := io.ReadFull(b.r, table); err != nil {
 		return err
 	}
@@ -138,7 +146,7 @@ func (b *blockConn) receive(cert *wire.Certificate, from, to uint32, t target) e
 			}
 			part = window.Bytes[:n]
 		}
-		b.readBy(readStall)
+		b.transfer.Expect(readStall)
 		b.wake.After(readWindow/2, int(to-at)-n)
 		if _, err := io.ReadFull(b.r, part); err != nil {
 			return err

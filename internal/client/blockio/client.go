@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
@@ -29,8 +30,10 @@ type Client struct {
 	cfg     Config
 	rpc     *rpc.Client
 	conns   connPool
+	flow    flow.Controller
 	puts    putQueues
 	avoid   avoidList
+	budget  budget
 	latency latencies
 	timer   hedgeTimer
 	count   counters

@@ -2,7 +2,6 @@ package blockio
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
@@ -36,7 +36,9 @@ type blockConn struct {
 	secure  bool // TLS
 	used    time.Time
 	reused  bool
-	stopped atomic.Bool // the request's context is done
+	stopped atomic.Bool // the request has stalled, or its context is done
+
+	transfer *flow.Transfer // the present request
 }
 
 func (p *connPool) expire(before time.Time) {
@@ -132,8 +134,7 @@ func (p *connPool) release(b *blockConn, good bool) {
 		b.Close()
 		return
 	}
-	b.used = time.Now()
-	b.SetDeadline(time.Time{})
+	b.used, b.transfer = time.Now(), nil
 	p.idle[b.addr] = append(p.idle[b.addr], b)
 }
 
@@ -143,37 +144,23 @@ func (b *blockConn) stop() {
 	b.SetDeadline(time.Unix(1, 0))
 }
 
-// readBy and writeBy set the deadline of the next reads or writes, unless the connection is stopped.
-func (b *blockConn) readBy(d time.Duration) {
-	b.SetReadDeadline(time.Now().Add(d))
-	if b.stopped.Load() {
-		b.stop()
-	}
-}
-
-func (b *blockConn) writeBy(d time.Duration) {
-	b.SetWriteDeadline(time.Now().Add(d))
-	if b.stopped.Load() {
-		b.stop()
-	}
-}
-
 // dialBlocks makes a connection to a block service.
-func (c *Client) dialBlocks(ctx context.Context, addr string, secure bool) (*blockConn, error) {
-	ctx, cancel := context.WithTimeout(ctx, rpc.DialTimeout)
-	defer cancel()
+func (c *Client) dialBlocks(t *flow.Transfer, secure bool) (*blockConn, error) {
 	alpn := ""
 	if secure {
 		alpn = wire.ALPNBlock
 	}
-	conn, err := c.cfg.Dial(ctx, addr, alpn)
+	conn, err := t.Dial(rpc.DialTimeout, func(ctx context.Context) (net.Conn, error) {
+		return c.cfg.Dial(ctx, t.Node, alpn)
+	})
 	if err != nil {
 		return nil, err
 	}
-	b := &blockConn{Conn: conn, addr: addr, secure: secure, r: bufio.NewReaderSize(conn, 16<<10)}
+	b := &blockConn{Conn: conn, addr: t.Node, secure: secure, r: bufio.NewReaderSize(conn, 16<<10)}
 	b.wake.Conn = conn
 	if !secure {
-		b.writeBy(rpc.DialTimeout)
+		conn.SetWriteDeadline(time.Now().Add(rpc.DialTimeout))
+		defer conn.SetWriteDeadline(time.Time{})
 		if _, err := conn.Write([]byte(wire.PlainBlockMagic)); err != nil {
 			conn.Close()
 			return nil, err
@@ -209,94 +196,6 @@ func (c *Client) diskAddr(d eggs.DiskID) (string, error) {
 // plainTo reports whether connections to an address use plain TCP.
 func (c *Client) plainTo(addr string) bool {
 	return c.cfg.TLS == "off" || c.cfg.TLS == "auto" && loopback(addr)
-}
-
-// diskRequest says where and how a request to a block service is sent.
-type diskRequest struct {
-	op       string
-	disk     eggs.DiskID
-	secure   bool          // use TLS regardless of Config.TLS
-	busyWait time.Duration // how long to retry after Busy; 0: Config.Timeout
-}
-
-// onDisk runs one request on a disk. do reports whether the connection can be reused. While the block service replies
-// Busy, the request is retried with backoff. If it ends without any other reply, IsBusy is true of the error.
-func (c *Client) onDisk(ctx context.Context, r diskRequest, do func(b *blockConn) (good bool, err error)) error {
-	begin := time.Now()
-	var busy error
-	for pause := minBusyBackoff; ; pause = min(2*pause, maxBusyBackoff) {
-		err := c.tryDisk(ctx, r, do)
-		switch {
-		case IsBusy(err):
-			busy = err
-		case err != nil && busy != nil && ctx.Err() != nil:
-			return &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(ctx.Err(), busy)}
-		default:
-			return err
-		}
-		if time.Since(begin) >= cmp.Or(c.conns.busyWait, r.busyWait, c.cfg.Timeout) {
-			return busy
-		}
-		select {
-		case <-time.After(pause/2 + time.Duration(c.cfg.Random()%uint64(pause))):
-		case <-ctx.Done():
-			return &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(ctx.Err(), busy)}
-		case <-c.rpc.Context().Done():
-			return busy
-		}
-	}
-}
-
-// IsBusy reports whether a request failed because the block service is overloaded. That says nothing about the block or
-// the disk.
-func IsBusy(err error) bool { return errors.Is(err, eggs.Busy) }
-
-// tryDisk sends a request until it is answered, or fails on a new connection. The server may have closed an idle
-// connection, so the failure of one says nothing about the disk.
-func (c *Client) tryDisk(ctx context.Context, r diskRequest, do func(b *blockConn) (good bool, err error)) error {
-	d := r.disk
-	wrap := func(kind eggs.Kind, err error) error {
-		return &eggs.Error{Op: "client." + r.op, Kind: kind, Disks: []eggs.DiskID{d}, Err: err}
-	}
-	addr, err := c.diskAddr(d)
-	if err != nil {
-		return err
-	}
-	secure := r.secure || !c.plainTo(addr)
-	for {
-		b := c.conns.take(addr, secure)
-		if b == nil {
-			if b, err = c.dialBlocks(ctx, addr, secure); err != nil {
-				if ctx.Err() == nil {
-					c.avoidNode(addr)
-				}
-				return wrap(eggs.Unavailable, err)
-			}
-		}
-		stop := context.AfterFunc(ctx, b.stop)
-		good, err := do(b)
-		good = stop() && good // otherwise b.stop runs, and may end when another request has the connection
-		c.conns.release(b, good)
-		switch {
-		case err == nil:
-			return nil
-		case eggs.KindOf(err) != eggs.Other:
-			return wrap(eggs.Other, err)
-		case ctx.Err() != nil:
-			return wrap(eggs.Canceled, ctx.Err())
-		case !b.reused || stalled(err) || !c.rpc.Map().Reachable(d):
-			if !b.reused && !stalled(err) {
-				c.avoidNode(addr) // a node that has just started closes connections until its disks are open
-			}
-			return wrap(eggs.Unavailable, err)
-		}
-	}
-}
-
-// stalled reports whether err is a timeout of the connection.
-func stalled(err error) bool {
-	var n net.Error
-	return errors.As(err, &n) && n.Timeout()
 }
 
 // loopback reports whether an address is this machine's own.

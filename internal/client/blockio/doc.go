@@ -12,8 +12,8 @@
 // # Hedged reads
 //
 // The client estimates the p95 latency of each disk (latency.go). When a read takes several times as long, it starts to
-// reconstruct the same bytes from other blocks, and the first result wins (hedge.go). A budget limits hedging to 5 % of
-// all reads, and hedging stops while all disks are slow.
+// reconstruct the same bytes from other blocks, and the first result wins (hedge.go). Hedging stops while all disks are
+// slow. On a full link only a silent disk is hedged.
 //
 // # Joined puts
 //
@@ -29,8 +29,9 @@
 //
 // # Overload
 //
-// A request that is answered with Busy is retried with exponential backoff (conn.go). Busy never marks a block as bad
-// or a disk as failed.
+// Package flow admits each request, and ends it when it has stalled. A request that is answered with Busy, or that an
+// overloaded link has starved, is retried with exponential backoff (request.go). That never marks a block as bad or a
+// disk as failed. One budget limits all extra transfers around such disks (budget.go).
 //
 // # Priorities
 //

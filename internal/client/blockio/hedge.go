@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/flow"
 	"eggsfs/wire"
 )
 
@@ -138,10 +139,18 @@ func (sr *SpanRead) hedgeWait(q piece, started time.Time, more int) time.Duratio
 	switch {
 	case waited < limit:
 		return limit - waited
-	case times.allSlow(), !times.hedges[sizeClass(q.to-q.from)].take(more, hedgeBurst):
+	case c.mayBeLink(q) && !c.flow.Silent(diskOf(sr.span.Certs[q.block]), flow.Read, waited, limit):
+		return max(waited/4, minHedgeDelay)
+	case times.allSlow(), !c.budget.take(more, q.to-q.from):
 		return max(waited, minHedgeDelay)
 	}
 	return 0
+}
+
+// mayBeLink reports whether a read may be late because a link is full, or has not been measured. Only a silent disk is
+// hedged then, since the hedge would cross the same link.
+func (c *Client) mayBeLink(q piece) bool {
+	return c.latency.fixed == 0 && (c.flow.Congested() || !c.latency.known(q.to-q.from))
 }
 
 // hedgeDelay returns the time after which the read of a piece is hedged.

@@ -11,7 +11,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// When a read is hedged, and the budget for hedging.
+// When a read is hedged.
 const (
 	minHedgeDelay     = 10 * time.Millisecond  // a busy machine pauses for this long by itself
 	hedgeFactor       = 3                      // the hedge delay is this multiple of the disk's p95 latency
@@ -19,10 +19,7 @@ const (
 	minSamples        = 64                     // reads of one size class
 	outlierFactor     = 4                      // caps a disk's p95 at this multiple of its span's median
 	recentReads       = 16                     // reads that decide whether all disks are slow
-	budgetRatio       = 20                     // reads that pay for one extra read: at most 5 % more load
-	hedgeBurst        = 32                     // extra reads in a burst, per size class: three reconstructions of 10+4
 	largeHedge        = 16 << 20               // bytes; a client runs one larger reconstruction at a time as a hedge
-	relocateBurst     = 4                      // spans that may be relocated in a burst
 )
 
 // sizeClasses is the number of read sizes with separate estimates: up to 16 KiB, 128 KiB, 1 MiB, and larger.
@@ -38,12 +35,10 @@ func sizeClass(n uint32) (class int) {
 // latencies estimates the read latency of each disk. Updates take no lock, so one of two concurrent samples may be
 // lost.
 type latencies struct {
-	all         diskLatency  // of all disks together, for disks without samples
-	recent      atomic.Int32 // among recent reads: those within the p95, minus the others
-	hedges      [sizeClasses]budget
-	relocations budget
-	largeHedge  atomic.Bool   // one is running
-	fixed       time.Duration // replaces the measured delays; see SetFixedDelay
+	all        diskLatency   // of all disks together, for disks without samples
+	recent     atomic.Int32  // among recent reads: those within the p95, minus the others
+	largeHedge atomic.Bool   // one is running
+	fixed      time.Duration // replaces the measured delays; see SetFixedDelay
 
 	mu    sync.Mutex // held to add a disk
 	disks atomic.Pointer[map[eggs.DiskID]*diskLatency]
@@ -78,7 +73,6 @@ func (t *latencies) of(d eggs.DiskID) *diskLatency {
 func (t *latencies) observe(d eggs.DiskID, n uint32, took time.Duration) {
 	class := sizeClass(n)
 	t.all.reads[class].observe(took)
-	t.hedges[class].earn()
 	change := int32(1)
 	if !t.of(d).reads[class].observe(took) {
 		change = -1
@@ -95,12 +89,15 @@ func (t *latencies) minDelay() time.Duration { return cmp.Or(t.fixed, minHedgeDe
 // hedging would make it worse.
 func (t *latencies) allSlow() bool { return t.recent.Load() < 0 }
 
+// known reports whether there are enough samples of reads of n bytes.
+func (t *latencies) known(n uint32) bool { return t.all.reads[sizeClass(n)].n.Load() >= minSamples }
+
 // hedgeDelay returns the time after which a read of n bytes from d, one of a span's disks, is hedged. It returns 0 if
 // there are too few samples.
 func (t *latencies) hedgeDelay(d eggs.DiskID, span []eggs.DiskID, n uint32) time.Duration {
 	class := sizeClass(n)
 	all := &t.all.reads[class]
-	if all.n.Load() < minSamples {
+	if !t.known(n) {
 		return 0
 	}
 	var known []int64
@@ -144,31 +141,6 @@ func (u *p95) observe(took time.Duration) bool {
 	}
 	return true
 }
-
-// budget limits extra requests to a fraction of the ordinary ones. The zero value is a full budget.
-type budget struct{ owed atomic.Int64 } // a retry costs budgetRatio; an ordinary operation repays 1
-
-func (a *budget) earn() {
-	if a.owed.Load() > 0 {
-		a.owed.Add(-1)
-	}
-}
-
-// take charges n extra requests and returns true, unless more than limit would then be owed.
-func (a *budget) take(n, limit int) bool {
-	if a.owed.Add(int64(n*budgetRatio)) <= int64(limit*budgetRatio) {
-		return true
-	}
-	a.owed.Add(-int64(n * budgetRatio))
-	return false
-}
-
-// SpanWritten records that all blocks of a span were written, which refills the budget of MayRelocate.
-func (c *Client) SpanWritten() { c.latency.relocations.earn() }
-
-// MayRelocate reports whether a span with a stalled write may be written again to other disks, and if so charges the
-// budget for that.
-func (c *Client) MayRelocate() bool { return c.latency.relocations.take(1, relocateBurst) }
 
 // StallDelay returns how long to wait before a write counts as stalled. That is d, except in tests.
 func (c *Client) StallDelay(d time.Duration) time.Duration { return cmp.Or(c.latency.fixed, d) }

@@ -7,8 +7,10 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/flow"
 	"eggsfs/wire"
 )
 
@@ -29,6 +31,7 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 		proof, err = c.putAlone(p, func() {})
 	}
 	if err == nil {
+		c.budget.earn(cert.Size)
 		c.count.blocksPut.Add(1)
 		c.count.bytesPut.Add(uint64(cert.Size))
 	}
@@ -37,7 +40,8 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 
 // putAlone sends a block in a request of its own. It calls tried after each try that has had a connection.
 func (c *Client) putAlone(p *blockPut, tried func()) (proof *wire.Proof, err error) {
-	err = c.onDisk(p.ctx, diskRequest{op: "PutBlock", disk: diskOf(p.cert)}, func(b *blockConn) (bool, error) {
+	r := diskRequest{op: "PutBlock", disk: diskOf(p.cert), kind: flow.Write, bytes: p.cert.Size}
+	err = c.onDisk(p.ctx, r, func(b *blockConn) (bool, error) {
 		defer tried()
 		head, err := b.beginPut(p.cert, c.priority(p.ctx))
 		if err != nil {
@@ -107,10 +111,12 @@ func (c *Client) sendJoined(r *putRequest, release func()) {
 	defer r.cancel()
 	defer release()
 	disk, all := diskOf(r.puts[0].cert), &wire.PutBlocks{}
+	request := diskRequest{op: "PutBlocks", disk: disk, kind: flow.Write}
 	for _, p := range r.puts {
 		all.Certificates = append(all.Certificates, p.cert)
+		request.bytes += p.cert.Size
 	}
-	r.err = c.onDisk(r.ctx, diskRequest{op: "PutBlocks", disk: disk}, func(b *blockConn) (_ bool, err error) {
+	r.err = c.onDisk(r.ctx, request, func(b *blockConn) (_ bool, err error) {
 		defer release()
 		req := &wire.BlockRequest{Op: &wire.BlockRequest_Puts{Puts: all}}
 		if b.head, err = wire.AppendBlockFrame(b.head[:0], req); err != nil {
@@ -140,7 +146,7 @@ func (b *blockConn) beginPut(cert *wire.Certificate, p wire.BlockRequest_Priorit
 	if b.head = head; err != nil || p == wire.BlockRequest_CLIENT {
 		return head, err
 	}
-	b.writeBy(writeStall)
+	b.transfer.Expect(writeStall)
 	if _, err := b.Write(head); err != nil {
 		return nil, err
 	}
@@ -151,16 +157,33 @@ func (b *blockConn) beginPut(cert *wire.Certificate, p wire.BlockRequest_Priorit
 	return nil, err
 }
 
-// send writes the header and the payloads of puts, and reads the reply.
-func (b *blockConn) send(head []byte, puts ...*blockPut) (*wire.BlockReply, error) {
-	if err := b.writePayloads(head, puts); err != nil {
-		// A service that refuses a block sends the reason before it closes the connection.
-		if reply, rerr := b.reply(refusalTime); rerr == nil && reply.Error != nil {
-			return nil, refusedBy(reply)
+// send writes the header and the payloads of puts, and reads the reply. A service that refuses a block says so at once,
+// and discards the rest. So a lengthy write ends at a refusal, rather than fill the link for nothing.
+func (b *blockConn) send(head []byte, puts ...*blockPut) (reply *wire.BlockReply, err error) {
+	read := sync.OnceFunc(func() { reply, err = b.readReply() })
+	listened := make(chan struct{})
+	listen := time.AfterFunc(listenAfter, func() {
+		defer close(listened)
+		if read(); reply.GetError() != nil {
+			b.stop()
 		}
-		return nil, err
+	})
+	writeErr := b.writePayloads(head, puts)
+	if writeErr == nil {
+		b.transfer.Expect(proofStall)
+	} else if !b.stopped.Load() {
+		b.SetReadDeadline(time.Now().Add(refusalTime))
 	}
-	return b.reply(proofStall)
+	if !listen.Stop() {
+		<-listened
+	}
+	if read(); writeErr == nil {
+		return reply, err
+	}
+	if reply.GetError() != nil {
+		return nil, refusedBy(reply)
+	}
+	return nil, writeErr
 }
 
 // writePayloads writes the header, checksums and cells with as few system calls as possible.
@@ -168,7 +191,7 @@ func (b *blockConn) writePayloads(head []byte, puts []*blockPut) error {
 	bufs := append(make(net.Buffers, 0, 1+len(puts)*(1+len(puts[0].cells))), head)
 	n := 0
 	flush := func() error {
-		b.writeBy(writeStall)
+		b.transfer.Expect(writeStall)
 		_, err := bufs.WriteTo(b.Conn)
 		bufs, n = bufs[:0], 0
 		return err
@@ -188,4 +211,9 @@ func (b *blockConn) writePayloads(head []byte, puts []*blockPut) error {
 		}
 	}
 	return flush()
+}
+
+// WritesSilent reports whether a disk has made no progress with any write for the limit, while the caller has waited.
+func (c *Client) WritesSilent(d eggs.DiskID, waited, limit time.Duration) bool {
+	return c.flow.Silent(d, flow.Write, waited, c.StallDelay(limit))
 }

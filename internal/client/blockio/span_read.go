@@ -159,8 +159,9 @@ func (sr *SpanRead) readData(ctx context.Context, want []piece) (missing []piece
 	cluster := sr.c.rpc.Map()
 	var ask []piece
 	for _, q := range want {
-		if d := diskOf(sr.span.Certs[q.block]); sr.avoided(cluster, q.block) &&
-			!(cluster.Reachable(d) && sr.c.avoid.probe(d)) {
+		d := diskOf(sr.span.Certs[q.block])
+		if !cluster.Reachable(d) || sr.behindSlowLink(cluster, q.block) ||
+			sr.c.avoid.unreadable(d) && !sr.c.avoid.probe(d) {
 			missing = append(missing, q)
 			continue
 		}
@@ -170,7 +171,7 @@ func (sr *SpanRead) readData(ctx context.Context, want []piece) (missing []piece
 		ask, missing = want, nil
 	}
 	get := func(q piece) {
-		if err := sr.hedgedGet(ctx, q); err != nil {
+		if err := sr.getPatiently(ctx, q); err != nil {
 			sr.mu.Lock()
 			missing = append(missing, q)
 			sr.mu.Unlock()
@@ -188,10 +189,39 @@ func (sr *SpanRead) readData(ctx context.Context, want []piece) (missing []piece
 	return missing
 }
 
+// getPatiently is hedgedGet, but stays with an overloaded disk until the budget allows a reconstruction.
+func (sr *SpanRead) getPatiently(ctx context.Context, q piece) error {
+	for {
+		err := sr.hedgedGet(ctx, q)
+		parity := sr.span.Layout.Parity
+		if !IsBusy(err) || ctx.Err() != nil || parity.P == 0 || sr.c.budget.take(int(parity.D), q.to-q.from) {
+			return err
+		}
+		sr.mu.Lock()
+		delete(sr.bad, q.block)
+		sr.mu.Unlock()
+	}
+}
+
 // avoided reports whether a block's disk is unreachable or avoided.
 func (sr *SpanRead) avoided(cluster *rpc.Map, block int) bool {
 	d := diskOf(sr.span.Certs[block])
-	return !cluster.Reachable(d) || sr.c.avoid.unreadable(d)
+	return !cluster.Reachable(d) || sr.c.avoid.unreadable(d) || sr.behindSlowLink(cluster, block)
+}
+
+// behindSlowLink reports whether a block's node is so slow that a reconstruction is faster.
+func (sr *SpanRead) behindSlowLink(cluster *rpc.Map, block int) bool {
+	address := func(cert *wire.Certificate) string {
+		return cluster.Node(eggs.NodeID(cluster.Disk(diskOf(cert)).GetNode())).GetAddress()
+	}
+	return sr.c.flow.Slow(address(sr.span.Certs[block]), int(sr.span.Layout.Parity.D), func() (others []string) {
+		for _, cert := range sr.span.Certs {
+			if cluster.Reachable(diskOf(cert)) {
+				others = append(others, address(cert))
+			}
+		}
+		return others
+	})
 }
 
 // get reads one piece, and records its latency or the reason for its failure.
@@ -207,6 +237,7 @@ func (sr *SpanRead) get(ctx context.Context, q piece, t target) error {
 			return nil
 		}
 	case err == nil:
+		c.budget.earn(q.to - q.from)
 		c.latency.observe(diskOf(cert), q.to-q.from, took)
 		if inTime {
 			c.readOK(diskOf(cert))

@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/lru"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -98,9 +99,9 @@ func (c *Client) remove(r *Reader) {
 	delete(c.readers, r)
 }
 
-// limit bounds a call by the client's timeout.
+// limit ends a call that makes no progress for the client's timeout.
 func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, c.cfg.Timeout)
+	return progress.WithTimeout(ctx, c.cfg.Timeout)
 }
 
 // fail adds the operation and the file to err.

@@ -185,6 +185,7 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 	pause := 20 * time.Millisecond
 	moved := 0
 	begin := time.Now()
+	var failing time.Time // since when
 	outage := r.c.blocks.NewOutage()
 	defer outage.End()
 	for {
@@ -222,6 +223,11 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 			if ferr == nil && outage.RetryRead(ctx, sr, err) {
 				continue
 			}
+			return final
+		}
+		if failing.IsZero() {
+			failing = time.Now()
+		} else if time.Since(failing) >= r.c.cfg.Timeout { // ctx takes the good blocks of each attempt for progress
 			return final
 		}
 		whole := r.c.rpc.Map().AllUpSince

@@ -1,0 +1,177 @@
+package flow
+
+import (
+	"net"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/progress"
+)
+
+// Timing of the monitor.
+const (
+	checkEvery = 100 * time.Millisecond // on a free link most transfers end before their second check
+	// lengthyChecks is in how many checks a transfer must have moved to count as lengthy. A response that merely comes
+	// late moves in one.
+	lengthyChecks = 2
+	// congestedFor is how long the network counts as congested after two disks have had lengthy transfers.
+	congestedFor = 5 * time.Second
+	// maxSilence ends a transfer whose silence is explained by overload. A node gives up after 30 s.
+	maxSilence = 20 * time.Second
+
+	silentTrips    = 4                      // round trips that are added to each limit on silence
+	retransmitTime = 750 * time.Millisecond // TCP has sent a lost packet three more times by then
+)
+
+// watch is the monitor's record of a transfer's connection.
+type watch struct {
+	conn  net.Conn // nil while it is being dialed
+	abort func()
+
+	stats      progress.Stats // at the last check
+	checked    bool
+	seenSteps  uint32
+	heard      time.Time // the last progress, or the start of the present step
+	moves      int       // checks that have found progress
+	counted    int64     // bytes that rates has counted
+	overloaded bool      // it was aborted after maxSilence
+}
+
+// Attach begins to watch a connection. abort is called if the transfer stalls, and must not block.
+func (t *Transfer) Attach(conn net.Conn, abort func()) {
+	t.c.mu.Lock()
+	defer t.c.mu.Unlock()
+	t.watch = watch{conn: conn, abort: abort}
+}
+
+// Detach undoes Attach. It reports whether overload explains a failure of the connection, which then says nothing
+// against the disk. A released node, for one, hangs up on a transfer that is too slow.
+func (t *Transfer) Detach(timedOut bool) (overloaded bool) {
+	t.c.mu.Lock()
+	defer t.c.mu.Unlock()
+	t.conn = nil
+	return t.overloaded || !timedOut && t.moves >= lengthyChecks
+}
+
+// Expect starts a step of the transfer, such as sending the payload, which has stalled when it is silent for the limit.
+func (t *Transfer) Expect(limit time.Duration) {
+	t.limit.Store(int64(limit))
+	t.steps.Add(1)
+}
+
+// startMonitor schedules the next check. mu is held.
+func (c *Controller) startMonitor() {
+	if !c.monitoring && len(c.active) > 0 {
+		c.monitoring = true
+		time.AfterFunc(checkEvery, c.check)
+	}
+}
+
+func (c *Controller) check() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	for _, t := range c.active {
+		if t.conn != nil {
+			t.poll(now)
+		}
+	}
+	for _, t := range c.active {
+		if t.conn != nil {
+			t.abortIfStalled(now)
+		}
+		if w := t.window; w.moved.After(w.reported) {
+			w.reported = w.moved
+			for _, waiter := range w.waiters() {
+				progress.Mark(waiter.ctx)
+			}
+		}
+	}
+	c.monitoring = false
+	c.startMonitor()
+}
+
+// poll records the progress since the last check.
+func (t *Transfer) poll(now time.Time) {
+	before, steps := t.stats, t.steps.Load()
+	stats, known := progress.StatsOf(t.conn)
+	first, stepped := !t.checked, steps != t.seenSteps
+	t.stats, t.seenSteps, t.checked = stats, steps, true
+	moved := stats.Moved() > before.Moved() || stepped && !known
+	if first || stepped || moved {
+		t.heard = now
+	}
+	if first || !moved {
+		return
+	}
+	progress.Mark(t.ctx)
+	t.window.moved = now
+	if known {
+		t.node.observeRTT(stats.MinRTT)
+		t.c.rates.received(t, t.counted+int64(stats.Received-before.Received))
+	}
+	if t.moves++; t.moves >= lengthyChecks {
+		t.node.carrying.Mark()
+		t.c.congestion.observe(t.Disk, now)
+	}
+}
+
+// abortIfStalled applies the limit on silence. Two kinds of overload extend it to maxSilence.
+func (t *Transfer) abortIfStalled(now time.Time) {
+	silence, limit := now.Sub(t.heard), time.Duration(t.limit.Load())+silentTrips*t.stats.RTT
+	if silence < limit || t.seenSteps == 0 {
+		return
+	}
+	// The disk has the request, and completes others.
+	queued := !t.stats.InFlight && now.Sub(t.window.completed) < limit/2
+	// Other connections to the node fill the link. A reader can't see whether the node has sent anything.
+	starved := (t.stats.InFlight || t.Kind != Write) && t.node.carrying.Idle() < limit/2
+	if t.overloaded = queued || starved; !t.overloaded || silence >= maxSilence {
+		t.abort()
+	}
+}
+
+// congestion records the last two disks with lengthy transfers. One alone may just be a slow disk.
+type congestion struct {
+	disk         eggs.DiskID
+	last, second time.Time // of that disk, and of any other
+}
+
+func (g *congestion) observe(disk eggs.DiskID, now time.Time) {
+	if disk != g.disk {
+		g.disk, g.second = disk, g.last
+	}
+	g.last = now
+}
+
+func (g *congestion) present() bool { return time.Since(g.second) < congestedFor }
+
+// Congested reports whether a link limits the transfers, so that an extra request would delay the others.
+func (c *Controller) Congested() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.congestion.present()
+}
+
+// Silent reports whether a disk has made no progress with reads, or with writes, for longer than the limit and what the
+// network explains. It is for a caller that has waited for so long, and could turn to other disks early.
+func (c *Controller) Silent(disk eggs.DiskID, kind Kind, waited, limit time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w := c.windowOf(disk, kind)
+	var rtt time.Duration
+	onNetwork := false
+	for _, t := range c.active {
+		if t.window == w {
+			rtt = max(rtt, t.stats.RTT, t.node.minRTT)
+			onNetwork = onNetwork || t.conn == nil || t.stats.InFlight
+		}
+	}
+	switch congested := c.congestion.present(); {
+	case congested && onNetwork:
+		return false // abortIfStalled decides
+	case congested || onNetwork && kind == Write:
+		limit += retransmitTime
+	}
+	return min(waited, time.Since(w.moved)) >= limit+silentTrips*rtt
+}
