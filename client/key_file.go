@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -50,7 +51,7 @@ func (c *Client) acceptsKey(ctx context.Context, node eggs.NodeID, key *auth.Key
 	if err != nil {
 		return false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, rpc.DialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, rpc.DialTimeout)
 	defer cancel()
 	conn, err := dial(ctx, nodes[i].Address, wire.ALPNRPC)
 	if err == nil { // the node has shown a certificate that key has signed

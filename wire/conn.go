@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 )
 
 // DialConfig says which address to dial and which peer is expected there.
@@ -87,11 +88,13 @@ func Dial(ctx context.Context, d DialConfig) (*Conn, error) {
 	return c, nil
 }
 
-// hello exchanges the hellos, within helloTime and ctx.
+// hello exchanges the hellos. It ends with ctx, or after helloTime without progress.
 func (c *Conn) hello(ctx context.Context, r *frameReader, d DialConfig) error {
+	ctx, cancel := progress.WithTimeout(ctx, helloTime)
+	defer cancel()
+	defer markHandshake(ctx, c.conn)()
 	stop := context.AfterFunc(ctx, func() { c.conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	c.conn.SetReadDeadline(time.Now().Add(helloTime))
 	if err := writeHello(c.conn, d.Hello); err != nil {
 		return err
 	}
@@ -114,7 +117,8 @@ func (c *Conn) hello(ctx context.Context, r *frameReader, d DialConfig) error {
 		return ctx.Err()
 	}
 	c.peer = peer
-	return c.conn.SetReadDeadline(time.Time{})
+	progress.Mark(ctx)
+	return nil
 }
 
 // Peer returns the hello of the other side.

@@ -22,6 +22,7 @@ func DialTLS(ctx context.Context, network Network, addr string, cfg *tls.Config)
 	if err != nil {
 		return fail(eggs.Unavailable, err)
 	}
+	defer markHandshake(ctx, raw)()
 	conn := tls.Client(raw, cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		go hangUpSlowly(raw)

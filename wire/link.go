@@ -28,7 +28,7 @@ const (
 	// discard the goodbye that says why.
 	lingerTime  = 500 * time.Millisecond
 	lingerBytes = 1 << 20
-	// helloTime bounds the exchange of hellos, which is only round trips.
+	// helloTime is how long the exchange of hellos may make no progress.
 	helloTime = 5 * time.Second
 )
 

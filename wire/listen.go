@@ -11,14 +11,15 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 )
 
-// Limits of a listener. An unidentified connection costs a goroutine, a socket and a few KiB, for at most greetTime.
+// Limits of a listener. An unidentified connection costs a goroutine, a socket and a few KiB.
 const (
-	greetTime = 5 * time.Second // first byte and TLS handshake together
+	greetTime = 5 * time.Second // without progress, until the TLS handshake has ended; see also maxHandshake
 	// maxUnidentified is how many connections may be unidentified. Further ones wait in the kernel's backlog, as when
-	// thousands of clients connect at once. But the oldest is closed once it has had minGreetTime, so that silent ones
-	// can't keep out others.
+	// thousands of clients connect at once. But the oldest is closed once it has had minGreetTime and its grace, so
+	// that silent ones can't keep out others.
 	maxUnidentified = 512
 	minGreetTime    = 500 * time.Millisecond
 	// maxWaiting is how many identified connections may wait to be accepted. Further ones stay unidentified.
@@ -213,7 +214,8 @@ func (l *Listener) enter(conn net.Conn) *list.Element {
 	for l.unidentified.Len() >= l.maxUnidentified {
 		e := l.unidentified.Front()
 		oldest := e.Value.(newcomer)
-		left := minGreetTime - time.Since(oldest.since)
+		stats, _ := progress.StatsOf(oldest.conn)
+		left := minGreetTime + grace(stats) - time.Since(oldest.since)
 		if left <= 0 {
 			oldest.conn.Close()
 			l.unidentified.Remove(e)
@@ -276,6 +278,7 @@ func (l *Listener) identify(raw net.Conn) (net.Conn, string, error) {
 		return nil, "", err
 	}
 	if first[0] == tlsHandshakeByte {
+		defer limitHandshake(raw, l.greetTimeout())()
 		conn := tls.Server(&replayed{Conn: raw, head: first[:n]}, l.tls)
 		if err := conn.Handshake(); err != nil {
 			return nil, "", explainTLS(err)
@@ -317,6 +320,9 @@ type replayed struct {
 	net.Conn
 	head []byte
 }
+
+// NetConn returns the wrapped connection, for progress.StatsOf.
+func (r *replayed) NetConn() net.Conn { return r.Conn }
 
 func (r *replayed) Read(p []byte) (int, error) {
 	if len(r.head) > 0 {

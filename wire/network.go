@@ -46,5 +46,47 @@ func (machine) ListenPacket(addr string) (net.PacketConn, error) {
 
 func (machine) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive, Control: linearTimeouts}
-	return d.DialContext(ctx, "tcp", addr)
+	return connectStaggered(ctx, func(ctx context.Context) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) })
+}
+
+// The kernel repeats a lost SYN only after a second, which is half of a dial's time. Further attempts fill that second.
+const (
+	connectAttempts = 4
+	connectStagger  = time.Second / connectAttempts
+)
+
+// connectStaggered returns the earliest connection of several attempts, or the error of the first attempt.
+func connectStaggered(ctx context.Context, connect func(context.Context) (net.Conn, error)) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	connected, failed := make(chan net.Conn), make(chan error, 1)
+	returned := make(chan struct{})
+	defer close(returned)
+	for attempt := 1; ; attempt++ {
+		go func() {
+			conn, err := connect(ctx)
+			if err != nil {
+				if attempt == 1 {
+					failed <- err
+				}
+				return
+			}
+			select {
+			case connected <- conn:
+			case <-returned:
+				conn.Close()
+			}
+		}()
+		var next <-chan time.Time
+		if attempt < connectAttempts {
+			next = time.After(connectStagger)
+		}
+		select {
+		case conn := <-connected:
+			return conn, nil
+		case err := <-failed:
+			return nil, err
+		case <-next:
+		}
+	}
 }

@@ -176,8 +176,9 @@ func (s *Server) ServeConn(conn net.Conn) {
 // gone.
 func (sc *serverConn) hello(r *frameReader) error {
 	mine := sc.s.cfg.Hello()
-	sc.conn.SetReadDeadline(time.Now().Add(helloTime))
+	stop := limitHandshake(sc.conn, helloTime)
 	peer, err := readHello(r)
+	stop()
 	if err == nil {
 		err = checkHello(mine, peer)
 	}

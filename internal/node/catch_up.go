@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -72,7 +73,7 @@ func (c *catchUp) waiting(stored map[eggs.GroupID]uint64) string {
 
 // askLeaders runs catchUp.learn for this node's replicas.
 func (n *Node) askLeaders(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	known, _ := n.replicas.host.Leaders()
 	leaders := map[eggs.GroupID]eggs.NodeID{}

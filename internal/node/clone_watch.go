@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -99,7 +100,7 @@ func (c *cloneDetector) advanceEpoch() {
 // probe reports whether another process with this node's id answers at addr. The hellos tell each of the two about
 // the other.
 func (c *cloneDetector) probe(ctx context.Context, addr string) bool {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := c.dial(ctx, addr)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/probe"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -97,7 +98,7 @@ func (n *Node) createCluster() error {
 // checkSeedsAgree fails with Kind WrongCluster if a seed accepts the key and belongs to another cluster than source
 // does, as the two sides of a restore do. It does not wait long for seeds that do not answer.
 func (n *Node) checkSeedsAgree(seeds []string, source string, cluster eggs.ClusterID) error {
-	ctx, cancel := context.WithTimeout(n.ctx, probe.Timeout)
+	ctx, cancel := progress.WithTimeout(n.ctx, probe.Timeout)
 	defer cancel()
 	var asking errgroup.Group
 	for _, addr := range seeds {
@@ -119,17 +120,18 @@ func (n *Node) checkSeedsAgree(seeds []string, source string, cluster eggs.Clust
 // that do not answer: after the first start they are a hint only.
 func (n *Node) sameCluster() error {
 	seeds := n.dir.Identity().OtherSeeds(n.ctx, n.cfg.Join)
+	ctx, cancel := progress.WithTimeout(n.ctx, probe.Timeout)
+	defer cancel()
 	answers := make(chan error, len(seeds))
 	for _, addr := range seeds {
 		go func() {
-			err := n.askSeed(n.ctx, addr).err
+			err := n.askSeed(ctx, addr).err
 			if errors.Is(err, eggs.WrongCluster) {
 				err = cmp.Or(n.supersededBy(addr), err)
 			}
 			answers <- err
 		}()
 	}
-	limit := time.After(probe.Timeout)
 	for range seeds {
 		select {
 		case err := <-answers:
@@ -143,7 +145,7 @@ func (n *Node) sameCluster() error {
 						n.dir.Identity().Cluster, err),
 				}
 			}
-		case <-limit:
+		case <-ctx.Done():
 			return nil
 		}
 	}
@@ -151,7 +153,7 @@ func (n *Node) sameCluster() error {
 }
 
 func (n *Node) askSeed(ctx context.Context, addr string) seedAnswer {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := n.dialRPC(ctx, addr)
 	if err != nil {

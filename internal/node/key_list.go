@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/authz"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -99,7 +100,7 @@ func (l *keyList) lookUp(ids []auth.KeyID) (map[auth.KeyID]*wire.KeyFact, error)
 	if len(unknown) == 0 {
 		return facts, nil
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, dialTimeout)
+	ctx, cancel := progress.WithTimeout(l.ctx, dialTimeout)
 	defer cancel()
 	a, err := l.client.QueryCDC(ctx, &wire.CdcQuery{
 		Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{Ids: unknown}},

@@ -14,10 +14,11 @@ import (
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/probe"
 	"eggsfs/internal/node/views"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
-// dialTimeout is how long a dial may take. A peer that needs longer counts as unreachable.
+// dialTimeout is how long a dial may make no progress. Then the peer counts as unreachable.
 const dialTimeout = probe.DialTimeout
 
 // portTries is how many ports a node tries for port 0. The kernel checks only that the port is free for TCP.
@@ -66,7 +67,7 @@ func (n *Node) dial(ctx context.Context, addr, alpn string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	return wire.DialTLS(ctx, n.cfg.Network, addr, conf)
 }

@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/node/datadir"
+	"eggsfs/internal/progress"
 	"eggsfs/internal/raft/mesh"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/wire"
@@ -67,7 +68,7 @@ func (n *Node) askFacts(ctx context.Context) {
 			return
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	facts, err := n.queryFacts(ctx)
 	if err != nil {

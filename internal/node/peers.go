@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/probe"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -58,7 +59,7 @@ func (p *peers) askView(ctx context.Context) *clusterView {
 	addrs = append(addrs[:min(len(addrs), maxAskedPeers)], id.OtherSeeds(ctx, p.seeds)...)
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	answers := make(chan *wire.NodeStatus, len(addrs))
 	for _, addr := range addrs {
@@ -78,7 +79,7 @@ func (p *peers) askView(ctx context.Context) *clusterView {
 
 // askStatus returns the status of the node at addr, or nil if no node of this cluster answers there.
 func (p *peers) askStatus(ctx context.Context, addr string) *wire.NodeStatus {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	st, err := p.prober.StatusAt(ctx, addr)
 	if err != nil || st.Cluster != uint64(p.dir.Identity().ClusterID()) {

@@ -12,7 +12,7 @@ import (
 	"eggsfs/wire"
 )
 
-// DialTimeout bounds the TCP and TLS handshakes, which take milliseconds with a healthy peer.
+// DialTimeout is how long the handshakes of a dial may make no progress. They take milliseconds on a good link.
 const DialTimeout = 2 * time.Second
 
 const (

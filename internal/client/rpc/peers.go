@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -187,7 +188,7 @@ func (c *Client) dialPeer(p *peer, id eggs.NodeID) {
 // dial connects to an address. If want is 0 it accepts any node. The connection is closed after 2.5 ping intervals
 // without a response.
 func (c *Client) dial(ctx context.Context, addr string, want eggs.NodeID, ping time.Duration) (*wire.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, DialTimeout)
 	defer cancel()
 	cluster := c.Cluster()
 	conn, err := wire.Dial(ctx, wire.DialConfig{

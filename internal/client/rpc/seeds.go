@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
-// seedTimeout is how long Open waits for the other seeds once one has answered. A running node answers in
+// seedTimeout is how long Open waits for silent seeds once one has answered. A running node answers in
 // milliseconds, and every command pays this while a seed's machine is off.
 const seedTimeout = 500 * time.Millisecond
 
@@ -26,7 +27,7 @@ func (c *Client) checkSeeds(ctx context.Context, w *Watcher) error {
 		return len(w.seeds) == 1 || addr == source ||
 			slices.ContainsFunc(routes.Nodes, func(n *wire.RouteNode) bool { return n.Alive && n.Address == addr })
 	})
-	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	results := make(chan error, len(unknown))
 	for _, addr := range unknown {

@@ -12,12 +12,13 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 // Time limits of requests to other nodes.
 const (
-	// DialTimeout is how long a dial may take. A peer that needs longer counts as unreachable.
+	// DialTimeout is how long a dial may make no progress. Then the peer counts as unreachable.
 	DialTimeout = 2 * time.Second
 	// Timeout is how long a start waits for an address at which no answer is required.
 	Timeout = time.Second
@@ -65,7 +66,7 @@ func (p Prober) NodeAt(ctx context.Context, addr string) (node eggs.NodeID, stal
 // StatusAt asks whichever node is at addr for its status, whatever its cluster. It asks as a client, so that the
 // question is no sign of life of this node. If only the hello is answered, it returns its ids with the error.
 func (p Prober) StatusAt(ctx context.Context, addr string) (*wire.NodeStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*DialTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, 2*DialTimeout)
 	defer cancel()
 	conf, err := p.Key.ClientTLS(auth.Identity{}, wire.ALPNRPC)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -20,7 +21,7 @@ func (h *Host) dial(
 	fail := func(err error) (net.Conn, *bufio.Reader, greeting, error) {
 		return nil, nil, greeting{}, &eggs.Error{Op: op, Name: node.String(), Err: err}
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, dialTime)
+	ctx, cancel := progress.WithTimeout(h.ctx, dialTime)
 	defer cancel()
 	conn, err := h.cfg.Dial(ctx, node)
 	if err != nil {

@@ -45,7 +45,7 @@ type Group struct {
 	onLead    []func(context.Context)
 	pending   []*proposal // proposals that wait for the next batch, oldest first
 	inflight  int         // batches of proposals that raft has
-	progress  []progress
+	progress  []memberProgress
 	receivers []*snapshotReceiver
 	waiters   []waiter     // reads that wait for applied
 	waiting   atomic.Int32 // how many

@@ -6,8 +6,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// progress is how far a member has stored the log, according to its answers.
-type progress struct {
+// memberProgress is how far a member has stored the log, according to its answers.
+type memberProgress struct {
 	node  eggs.NodeID
 	term  uint64 // in which it said so
 	match uint64
@@ -42,7 +42,7 @@ func (g *Group) noteMatch(n eggs.NodeID, term, match uint64) {
 		}
 		return
 	}
-	g.progress = append(g.progress, progress{node: n, term: term, match: match})
+	g.progress = append(g.progress, memberProgress{node: n, term: term, match: match})
 }
 
 // matched returns how far a member has stored our log, in the term in which this node leads.
@@ -87,6 +87,6 @@ func (g *Group) stalled(n eggs.NodeID, term, last uint64) bool {
 			return same && p.match < last
 		}
 	}
-	g.progress = append(g.progress, progress{node: n, term: term})
+	g.progress = append(g.progress, memberProgress{node: n, term: term})
 	return false
 }
