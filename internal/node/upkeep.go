@@ -107,12 +107,12 @@ func (n *Node) sendReplacement(
 	return n.client.RequestReplacement(ctx, to, r)
 }
 
-// serveReplacement handles a leader's request for new blocks. The work ends with the request's deadline or with the
-// node, and not with the leader's connection: that would waste it, and leave a scratch file.
+// serveReplacement handles a leader's request for new blocks. The work does not end with the leader's connection: that
+// would waste it, and leave a scratch file. Only leaders of earlier releases set a deadline.
 func (n *Node) serveReplacement(request context.Context, r *wire.ReplaceBlocks) (wire.Message, error) {
 	deadline, ok := request.Deadline()
 	if !ok {
-		return answered(n.repair.worker.Serve(request, r))
+		return answered(n.repair.worker.Serve(n.ctx, r))
 	}
 	ctx, cancel := context.WithDeadline(n.ctx, deadline)
 	defer cancel()

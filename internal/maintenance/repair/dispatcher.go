@@ -22,14 +22,14 @@ const (
 	redrawFirst   = 200 * time.Millisecond // pause when none had one
 	redrawLongest = 5 * time.Second        // it doubles up to this
 	workerTries   = 3                      // nodes that fail at a span before it counts as failed
-	workerTimeout = time.Minute            // of the first request for a span; it doubles with each failure
 	busyFirst     = 100 * time.Millisecond // a node that answered Busy gets no requests
 	busyLongest   = 5 * time.Second        // the pause doubles up to this
 	failedFirst   = 2 * time.Second        // a node that failed gets requests only if there is no other
 	failedLongest = 2 * time.Minute        // the pause doubles up to this
 )
 
-// SendFunc delivers a request to Worker.Serve of a storage node, which may be this node.
+// SendFunc delivers a request to Worker.Serve of a storage node, which may be this node. It must fail when the node
+// stops responding: a request has no deadline, since only the worker sees whether it makes progress.
 type SendFunc func(context.Context, eggs.NodeID, *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error)
 
 // Dispatcher is the Executor of a node. It chooses a storage node for each span and sends it the work, so that no block
@@ -109,9 +109,7 @@ func (d *Dispatcher) execute(ctx context.Context, s *client.BlockSpan, r replace
 		if err != nil {
 			return outcome{err: err}
 		}
-		limited, cancel := context.WithTimeout(ctx, workerTimeout<<len(tried))
-		reply, err := d.send(limited, a.node, a.request(s))
-		cancel()
+		reply, err := d.send(ctx, a.node, a.request(s))
 		out := outcome{err: err, unreadable: reply.GetUnreadable(), bad: convert[int](reply.GetBad())}
 		if err == nil {
 			out.err = reply.GetError().AsError()

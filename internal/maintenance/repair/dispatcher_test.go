@@ -37,16 +37,18 @@ func (s *simulation) addFiles(n int, on ...uint64) {
 func TestFaultyWorker(t *testing.T) {
 	const faulty, slots = 7, 4 + smallDisks
 	for name, fault := range map[string]func(context.Context) error{
-		"stalled": func(ctx context.Context) error {
-			<-ctx.Done()
-			return eggs.E("test", eggs.Indeterminate, "")
-		},
+		"stalled":  func(context.Context) error { return nil },
 		"killed":   func(context.Context) error { return eggs.E("test", eggs.Unavailable, "") },
 		"busy":     func(context.Context) error { return eggs.E("test", eggs.Busy, "") },
 		"refusing": func(context.Context) error { return eggs.E("test", eggs.Permission, "") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, nil, func(t *testing.T, s *simulation) {
+			setup := func(i int, c *nodeConfig) {
+				if i+1 == faulty {
+					c.client = stalledReads{c.client}
+				}
+			}
+			simulate(t, setup, func(t *testing.T, s *simulation) {
 				s.intercept = func(ctx context.Context, node eggs.NodeID) error {
 					if node != faulty {
 						return nil
@@ -68,6 +70,14 @@ func TestFaultyWorker(t *testing.T) {
 			})
 		})
 	}
+}
+
+// stalledReads makes no progress with any block.
+type stalledReads struct{ client.Operator }
+
+func (stalledReads) RecoverBlocks(ctx context.Context, _ *client.BlockSpan, _ []int) (*client.Recovered, error) {
+	<-ctx.Done()
+	return nil, eggs.E("test", eggs.Timeout, "")
 }
 
 // TestNoWorker: if all workers fail, the leader counts that and says so. It tries again later.

@@ -108,10 +108,14 @@ func (w *Worker) work(ctx context.Context, s *client.BlockSpan, r replacement) o
 	if r.widen {
 		return outcome{err: w.widen(ctx, s, r)}
 	}
-	rec, err := w.c.RecoverBlocks(ctx, s, r.at)
+	var rec *client.Recovered
+	err := retryBusy(ctx, func() (err error) {
+		rec, err = w.c.RecoverBlocks(ctx, s, r.at)
+		return err
+	})
 	if err != nil {
 		unreadable := lost(err) && ctx.Err() == nil
-		if unreadable {
+		if unreadable && (eggs.KindOf(err) != eggs.Unavailable || ConfirmLoss(ctx, w.c, s)) {
 			w.count.lost.Add(1)
 		}
 		return outcome{err: err, unreadable: unreadable}
@@ -186,7 +190,7 @@ func (w *Worker) reencode(ctx context.Context, b *client.BlockSpan, n int, size 
 		return err
 	}
 	defer release()
-	if err = write(); err == nil {
+	if err = retryBusy(ctx, write); err == nil {
 		w.countSpan(n, size)
 	}
 	return err

@@ -8,19 +8,26 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 // Limits of the requests that wait in a worker for its rate or its memory. Beyond them it answers Busy.
 const (
 	maxWaiting = 256              // requests; each holds the record of one span
-	maxWait    = 10 * time.Second // well within a leader's timeout
+	maxWait    = 10 * time.Second // well within workerStall
 )
+
+// workerStall ends a request that makes no progress, so that its leader can try another node. It is longer than the
+// timeouts of the steps, whose errors say more.
+const workerStall = time.Minute
 
 // Serve does what a shard's leader asks of this node: it gives a span new blocks. It reads the span itself, so a
 // request that is repeated or outdated costs one query. The error, of Kind Busy, means that the work was not begun;
 // all others are in the reply.
 func (w *Worker) Serve(ctx context.Context, q *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
+	ctx, cancel := progress.WithTimeout(ctx, workerStall)
+	defer cancel()
 	s, r, release, err := w.admit(ctx, q)
 	if eggs.KindOf(err) == eggs.Busy {
 		return nil, err
@@ -29,6 +36,7 @@ func (w *Worker) Serve(ctx context.Context, q *wire.ReplaceBlocks) (*wire.Replac
 		return &wire.ReplaceBlocksReply{Error: wire.ErrorOf(err)}, nil
 	}
 	defer release()
+	progress.Mark(ctx)
 	out := w.work(ctx, s, r)
 	return &wire.ReplaceBlocksReply{
 		Error: wire.ErrorOf(out.err), Unreadable: out.unreadable, Bad: convert[uint32](out.bad),

@@ -4,19 +4,23 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 const (
 	// ScratchPrefix and the id of the file are the name of a scratch file, in all releases.
 	ScratchPrefix = "repair of "
-	// scratchLife is the lifetime of a scratch file that a crashed repair leaves behind. It bounds how long one span
-	// may take.
+	// scratchLife is the lifetime of a scratch file that a crashed repair leaves behind.
 	scratchLife = 5 * time.Minute
+	// renewEvery is how often that lifetime is restarted while blocks are written. Several renewals in a row may fail.
+	renewEvery = scratchLife / 5
 	// retries is how often other disks are requested after a failed write.
 	retries = 4
 )
@@ -102,7 +106,7 @@ func (s *Swap) write(ctx context.Context) ([]*wire.Proof, error) {
 		if err != nil {
 			return nil, err
 		}
-		proofs, bad, err := s.Put(ctx, certs)
+		proofs, bad, err := s.putRenewing(ctx, certs)
 		switch {
 		case err == nil:
 			return proofs, nil
@@ -113,6 +117,23 @@ func (s *Swap) write(ctx context.Context) ([]*wire.Proof, error) {
 		}
 		s.Avoid = slices.Concat(s.Avoid, bad)
 	}
+}
+
+// putRenewing calls Put, and keeps the scratch file from expiring however long that takes.
+func (s *Swap) putRenewing(ctx context.Context, certs []*wire.Certificate) ([]*wire.Proof, []eggs.DiskID, error) {
+	renewing, stop := context.WithCancel(progress.Isolate(ctx))
+	var renewer sync.WaitGroup
+	defer renewer.Wait()
+	defer stop()
+	renewer.Go(func() {
+		for backoff.Sleep(renewing, renewEvery) {
+			touch := &wire.Verb{Verb: &wire.Verb_SetAttr{SetAttr: &wire.SetAttr{Id: s.scratch, Cookie: s.cookie}}}
+			if _, err := s.Shard(renewing, s.File.Shard(), touch); err != nil {
+				s.Logger.Debug("a scratch file may expire", "file", eggs.InodeID(s.scratch), "err", err)
+			}
+		}
+	})
+	return s.Put(ctx, certs)
 }
 
 // initiate requests disks for the scratch span.
