@@ -15,13 +15,14 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 // Limits of the accounting of volumes.
 const (
 	accountingInterval = 10 * time.Second
-	// shardTimeout is how long a shard may take to answer. With parallelQueries it keeps a round shorter than the
+	// shardTimeout is how long a shard may be silent. With parallelQueries it keeps a round shorter than the
 	// interval, however many shards are down.
 	shardTimeout    = 2 * time.Second
 	parallelQueries = 64
@@ -159,7 +160,7 @@ func (a *Accountant) readShards(ctx context.Context, volumes []uint64) error {
 
 // readShard asks a shard what volumes store in it, and about the roots that it has.
 func (a *Accountant) readShard(ctx context.Context, shard eggs.ShardID, ids []uint64) (shardAccount, error) {
-	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, shardTimeout)
 	defer cancel()
 	answer, err := a.cfg.Client.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(shard), Query: &wire.ShardQuery_ListStored{ListStored: &wire.ListStored{}},
@@ -208,7 +209,7 @@ func (a *Accountant) reportTotals(ctx context.Context) error {
 
 // report records the totals of some roots of one shard.
 func (a *Accountant) report(ctx context.Context, shard eggs.ShardID, roots []*wire.VolumeStatus) error {
-	ctx, cancel := context.WithTimeout(ctx, shardTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, shardTimeout)
 	defer cancel()
 	for part := range slices.Chunk(roots, batch) {
 		verbs := make([]*wire.Verb, len(part))
@@ -219,6 +220,7 @@ func (a *Accountant) report(ctx context.Context, shard eggs.ShardID, roots []*wi
 		if _, err := a.cfg.Client.Shard(ctx, shard, verbs...); err != nil {
 			return err
 		}
+		progress.Mark(ctx)
 		for _, v := range part {
 			v.Stored = a.totals[v.Id]
 		}
