@@ -55,10 +55,20 @@ func Checksum(ctx context.Context, c *client.Client, file *client.Attr) (uint32,
 	return sum.crc, err
 }
 
+// Inspect is Checksum that also returns the content of a small file whose spans are all inline, or else nil.
+func Inspect(ctx context.Context, c *client.Client, file *client.Attr) (crc uint32, inline []byte, err error) {
+	sum, err := summarize(ctx, c, file)
+	if int64(len(sum.inline)) != file.Size {
+		return sum.crc, nil, err
+	}
+	return sum.crc, sum.inline, err
+}
+
 // summary is what the spans of a file say about its content.
 type summary struct {
 	crc    uint32
 	stored [sha256.Size]byte // of its inline bytes and block ids: equal for files of one cluster that share all spans
+	inline []byte            // its inline bytes, unless the file is larger than eggs.MaxInline
 }
 
 func summarize(ctx context.Context, c *client.Client, file *client.Attr) (sum summary, err error) {
@@ -69,6 +79,9 @@ func summarize(ctx context.Context, c *client.Client, file *client.Attr) (sum su
 		}
 		sum.crc = erasure.CombineCRC(sum.crc, s.Crc, int64(s.Size))
 		stored.Write(append(binary.BigEndian.AppendUint64(nil, s.Size), s.Inline...))
+		if file.Size <= eggs.MaxInline {
+			sum.inline = append(sum.inline, s.Inline...)
+		}
 		for _, l := range s.Locations {
 			stored.Write(binary.BigEndian.AppendUint64(nil, l.Blocks[0].Id))
 		}

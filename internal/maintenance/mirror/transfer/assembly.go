@@ -19,6 +19,8 @@ type assembly struct {
 	want uint32       // the source's CRC
 	base *client.Attr // the replica's copy of the previous version, or nil
 
+	inline []byte // the whole content, if it is already here
+
 	c   *Content
 	w   client.FileWriter
 	at  int64  // bytes written
@@ -163,11 +165,20 @@ func (a *assembly) writeFromSource(ctx context.Context, end int64) error {
 	if err != nil {
 		return err
 	}
-	return a.copyFrom(ctx, a.file.View, a.file.Source.ID, end, func(n int, err error) error {
+	if a.inline != nil {
+		a.c.transferred.Add(end - a.at)
+		return a.write(a.inline[a.at:end])
+	}
+	onRead := func(n int, err error) error {
 		if a.c.transferred.Add(int64(n)); err != nil {
-			return a.c.sourceError(ctx, a.file, err)
+			return a.c.sourceError(ctx, a.file, a.at, err)
 		}
 		return nil
+	}
+	return retryTimeouts(ctx, func() (bool, error) {
+		from := a.at
+		err := a.copyFrom(ctx, a.file.View, a.file.Source.ID, end, onRead)
+		return a.at > from, err
 	})
 }
 

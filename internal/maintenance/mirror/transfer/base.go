@@ -106,9 +106,9 @@ func (c *Content) HasContent(ctx context.Context, f *treesync.File) (bool, error
 	if !sameInode && have.Mtime != want.Mtime {
 		return false, nil
 	}
-	crc, err := treesync.Checksum(ctx, c.cfg.Source, want)
+	crc, _, err := c.inspect(ctx, f)
 	if err != nil {
-		return false, c.sourceError(ctx, f, err)
+		return false, err
 	}
 	switch same, err := c.hasChecksum(ctx, have, crc); {
 	case same && c.cfg.Resync:

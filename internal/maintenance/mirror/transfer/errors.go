@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
 )
@@ -29,11 +32,15 @@ func isLoss(err error) bool {
 // isBadBase reports whether a transfer of the whole file may succeed where the use of the base has failed.
 func isBadBase(err error) bool { return isLoss(err) && !IsUnreadable(err) }
 
-// sourceError tells a lost file from an outage. A read fails with Kind IO in both cases, so disks that do not respond
-// count as lost only while all nodes are up, and the file's snapshot can be read.
-func (c *Content) sourceError(ctx context.Context, f *treesync.File, err error) error {
+// sourceError tells a lost file from an outage and from overload. A read at an offset can fail with Kind IO in each
+// case. Unavailable disks count as lost only if all nodes are up, the disks have not merely timed out, and the file's
+// snapshot can be read.
+func (c *Content) sourceError(ctx context.Context, f *treesync.File, offset int64, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if kind := eggs.KindOf(err); kind == eggs.Timeout || kind == eggs.Busy {
+		return overloaded(err)
 	}
 	if !isLoss(err) {
 		return err
@@ -45,5 +52,57 @@ func (c *Content) sourceError(ctx context.Context, f *treesync.File, err error) 
 	if _, err := f.View.Stat(ctx, f.Source.ID); err != nil {
 		return err
 	}
+	if errors.Is(err, eggs.Unavailable) {
+		switch lost, failed := c.hasLostSpan(ctx, f.Source.ID, offset); {
+		case failed != nil:
+			return failed
+		case !lost:
+			return overloaded(err)
+		}
+	}
 	return unreadable{err}
+}
+
+// hasLostSpan reports whether the source has lost one of the spans that a read at an offset may have fetched.
+func (c *Content) hasLostSpan(ctx context.Context, id eggs.InodeID, offset int64) (bool, error) {
+	for at, end := offset-offset%minWindow, offset+maxWindow; ; {
+		spans, next, err := c.cfg.Source.BlockSpans(ctx, id, at)
+		for _, s := range spans {
+			if s.Offset < end && repair.ConfirmLoss(ctx, c.cfg.Source, s) {
+				return true, nil
+			}
+		}
+		if err != nil || next == 0 || next >= end {
+			return false, err
+		}
+		at = next
+	}
+}
+
+// How a read is repeated that has timed out at the source. After the last try the round fails.
+const (
+	sourceTries = 4 // in a row without progress
+	sourcePause = 2 * time.Second
+)
+
+// sourceTimeout marks the error of a read that says nothing about its file.
+type sourceTimeout struct{ error }
+
+func (t sourceTimeout) Unwrap() error { return t.error }
+
+func overloaded(err error) error {
+	return &eggs.Error{Op: "transfer.Create", Kind: eggs.Timeout, Err: sourceTimeout{err}}
+}
+
+// retryTimeouts repeats a read whose errors come from sourceError. read reports whether it has made progress.
+func retryTimeouts(ctx context.Context, read func() (advanced bool, err error)) error {
+	for try := 1; ; try++ {
+		advanced, err := read()
+		if advanced {
+			try = 0
+		}
+		if !errors.As(err, new(sourceTimeout)) || try == sourceTries || !backoff.Sleep(ctx, sourcePause) {
+			return err
+		}
+	}
 }

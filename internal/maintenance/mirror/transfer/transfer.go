@@ -62,20 +62,31 @@ func (c *Content) Shared() int64 { return c.shared.Load() }
 
 // Create implements treesync.Content.
 func (c *Content) Create(ctx context.Context, f *treesync.File, o client.CreateOptions) (client.Writer, error) {
-	crc, err := treesync.Checksum(ctx, c.cfg.Source, f.Source)
+	crc, inline, err := c.inspect(ctx, f)
 	if err != nil {
-		return nil, c.sourceError(ctx, f, err)
+		return nil, err
 	}
 	o.MaxSpan = int(min(f.Source.Size+1, maxSpan)) // a span that is full would be uploaded before Close
 	w, err := c.fromBase(ctx, f, o, crc)
 	if w != nil || err != nil && !isBadBase(err) {
 		return w, err
 	}
-	w, err = c.assemble(ctx, &assembly{file: f, want: crc}, o)
+	w, err = c.assemble(ctx, &assembly{file: f, want: crc, inline: inline}, o)
 	if err == errMismatch {
 		err = unreadable{err}
 	}
 	return w, err
+}
+
+// inspect returns the CRC of a file of the source, and its content if that has come with its spans.
+func (c *Content) inspect(ctx context.Context, f *treesync.File) (crc uint32, inline []byte, err error) {
+	err = retryTimeouts(ctx, func() (_ bool, err error) {
+		if crc, inline, err = treesync.Inspect(ctx, c.cfg.Source, f.Source); err != nil {
+			err = c.sourceError(ctx, f, 0, err)
+		}
+		return false, err
+	})
+	return crc, inline, err
 }
 
 // fromBase writes a file with the help of the base. It returns nil if that has nothing of it.

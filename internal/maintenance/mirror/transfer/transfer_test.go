@@ -133,6 +133,9 @@ func TestFailures(t *testing.T) {
 		failDisks(eggs.E("", eggs.Unavailable, "not served"), true)
 		expect(eggs.Other, "[intact true lost true]")
 		failDisks(nil, true)
+		p.stallSource(true)
+		expect(eggs.Unavailable, "[]")
+		p.stallSource(false)
 		expect(eggs.Other, "[lost true]")
 		p.lookup(p.replica, p.replica.root, "intact")
 
@@ -319,4 +322,35 @@ func TestSmallFiles(t *testing.T) {
 func (p *pair) sealed(n int) []byte {
 	b := p.random(n - 4)
 	return binary.LittleEndian.AppendUint32(b, erasure.CRC(b))
+}
+
+func (p *pair) stallSource(on bool) {
+	for _, d := range p.source.w.Disks() {
+		d.Stall(on)
+	}
+}
+
+// TestTimeoutsAreRetried: a round outlasts a silence of the source's disks that fails a read.
+func TestTimeoutsAreRetried(t *testing.T) {
+	onPair(t, func(p *pair) {
+		p.put(p.source.root, "f", p.random(30_000), plain)
+		p.stallSource(true)
+		time.AfterFunc(40*time.Second, func() { p.stallSource(false) })
+		p.expectTransferred(p.round(), 30_000)
+	})
+}
+
+// TestInlineTraffic: the content of an inline file crosses the link once.
+func TestInlineTraffic(t *testing.T) {
+	const files, size = 20, 4096
+	onPair(t, func(p *pair) {
+		for i := range files {
+			p.put(p.source.root, fmt.Sprint(i), p.random(size), plain)
+		}
+		c := p.round()
+		p.expectTransferred(c, files*size)
+		if c.gets > 0 || c.traffic > files*size*5/4 {
+			p.Errorf("%d bytes took %d on the link, and %d reads of disks", files*size, c.traffic, c.gets)
+		}
+	})
 }
