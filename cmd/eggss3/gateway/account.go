@@ -2,10 +2,12 @@ package gateway
 
 import (
 	"context"
+	"strings"
 
 	"github.com/versity/versitygw/auth"
 
 	"eggsfs/client"
+	"eggsfs/internal/client/flow"
 )
 
 // accountOf returns the account that made a request. That of a request without a signature is empty.
@@ -18,4 +20,10 @@ func accountOf(ctx context.Context) auth.Account {
 func owned(ctx context.Context, mode uint32) client.CreateOptions {
 	a := accountOf(ctx)
 	return client.CreateOptions{Mode: mode, UID: uint32(a.UserID), GID: uint32(a.GroupID), Umask: umask}
+}
+
+// asFlowUser returns a context whose transfers take turns with those of other access keys. All requests without a
+// signature are one user.
+func asFlowUser(ctx context.Context) context.Context {
+	return flow.WithUser(ctx, strings.Clone(accountOf(ctx).Access))
 }

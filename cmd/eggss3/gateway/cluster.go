@@ -13,7 +13,8 @@ import (
 )
 
 // cluster wraps the client library: the server reuses the memory of a request after the response, and the client
-// library keeps names for as long as their directory is leased. So each name is copied here.
+// library keeps names for as long as their directory is leased. So each name is copied here. Readers and writers
+// get the request's user of flow control.
 type cluster struct{ *client.Client }
 
 func (c cluster) History() history.History { return history.Of(c.Client) }
@@ -53,7 +54,17 @@ func (c cluster) Rename(
 func (c cluster) Create(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (client.Writer, error) {
-	return c.Client.Create(ctx, dir, strings.Clone(name), o)
+	return c.Client.Create(asFlowUser(ctx), dir, strings.Clone(name), o)
+}
+
+func (c cluster) CreateCopy(
+	ctx context.Context, source *client.Attr, dir eggs.InodeID, name string, o client.CreateOptions,
+) (client.Writer, error) {
+	return c.Client.CreateCopy(asFlowUser(ctx), source, dir, strings.Clone(name), o)
+}
+
+func (c cluster) Open(ctx context.Context, id eggs.InodeID) (client.Reader, error) {
+	return c.Client.Open(asFlowUser(ctx), id)
 }
 
 func (c cluster) Join(

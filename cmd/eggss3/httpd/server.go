@@ -61,8 +61,12 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx, next fasthttp.RequestHandler) 
 		ctx.SetConnectionClose()
 		return
 	}
-	if restoreExpectation(&ctx.Request.Header) {
+	expects := restoreExpectation(&ctx.Request.Header)
+	if expects {
 		defer continueOnRead(ctx.Conn())()
+	}
+	if acceptsInterim(&ctx.Request.Header, expects) {
+		defer sendInterim(ctx.Conn())()
 	}
 	if stream := ctx.RequestBodyStream(); stream != nil {
 		b := &body{stream: stream}

@@ -54,6 +54,8 @@ func handle(ctx *fasthttp.RequestCtx) {
 	case path == "/large":
 		ctx.SetBodyStream(strings.NewReader(strings.Repeat("x", download)), download)
 		return
+	case path == "/slow":
+		defer time.Sleep(interimEvery * 7 / 2)
 	case path == "/some":
 		body = io.LimitReader(body, 3)
 	case path == "/none" || body == nil:
