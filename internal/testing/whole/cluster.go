@@ -217,7 +217,9 @@ func (c *Cluster) Client(ctx context.Context, timeout time.Duration) (*client.Cl
 func (c *Cluster) clientWith(ctx context.Context, cfg client.Config) (*client.Client, string, error) {
 	c.clients++
 	ip := fmt.Sprintf("10.0.1.%d", c.clients)
-	cfg.Network = c.Net.Host(ip)
+	if cfg.Network == nil {
+		cfg.Network = c.Net.Host(ip)
+	}
 	for i := range c.Servers {
 		cfg.Addrs = append(cfg.Addrs, c.Servers[(i+c.clients)%len(c.Servers)].host.IP+ownPort)
 	}

@@ -27,6 +27,12 @@ func init() {
 
 // loseDisk destroys a disk while its node is stopped. The operator adds another, and retires it.
 func (m *model) loseDisk() {
+	m.retire(m.replaceLostDisk())
+	m.meanwhile()
+}
+
+// replaceLostDisk is loseDisk up to the retirement, which starts the rebuild. It returns the id of the lost disk.
+func (m *model) replaceLostDisk() uint64 {
 	d := pick(m, m.disks)
 	id := m.idOf(d)
 	m.note("%s", d)
@@ -34,8 +40,7 @@ func (m *model) loseDisk() {
 	m.checkStatus()
 	m.checkAllContent()
 	m.addDisk(d.server, d.class)
-	m.retire(id)
-	m.meanwhile()
+	return id
 }
 
 // someDisks returns half of the disks or more, which is more than any parity makes up for.

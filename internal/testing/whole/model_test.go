@@ -25,8 +25,14 @@ const (
 	modelOpsEnv  = "EGGS_MODEL_OPS"  // these operations, separated by commas, instead of the seed's choice
 )
 
-// modelSeeds are the seeds of `make check`. Each has copies, rewrites and a restore.
-var modelSeeds = []uint64{51, 154, 93, 138}
+// modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
+// a limited link would displace. The last seed has full and slow links.
+var (
+	fastLinkSeeds = []uint64{51, 154, 93, 138}
+	modelSeeds    = append(fastLinkSeeds, linkSeed)
+)
+
+const linkSeed = 1
 
 const (
 	modelSteps = 30 // of one run
@@ -47,8 +53,9 @@ const (
 type operation struct {
 	name   string
 	by     actor
-	weight int // relative to the others of a run; default 1
-	cost   int // about the seconds of processor time that it takes
+	weight int      // relative to the others of a run; default 1
+	cost   int      // about the seconds of processor time that it takes
+	notIn  []uint64 // seeds that never enable it
 	do     func(*model)
 }
 
@@ -75,6 +82,7 @@ type model struct {
 	client  *client.Client
 	host    string // of the client
 	enabled []operation
+	done    map[string]bool // the operations that have been a step
 	trace   *os.File
 	began   time.Time
 	real    float64 // when it began, in real time
@@ -124,7 +132,7 @@ func runModel(t *testing.T, seed uint64) {
 	m.must(err)
 	m.Cluster, err = NewCluster(0, seed, os.Getenv(dataEnv), os.Getenv(outEnv), m.note)
 	m.must(err)
-	m.enabled = enabledBy(seed)
+	m.enabled, m.done = enabledBy(seed), map[string]bool{}
 	var names []string
 	for _, op := range m.enabled {
 		names = append(names, op.name)
@@ -161,6 +169,7 @@ func enabledBy(seed uint64) (enabled []operation) {
 			name.Write([]byte(op.name))
 			third := rand.New(rand.NewPCG(seed, name.Sum64())).IntN(3)
 			chosen := third == 0 || third == 1 && op.by == user
+			chosen = chosen && !slices.Contains(op.notIn, seed)
 			if only != "" {
 				chosen = slices.Contains(strings.Split(only, ","), op.name)
 			}
@@ -195,6 +204,7 @@ func (m *model) step(op operation) {
 	m.note("---- %s", op.name)
 	m.touched = nil
 	op.do(m)
+	m.done[op.name] = true
 	if op.by != user {
 		m.settle()
 	}
