@@ -33,6 +33,9 @@ type Conn struct {
 	calls map[uint64]*call // those that wait for an answer; link.mu
 	id    uint64           // of the last call; link.mu
 
+	answered uint64        // the greatest call.tick of the answered calls; link.mu
+	arriving atomic.Uint64 // call id of the frame whose body is being read, or 0
+
 	evicted atomic.Bool // the server's goodbye says that it has not executed the unanswered calls
 }
 
@@ -41,6 +44,9 @@ type Conn struct {
 type call struct {
 	id    uint64
 	start uint64 // stream offset of its frame
+	end   uint64 // stream offset after its frame
+	tick  uint64 // transit.ticks when it began
+	ctx   context.Context
 	resp  Message
 	items *itemQueue // of a stream
 	err   error
@@ -71,7 +77,7 @@ func Dial(ctx context.Context, d DialConfig) (*Conn, error) {
 		return fail(err)
 	}
 	c := &Conn{link: newLink(conn, d.Ping), addr: d.Addr, calls: map[uint64]*call{}}
-	c.onDead = c.failCalls
+	c.onDead, c.onTick = c.failCalls, c.markCalls
 	if d.Quiet {
 		c.idle = c.noCalls
 	}
@@ -174,7 +180,7 @@ func (c *Conn) Call(ctx context.Context, m Method, req, resp Message) error {
 		}
 		err = k.err
 	}
-	k.resp, k.err = nil, nil
+	k.ctx, k.resp, k.err = nil, nil, nil
 	callPool.Put(k)
 	return err
 }
@@ -202,7 +208,9 @@ func (c *Conn) send(ctx context.Context, m Method, req Message, k *call) error {
 	if err != nil {
 		return &eggs.Error{Op: "wire.Call", Name: m.String(), Err: err}
 	}
-	k.start = start
+	k.start, k.end = start, c.handed+uint64(len(c.out))
+	k.tick = c.transit.ticks
+	k.ctx = ctx
 	c.calls[k.id] = k
 	return nil
 }
@@ -272,6 +280,9 @@ func (c *Conn) claim(id uint64) *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.calls[id]
+	if k != nil {
+		c.answered = max(c.answered, k.tick)
+	}
 	delete(c.calls, id)
 	return k
 }
@@ -281,7 +292,9 @@ func (c *Conn) readLoop(r *frameReader) {
 	for {
 		h, err := r.next(MaxBody)
 		if err == nil {
+			c.arriving.Store(h.id)
 			err = c.take(r, h)
+			c.arriving.Store(0)
 		}
 		switch {
 		case err == nil:
@@ -306,7 +319,10 @@ func (c *Conn) take(r *frameReader, h header) error {
 		return err
 	}
 	switch h.kind {
-	case frameVoid, framePong:
+	case frameVoid:
+		c.markCall(h.id)
+		return nil
+	case framePong:
 		return nil
 	case framePing:
 		c.signal(header{kind: framePong})

@@ -23,7 +23,7 @@ func DialTLS(ctx context.Context, network Network, addr string, cfg *tls.Config)
 		return fail(eggs.Unavailable, err)
 	}
 	defer markHandshake(ctx, raw)()
-	conn := tls.Client(raw, cfg)
+	conn := tls.Client(&counted{Conn: raw}, cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		go hangUpSlowly(raw)
 		err = explainTLS(err)

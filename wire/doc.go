@@ -20,7 +20,7 @@
 //	8   u64  call id, chosen by the caller, increasing, never used twice on a connection
 //	16  …    body
 //
-//	type 0 void      nothing; a request that was taken back before it left
+//	type 0 void      a request that was taken back before it left; from the listener, a handler's progress
 //	     1 hello     body Hello; the first frame each way, the dialer's first
 //	     2 request   body is the method's request
 //	     3 reply     body is the method's answer
@@ -38,6 +38,13 @@
 // closes the connection if the peer stays silent. It answers a frame that breaks these
 // rules with a goodbye that says why, and closes the connection. The items of a stream that
 // the caller has not taken yet have at most StreamWindow bytes, or there is only one.
+//
+// # Slow links
+//
+// A peer is not silent while its bytes arrive, or while a ping waits behind bytes that move. It also gets four round
+// trips to recover a lost packet. A call makes progress while its request or reply moves or waits behind others that
+// move, and when its handler makes progress. Pings are no progress. The timeouts of EggsFS's clients restart with
+// progress, and reach the handler as a cancel frame. The deadline of a context is fixed, and is sent with the request.
 //
 // # Outcomes of a call
 //

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 )
 
 // Limits of a connection.
@@ -37,9 +38,10 @@ const (
 //
 // Everything before the stream offset handed may have reached the peer. What is in out, which begins there, has not.
 type link struct {
-	conn net.Conn
-	ping time.Duration
-	idle func() bool // under mu: nothing is expected from the peer, so its silence says nothing; nil: never
+	conn   net.Conn
+	ping   time.Duration
+	idle   func() bool // under mu: nothing is expected from the peer, so its silence says nothing; nil: never
+	onTick func()      // under mu, after transit was updated
 
 	mu      sync.Mutex
 	out     []byte
@@ -47,8 +49,10 @@ type link struct {
 	busy    bool   // a goroutine is about to call write, or in it
 	large   bool   // a write since the last tick was longer than idleBuffer
 	handed  uint64
+	written uint64 // handed, without the write that is going on
+	transit transit
 	last    error         // set: nothing is added; close with it when out is written
-	drained chan struct{} // closed when out was taken; nil when nobody waits
+	drained chan struct{} // closed when out was taken, or the bytes before it move; nil when nobody waits
 	err     error         // why it is dead
 
 	kick    chan struct{} // 1 deep: out is no longer empty
@@ -57,6 +61,7 @@ type link struct {
 	writing atomic.Int64 // unix nanoseconds since a write is going on, or 0
 	heard   atomic.Bool  // since the last tick
 	silent  int          // ticks; the timer's
+	asked   uint64       // stream offset of the first ping of this silence; the timer's
 	timer   *time.Timer
 }
 
@@ -67,7 +72,7 @@ func newLink(conn net.Conn, ping time.Duration) *link {
 	return &link{
 		conn: conn, ping: ping,
 		kick: make(chan struct{}, 1), dead: make(chan struct{}),
-		onDead: func() {},
+		onDead: func() {}, onTick: func() {},
 	}
 }
 
@@ -75,6 +80,7 @@ func newLink(conn net.Conn, ping time.Duration) *link {
 func (l *link) start() {
 	go l.writeLoop()
 	l.mu.Lock()
+	l.transit.stats, _ = progress.StatsOf(l.conn)
 	l.timer = time.AfterFunc(l.ping/2, l.tick)
 	l.mu.Unlock()
 }
@@ -91,7 +97,7 @@ func (l *link) Read(p []byte) (int, error) {
 // Silence is counted in ticks of half a ping interval.
 const (
 	silentPing = 2 // ticks until the peer is pinged
-	silentDead = 5 // ticks until the connection is closed
+	silentDead = 5 // ticks until the connection is closed, in addition to its grace
 )
 
 // tick pings a silent peer, and closes the connection to one that stays silent or reads nothing.
@@ -99,16 +105,30 @@ func (l *link) tick() {
 	l.mu.Lock()
 	idle := l.idle != nil && l.idle()
 	l.shrink()
+	l.sample()
+	t := l.transit
+	if t.sending {
+		l.wakeWaiters()
+	}
+	if l.silent < silentPing {
+		l.asked = l.handed + uint64(len(l.out))
+	}
+	l.onTick()
 	l.mu.Unlock()
-	if l.heard.Swap(false) || idle {
+	heard := l.heard.Swap(false)
+	switch {
+	case heard || t.received > 0 || idle:
 		l.silent = 0
-	} else {
+	case l.silent >= silentPing && t.carries(l.asked): // the peer cannot answer a ping that has not arrived
+		l.silent = silentPing
+	default:
 		l.silent++
 	}
-	timeout := silentDead * l.ping / 2
+	limit := silentDead + int(grace(t.stats)/(l.ping/2))
+	timeout := time.Duration(limit) * l.ping / 2
 	since := l.writing.Load()
-	stuck := since != 0 && time.Since(time.Unix(0, since)) > timeout
-	if l.silent >= silentDead || stuck {
+	stuck := since != 0 && time.Since(time.Unix(0, since)) > timeout && time.Since(t.sentAt) > timeout
+	if l.silent >= limit || stuck {
 		l.fail(eggs.E("wire.Ping", eggs.Unavailable, "no sign of life for "+timeout.String()))
 		return
 	}
@@ -171,6 +191,7 @@ func (l *link) await(ctx context.Context) error {
 		l.mu.Unlock()
 		select {
 		case <-drained:
+			progress.Mark(ctx)
 		case <-l.dead:
 		case <-ctx.Done():
 		}
@@ -181,11 +202,24 @@ func (l *link) await(ctx context.Context) error {
 	}
 }
 
+// wakeWaiters wakes the goroutines in await. l.mu is held.
+func (l *link) wakeWaiters() {
+	if l.drained != nil {
+		close(l.drained)
+		l.drained = nil
+	}
+}
+
 // signal adds a frame without a body, if the buffer has space. It is for frames that may be lost, as their sender
 // repeats them or does not need them.
 func (l *link) signal(h header) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.addSignal(h)
+}
+
+// addSignal is signal for a caller that holds l.mu.
+func (l *link) addSignal(h header) {
 	if l.err == nil && l.last == nil && len(l.out) < maxBuffered {
 		l.add(h, nil, nil)
 	}
@@ -219,10 +253,7 @@ func (l *link) write() {
 	l.out, l.spare = l.spare[:0], nil
 	l.handed += uint64(len(buf))
 	l.large = l.large || len(buf) > idleBuffer
-	if l.drained != nil {
-		close(l.drained)
-		l.drained = nil
-	}
+	l.wakeWaiters()
 	l.mu.Unlock()
 	if len(buf) > 0 {
 		l.writing.Store(time.Now().UnixNano())
@@ -235,6 +266,7 @@ func (l *link) write() {
 		l.fail(end)
 	}
 	l.mu.Lock()
+	l.written = l.handed
 	if cap(buf) <= keepBuffer {
 		l.spare = buf
 	}

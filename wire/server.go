@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 )
 
 // Handler answers one request. body is valid during the call. ctx ends with the caller's deadline, when the caller
@@ -132,6 +133,7 @@ type serverCall struct {
 	cancel context.CancelFunc
 	window *window // of a stream
 	owed   bool    // it counts in serverConn.owed
+	moved  progress.Meter
 }
 
 // Serve accepts connections until the listener is closed.
@@ -154,6 +156,7 @@ func (s *Server) ServeConn(conn net.Conn) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	sc.ctx, sc.onDead = ctx, func() { cancel(causeOfEnd(sc.err)) }
 	defer sc.onDead() // with the same cause, since closing the connection may end readLoop first
+	sc.onTick = sc.reportHandlers
 	r := newFrameReader(sc.link)
 	if err := sc.hello(r); err != nil {
 		s.cfg.Logger.Info("refused an rpc connection", "peer", conn.RemoteAddr(), "error", err)
@@ -395,7 +398,7 @@ func (sc *serverConn) enter(
 	if k.owed {
 		sc.owed++
 	}
-	return ctx, k
+	return k.moved.Observe(ctx), k
 }
 
 // leave removes a call and sends its answer. If no other answer could share the write, it writes the answer itself.

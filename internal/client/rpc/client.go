@@ -16,7 +16,7 @@ import (
 const DialTimeout = 2 * time.Second
 
 const (
-	attemptTimeout = 5 * time.Second        // a request that takes longer is retried
+	attemptTimeout = 5 * time.Second        // a request without progress for so long is retried
 	pingEvery      = 600 * time.Millisecond // a hung node is detected after 2.5 of these
 	redialAfter    = 100 * time.Millisecond // a failed dial is cached for this long
 	downTime       = 100 * time.Millisecond // how long callers wait for a dial to a node that the map shows as down
@@ -31,7 +31,7 @@ type Config struct {
 	Invalidate func()         // called when the Router's map appears to be stale
 	Cluster    eggs.ClusterID // 0: the cluster that the Router names
 	Dial       DialFunc
-	Timeout    time.Duration // of one call, including its retries; or NoTimeout
+	Timeout    time.Duration // how long a call and its retries may make no progress; or NoTimeout
 	Random     func() uint64 // for the client's id and for jitter
 	Logger     *slog.Logger
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -16,6 +17,10 @@ const (
 	maxBackoff   = 200 * time.Millisecond
 	maxRedirects = 4 // redirects in a row before the next attempt backs off
 )
+
+// maxTransfers is how many attempts of a call may extend its timeout by their progress. Otherwise a large request to a
+// node that takes it and never answers would be repeated without end.
+const maxTransfers = 3
 
 // retrier chooses the node and the backoff for each attempt of one call.
 type retrier struct {
@@ -29,12 +34,15 @@ type retrier struct {
 	redirects int
 	pause     time.Duration
 	waiting   Wait
+	moved     *progress.Meter // of the last attempt
+	transfers int             // failed attempts that made progress
 }
 
 // attempt sends one request to the node that the retrier chooses.
 func (c *Client) attempt(ctx context.Context, r *retrier, m wire.Method, req wire.Message,
 	reply func() wire.Message,
 ) (wire.Message, error) {
+	ctx = r.observe(ctx)
 	r.changed = c.cfg.Router.Changed()
 	cluster := c.Map()
 	r.routedBy = cluster
@@ -53,6 +61,18 @@ func (c *Client) attempt(ctx context.Context, r *retrier, m wire.Method, req wir
 	return c.CallNode(ctx, node, m, req, reply)
 }
 
+// observe returns the context of the next attempt.
+func (r *retrier) observe(ctx context.Context) context.Context {
+	if r.moved != nil && r.moved.Idle() < NoTimeout {
+		r.transfers++
+	}
+	if r.transfers >= maxTransfers {
+		ctx = progress.Isolate(ctx)
+	}
+	r.moved = new(progress.Meter)
+	return r.moved.Observe(ctx)
+}
+
 // whomToAsk returns a node that may know a leader which the map lacks. A node's own client asks that node, which hears
 // of every new leader. Otherwise all nodes would connect to the same other one, and stay connected.
 func (c *Client) whomToAsk(m *Map, n int) eggs.NodeID {
@@ -62,12 +82,12 @@ func (c *Client) whomToAsk(m *Map, n int) eggs.NodeID {
 	return m.anyNode(n)
 }
 
-// CallNode sends one request to one node, without retries, and waits at most 5 s. It returns the message that reply
-// creates, or a read-only message if the node is Config.Self. Error kinds are those of wire.Conn.Call.
+// CallNode sends one request to one node, without retries, and fails after 5 s without progress. It returns the message
+// that reply creates, or a read-only message if the node is Config.Self. Error kinds are those of wire.Conn.Call.
 func (c *Client) CallNode(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message,
 	reply func() wire.Message,
 ) (wire.Message, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(attemptTimeout, c.cfg.Timeout))
+	ctx, cancel := progress.WithTimeout(ctx, min(attemptTimeout, c.cfg.Timeout))
 	defer cancel()
 	if node == c.cfg.Self && c.cfg.Local != nil {
 		msg, err := c.cfg.Local(ctx, m, req)
@@ -196,7 +216,7 @@ func (c *Client) Query(ctx context.Context, g eggs.GroupID, m wire.Method, req w
 		if !limited {
 			limited = true
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithDeadline(ctx, begin.Add(c.cfg.Timeout))
+			ctx, cancel = progress.WithTimeout(ctx, c.cfg.Timeout-min(time.Since(begin), r.moved.Idle()))
 			defer cancel()
 		}
 		if r.wait(ctx, err) != nil {
@@ -225,7 +245,7 @@ type Change struct {
 func (c *Client) Do(ctx context.Context, ch *Change) (wire.Message, error) {
 	if !ch.WriteBehind {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.cfg.Timeout)
+		ctx, cancel = progress.WithTimeout(ctx, c.cfg.Timeout)
 		defer cancel()
 	}
 	r := retrier{c: c, group: ch.Group}
