@@ -73,7 +73,8 @@ func (h *holder) hit(ctx context.Context, id eggs.InodeID, read func() (lease.St
 	return false
 }
 
-// browse reads a directory at its leader and requests a lease. It returns nil, nil if the leader does not support that.
+// browse reads a directory at its leader and requests a lease. It returns nil, nil if the leader does not support that,
+// or is too far away for a lease to be of use.
 func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, error) {
 	dir := eggs.InodeID(b.Dir)
 	if !dir.IsDir() {
@@ -85,6 +86,10 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 	}
 	if err := h.layer.dirty.beforeBrowse(ctx, b); err != nil {
 		return nil, err
+	}
+	if n.late.Load() {
+		n.startRenewal()
+		return nil, nil
 	}
 	b.Holder, b.Client = h.id, h.c.registrations.Client()
 	b.Spans = b.Name != "" && h.c.reads.WantsSpan()

@@ -3,10 +3,12 @@ package client
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/lease"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -15,7 +17,7 @@ const (
 	streamWait = 200 * time.Millisecond
 	// streamRetry is how long a node whose recall stream has failed is queried without leases.
 	streamRetry = time.Second
-	// keepTimeout bounds one KeepLeases request. After that the directories are read from the leader instead.
+	// keepTimeout is how long a KeepLeases request may make no progress. Then directories are read from the leader.
 	keepTimeout = time.Second
 )
 
@@ -27,6 +29,10 @@ type leaseNode struct {
 	cancel  context.CancelFunc
 	up      chan struct{} // closed when the recall stream is established or has failed
 	started time.Time
+
+	// late says that the last renewal had expired when it arrived. Such a node is queried without leases, and renewals
+	// in the background find out when that ends.
+	late atomic.Bool
 
 	mu       sync.Mutex
 	failed   bool
@@ -166,7 +172,7 @@ func (n *leaseNode) acknowledge(r *wire.Recall) {
 }
 
 func (n *leaseNode) keep(ctx context.Context, q *wire.KeepLeases) *wire.KeptLeases {
-	ctx, cancel := context.WithTimeout(ctx, keepTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, keepTimeout)
 	defer cancel()
 	q.Holder = n.h.id
 	msg, err := n.h.c.CallNode(ctx, n.id, wire.MethodKeepLeases, q, func() wire.Message { return &wire.KeptLeases{} })
@@ -176,24 +182,16 @@ func (n *leaseNode) keep(ctx context.Context, q *wire.KeepLeases) *wire.KeptLeas
 	return msg.(*wire.KeptLeases)
 }
 
-// renew renews the leases that a group's leader has granted. It reports whether the leader replied.
+// renew renews the leases that a group's leader has granted. It reports whether the leader replied in time.
 func (h *holder) renew(ctx context.Context, g eggs.GroupID) bool {
 	n := h.node(g)
 	if n == nil || !n.ready(ctx) {
 		return false
 	}
-	n.mu.Lock()
-	wait := n.renewing
-	if wait == nil {
-		wait = make(chan struct{})
-		n.renewing = wait
-		if !h.c.spawn(func() { n.renewAll(wait) }) {
-			n.renewing = nil
-			n.mu.Unlock()
-			return false
-		}
+	wait := n.startRenewal()
+	if wait == nil || n.late.Load() {
+		return false
 	}
-	n.mu.Unlock()
 	select {
 	case <-wait:
 	case <-ctx.Done():
@@ -201,7 +199,7 @@ func (h *holder) renew(ctx context.Context, g eggs.GroupID) bool {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.renewed
+	return n.renewed && !n.late.Load()
 }
 
 // keepAlive renews the leases of some groups, even while a recall is waiting for a flush.
@@ -230,18 +228,23 @@ func (h *holder) renewSoon(g eggs.GroupID, left time.Duration) {
 	if left > lease.Trust/4 {
 		return
 	}
-	n := h.node(g)
-	if n == nil {
-		return
+	if n := h.node(g); n != nil {
+		n.startRenewal()
 	}
+}
+
+// startRenewal starts a renewal unless one is in flight. It returns a channel that is closed at its end, or nil if the
+// node cannot renew.
+func (n *leaseNode) startRenewal() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.renewing == nil && !n.failed {
 		wait := make(chan struct{})
-		if h.c.spawn(func() { n.renewAll(wait) }) {
+		if n.h.c.spawn(func() { n.renewAll(wait) }) {
 			n.renewing = wait
 		}
 	}
+	return n.renewing
 }
 
 // renewAll renews the leases of all groups that the node leads.
@@ -250,7 +253,9 @@ func (n *leaseNode) renewAll(done chan struct{}) {
 	q := &wire.KeepLeases{}
 	for range lookupTries {
 		req := n.h.cache.Begin()
+		sent := time.Now()
 		kept := n.keep(n.ctx, q)
+		n.late.Store(time.Since(sent) >= lease.Trust)
 		if kept == nil {
 			n.h.cache.End(req)
 			break
