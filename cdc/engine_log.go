@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -56,7 +57,7 @@ func (e *engine) finishedMayWait() bool {
 
 // propose logs requests in one entry, which also reports finished transactions.
 func (e *engine) propose(rs []*wire.CdcRequest) ([]applied, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), beginTimeout)
+	ctx, cancel := progress.WithTimeout(context.Background(), beginTimeout)
 	defer cancel()
 	if !e.backoff(0, 0) { // this node may lead again by now, with another engine
 		return nil, eggs.E("cdc.Do", eggs.Unavailable, "the leadership has ended")

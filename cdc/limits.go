@@ -54,7 +54,7 @@ const (
 	// stepTimeout ends one attempt at a step. The next attempt follows soon, so this only frees what the first one
 	// holds.
 	stepTimeout = 10 * time.Second
-	// beginTimeout is how long a commit may take before its outcome counts as unknown.
+	// beginTimeout is how long a commit may make no progress before its outcome counts as unknown.
 	beginTimeout = 10 * time.Second
 	// nextBatchAfter is how long a batch of steps or requests holds up the next one: some commits.
 	nextBatchAfter = 50 * time.Millisecond

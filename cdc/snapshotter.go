@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/retention"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -240,7 +241,7 @@ func (s *snapshotter) serve(waiting []*waitingSnapshot) (rest time.Duration) {
 // propose logs an entry that opens or closes an epoch, or expires snapshots. It returns the epoch, and the answers to
 // the entry's requests.
 func (s *snapshotter) propose(entry *wire.CdcEntry) (epoch uint64, answers []applied, err error) {
-	ctx, cancel := context.WithTimeout(s.e.ctx, beginTimeout)
+	ctx, cancel := progress.WithTimeout(s.e.ctx, beginTimeout)
 	defer cancel()
 	if !s.e.backoff(snapshotterTurn, 0) {
 		return 0, nil, eggs.E("cdc.Do", eggs.Unavailable, "the leadership has ended")

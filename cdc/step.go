@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -140,7 +141,7 @@ func (e *engine) sendSteps(steps []*wire.ShardRequest) ([]*wire.ShardReply, erro
 	if err := context.Cause(e.ctx); err != nil {
 		return nil, err // a deposed leader sends nothing, not even steps that waited for their batch
 	}
-	ctx, cancel := context.WithTimeout(e.ctx, stepTimeout)
+	ctx, cancel := progress.WithTimeout(e.ctx, stepTimeout)
 	defer cancel()
 	r := steps[0]
 	if len(steps) > 1 {

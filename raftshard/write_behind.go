@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -59,7 +60,7 @@ func (s *Shard) isBehind(t *leaseTable, holder uint64) bool {
 
 // dropSilent has later leaders wait no more for holders that have not answered this one.
 func (s *Shard) dropSilent(t *leaseTable) {
-	ctx, cancel := context.WithTimeout(context.Background(), dropTime)
+	ctx, cancel := progress.WithTimeout(context.Background(), dropTime)
 	defer cancel()
 	silent := t.Silent(ctx)
 	if len(silent) == 0 {

@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/placer"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -112,7 +113,7 @@ func (n *Node) releasable(ctx context.Context, groups []int) (free []int, resume
 	if len(groups) == 0 {
 		return nil, resume, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, dropCheckTime)
+	ctx, cancel := progress.WithTimeout(ctx, dropCheckTime)
 	defer cancel()
 	facts, err := n.queryFacts(ctx)
 	if err != nil {

@@ -1,11 +1,11 @@
 package registration
 
 import (
-	"context"
 	"slices"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -107,7 +107,7 @@ func (t *Table) heartbeatOf(shards ...uint32) *wire.Heartbeat {
 
 // heartbeatLeader sends a heartbeat to the leader of a shard, wherever that is. It returns nil if none answers.
 func (t *Table) heartbeatLeader(shard uint32) *wire.HeartbeatReply {
-	ctx, cancel := context.WithTimeout(t.ctx, wire.HeartbeatInterval)
+	ctx, cancel := progress.WithTimeout(t.ctx, wire.HeartbeatInterval)
 	defer cancel()
 	msg, err := t.cfg.RPC.Query(ctx, eggs.GroupID(shard), wire.MethodHeartbeat, t.heartbeatOf(shard), newHeartbeatReply,
 		func(m wire.Message) *wire.Error {

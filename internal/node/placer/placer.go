@@ -24,7 +24,7 @@ const (
 	placeEvery    = time.Second     // between rounds, when nothing changes
 	placeAtOnce   = 32              // groups that change at the same time: each costs a few commits
 	placeMoves    = 8               // see placement.Input.MaxMoves; each move costs a snapshot
-	placeStep     = 5 * time.Minute // to make one learner a voter, snapshot included
+	placeStep     = 5 * time.Minute // until a move is planned again; its snapshot or catch-up continues meanwhile
 	placeAsk      = 4 * time.Second // for one request; it is repeated until placeStep is over
 	placePause    = 100 * time.Millisecond
 	placeCoalesce = 50 * time.Millisecond

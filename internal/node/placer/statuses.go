@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -23,7 +24,7 @@ func statuses(ctx context.Context, call CallFunc, nodes map[uint64]bool) []*wire
 	}
 	answers := make(chan *wire.NodeStatus, len(ids))
 	_ = forEach(ids, func(id eggs.NodeID) error {
-		ctx, cancel := context.WithTimeout(ctx, statusAsk)
+		ctx, cancel := progress.WithTimeout(ctx, statusAsk)
 		defer cancel()
 		st := &wire.NodeStatus{}
 		if err := call(ctx, id, wire.MethodNodeStatus, &wire.GetNodeStatus{GroupsOnly: true}, st); err == nil {

@@ -156,7 +156,8 @@ const (
 
 // How long requests between nodes may take before they count as failed.
 const (
-	dialTime      = 2 * time.Second        // connect, TLS and greeting
+	dialTime      = 2 * time.Second        // connect and TLS, without progress
+	greetTime     = 5 * time.Second        // one packet each way, which a full link may lose several times
 	voteTime      = 2 * time.Second        // a vote waits for one fsync
 	appendTime    = 10 * time.Second       // an append waits for an fsync on a busy disk
 	heartbeatTime = 5 * time.Second        // a quarter of Timers.Raft

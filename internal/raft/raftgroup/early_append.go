@@ -87,7 +87,7 @@ func (g *Group) sendEarly(a *raft.AppendEntriesRequest) {
 	}
 	if all := g.pipelines.Load(); all != nil {
 		for _, l := range *all {
-			l.sendEarly(a)
+			l.sendEarly(a, size)
 		}
 	}
 }
@@ -121,16 +121,18 @@ type earlyAppend struct {
 }
 
 // sendEarly sends an append, unless entries before it are still to be sent. It does not wait for queue space.
-func (l *pipeline) sendEarly(a *raft.AppendEntriesRequest) {
+func (l *pipeline) sendEarly(a *raft.AppendEntriesRequest, size int) {
 	link := l.p.current()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if link == nil || l.next != a.PrevLogEntry+1 || len(l.early) >= maxPipelined {
 		return
 	}
+	if !link.window.tryAdmit(size) {
+		return
+	}
 	e := &earlyAppend{first: l.next, last: a.PrevLogEntry + uint64(len(a.Entries))}
-	fill := func(b []byte) []byte { return appendAppend(b, a) }
-	err := link.call(frameAppend, l.t.id, appendTime, false, fill, func(b []byte, err error) {
+	err := link.callAppend(l.t.id, a, size, false, func(b []byte, err error) {
 		l.mu.Lock()
 		e.answered, e.answer = true, reply{b, err}
 		done := e.done

@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"bufio"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -72,7 +71,7 @@ func appendFrame(
 
 // readFrame reads one frame of at most limit bytes of body. The body is the
 // frame's own. An error that is errMalformed says what is wrong with it.
-func readFrame(r *bufio.Reader, limit int) (frame, error) {
+func readFrame(r io.Reader, limit int) (frame, error) {
 	var h [frameHeader]byte
 	if _, err := io.ReadFull(r, h[:]); err != nil {
 		return frame{}, err

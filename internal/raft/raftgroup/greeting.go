@@ -27,7 +27,7 @@ func (h *Host) dial(
 	if err != nil {
 		return fail(err)
 	}
-	_ = conn.SetDeadline(time.Now().Add(dialTime))
+	_ = conn.SetDeadline(time.Now().Add(greetTime))
 	stop := context.AfterFunc(h.ctx, func() { _ = conn.Close() })
 	defer stop()
 	hello := greeting{

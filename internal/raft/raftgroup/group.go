@@ -44,7 +44,7 @@ type Group struct {
 	mu        sync.Mutex
 	onLead    []func(context.Context)
 	pending   []*proposal // proposals that wait for the next batch, oldest first
-	inflight  int         // batches of proposals that raft has
+	submitted []*proposal // the batch that raft has, or nil
 	progress  []memberProgress
 	receivers []*snapshotReceiver
 	waiters   []waiter     // reads that wait for applied

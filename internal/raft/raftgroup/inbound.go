@@ -39,7 +39,7 @@ func (h *Host) Serve(conn net.Conn, peer eggs.NodeID) {
 	defer h.wg.Done()
 	stop := context.AfterFunc(h.ctx, func() { _ = conn.Close() })
 	defer stop()
-	_ = conn.SetDeadline(time.Now().Add(dialTime))
+	_ = conn.SetDeadline(time.Now().Add(greetTime))
 	r := bufio.NewReaderSize(conn, 64<<10)
 	hello, err := h.readGreeting(r, frameHello)
 	if err == nil && peer != 0 && hello.from != peer {
@@ -93,7 +93,7 @@ func (h *Host) serveMux(conn net.Conn, r *bufio.Reader, p *peer) {
 	}()
 	h.sendTable(in.out)
 	p.redialNow()
-	err := in.read(r)
+	err := in.read(&heardReader{r, p})
 	in.out.close()
 	p.mu.Lock()
 	if p.inbound == in {
@@ -105,13 +105,12 @@ func (h *Host) serveMux(conn net.Conn, r *bufio.Reader, p *peer) {
 	}
 }
 
-func (in *inbound) read(r *bufio.Reader) error {
+func (in *inbound) read(r io.Reader) error {
 	for {
 		f, err := readFrame(r, maxFrame)
 		if err != nil {
 			return err
 		}
-		in.peer.markHeard(false)
 		if err := in.take(&f); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -17,6 +18,10 @@ type link struct {
 
 	relay relayStatus // what the peer last relayed; peer.mu guards it
 
+	window  appendWindow
+	echoed  atomic.Int64  // Host.now when the last answered ping was sent
+	carried atomic.Uint64 // bytes that the peer's machine had acknowledged at the last ping
+
 	mu    sync.Mutex
 	calls map[uint64]*call
 	next  uint64
@@ -26,6 +31,7 @@ type link struct {
 // call is a request that waits for its answer. done is called once. It must not block.
 type call struct {
 	deadline int64
+	position uint64 // see appendWindow.position
 	done     func(body []byte, err error)
 }
 
@@ -69,13 +75,14 @@ func (l *link) take(id uint64) *call {
 
 func (l *link) finish(id uint64, body []byte, err error) {
 	if c := l.take(id); c != nil {
+		l.window.answered(c.position)
 		c.done(body, err)
 	}
 }
 
 // register records a call that is about to be sent, and returns its id.
 func (l *link) register(ttl time.Duration, done func([]byte, error)) (uint64, error) {
-	c := &call{deadline: l.peer.host.now() + int64(ttl), done: done}
+	c := &call{deadline: l.peer.host.now() + int64(ttl), position: l.window.position(), done: done}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lost {
@@ -104,8 +111,12 @@ func (l *link) call(
 	return nil
 }
 
-// expire fails the calls that are past their deadline.
+// expire fails the calls that are past their deadline. While the peer is in contact, time in the connection's queue
+// does not count: a call is late once a ping that was sent after its deadline has been answered.
 func (l *link) expire(now int64) {
+	if l.peer.contact() {
+		now = l.echoed.Load()
+	}
 	var late []*call
 	l.mu.Lock()
 	for id, c := range l.calls {

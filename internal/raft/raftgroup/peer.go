@@ -20,7 +20,7 @@ type peer struct {
 
 	passive bool // it dials us, and we do not dial it; Host.mu guards it
 
-	heard atomic.Int64 // Host.now of the last frame on either connection
+	heard atomic.Int64 // Host.now of the last sign of life on either connection
 	acked atomic.Int64 // the same of our connection only: it hears us, and we hear it
 
 	tableAt atomic.Int64 // the same of the last ping that brought its table
@@ -37,7 +37,7 @@ type peer struct {
 	link           *link         // nil while there is none
 	up             chan struct{} // closed while there is one
 	connected      bool          // its table came on this link: it is in contact
-	since          int64         // Host.now since when it is in contact, and not silent
+	since          int64         // Host.now since when it is in contact, neither silent nor behind a backlog
 	incarnation    uint64        // of its process, as of the last connection
 	refused        bool          // the last dial said that no process listens
 	draining       bool          // it takes no leaderships
@@ -210,6 +210,7 @@ func (p *peer) markConnected(l *link) {
 // detach ends l, and fails all calls on it.
 func (p *peer) detach(l *link) {
 	l.out.close()
+	l.window.close()
 	p.mu.Lock()
 	p.link = nil
 	if p.connected {

@@ -26,6 +26,7 @@ func (p *peer) ping(now int64) {
 	if l == nil {
 		return
 	}
+	l.checkBacklog(now)
 	if now-p.acked.Load() > int64(p.host.cfg.Timers.Hung) {
 		p.host.log.Warn("giving up a connection that is silent", "node", p.id)
 		l.out.close()
@@ -63,6 +64,7 @@ func (p *peer) ping(now int64) {
 			if err != nil {
 				return
 			}
+			l.echoed.Store(now)
 			if _, err := p.host.takePingBody(p, body); err != nil {
 				l.out.close()
 				return

@@ -14,6 +14,7 @@ import (
 
 // proposal is an entry that a caller of Propose waits for.
 type proposal struct {
+	ctx    context.Context // of the caller, for markProposals
 	data   []byte
 	future raft.ApplyFuture    // nil until raft has it; belongs to its batch
 	result chan proposalResult // holds one
@@ -77,7 +78,7 @@ func (g *Group) propose(ctx context.Context, data []byte) (any, error) {
 		g.unanswered.Add(-1)
 		return nil, err
 	}
-	f := &proposal{data: data, result: make(chan proposalResult, 1)}
+	f := &proposal{ctx: ctx, data: data, result: make(chan proposalResult, 1)}
 	g.submit(f)
 	select {
 	case r := <-f.result:
@@ -92,24 +93,20 @@ func (g *Group) propose(ctx context.Context, data []byte) (any, error) {
 	}
 }
 
-// maxInflight is how many batches of a group's proposals are in flight at one time. What comes meanwhile
-// waits, and is submitted together: for all replicas a batch costs about the same with one proposal in it and
-// with many. Without a limit the same load costs a third more CPU. A second batch in flight would serve two
-// callers sooner.
-const maxInflight = 1
-
-// submit submits a proposal at once if no batch is in flight, and otherwise with the next batch.
+// submit submits a proposal at once if no batch is in flight, and otherwise with the next batch. For all replicas a
+// batch costs about the same with one proposal in it and with many. Without that limit the same load costs a third
+// more CPU. A second batch in flight would serve two callers sooner.
 func (g *Group) submit(f *proposal) {
 	g.mu.Lock()
-	free := g.inflight < maxInflight
+	free := g.submitted == nil
 	if free {
-		g.inflight++
+		g.submitted = []*proposal{f}
 	} else {
 		g.pending = append(g.pending, f)
 	}
+	batch := g.submitted
 	g.mu.Unlock()
 	if free {
-		batch := []*proposal{f}
 		g.submitBatch(batch)
 		go g.awaitBatch(batch)
 	}
@@ -151,9 +148,9 @@ func (g *Group) awaitBatch(batch []*proposal) {
 		g.mu.Lock()
 		n := min(len(g.pending), maxAppend)
 		batch, g.pending = g.pending[:n:n], g.pending[n:]
+		g.submitted = batch
 		if n == 0 {
-			g.inflight--
-			g.pending = nil
+			g.submitted, g.pending = nil, nil
 			g.mu.Unlock()
 			return
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"eggsfs/internal/progress"
 	"eggsfs/internal/raft/statestore"
 )
 
@@ -22,7 +23,7 @@ import (
 // hears of it: raft answers no heartbeat and no vote while it reads a snapshot. So nothing limits the total time.
 
 const (
-	snapshotBuffer = 256 << 10 // bytes moved before the stall clock starts again
+	snapshotBuffer = 256 << 10 // bytes of one write
 
 	// largeState is the size on disk from which a state is sent as a large snapshot. Smaller ones share the receiver's
 	// flushes, whereas each ingestion costs fsyncs and a table of its own.
@@ -110,8 +111,10 @@ func (h *Host) sendSnapshot(
 	if _, err := conn.Write(head); err != nil {
 		return err
 	}
+	unwatch := extendWhileMoving(conn, snapshotStall(kind))
 	n, err := io.CopyBuffer(&steadyWriter{conn, snapshotStall(kind)}, // neither end has a short cut of its own
 		struct{ io.Reader }{data}, make([]byte, snapshotBuffer))
+	unwatch()
 	if err != nil {
 		return err
 	}
@@ -148,6 +151,11 @@ func beginSnapshot(s *statestore.DeferredSnapshot, a *raft.InstallSnapshotReques
 	a.LastLogIndex, a.LastLogTerm, a.Size = m.Index, m.Term, m.Size
 	a.Configuration, a.ConfigurationIndex = raft.EncodeConfiguration(m.Configuration), m.ConfigurationIndex
 	return nil
+}
+
+// extendWhileMoving restarts a connection's deadline while its bytes move. On a full link one write can take longer.
+func extendWhileMoving(conn net.Conn, limit time.Duration) (stop func()) {
+	return progress.Watch(conn, limit/10, func() { _ = conn.SetDeadline(time.Now().Add(limit)) })
 }
 
 // steadyWriter gives every write a time limit of its own.
@@ -219,6 +227,7 @@ func (h *Host) installSnapshot(
 	}
 	stop := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
 	defer stop()
+	defer extendWhileMoving(conn, stall)()
 	if f.kind == frameSnapshot {
 		return g.deliverSnapshot(a, &steadyReader{conn, io.LimitReader(r, a.Size), stall}, stall)
 	}

@@ -182,13 +182,15 @@ func (t *transport) send(
 			size += entrySize(rest.Entries[n])
 			n++
 		}
+		if !l.window.admit(size, t.group.done) {
+			return errNoReplica
+		}
 		part := rest
 		part.Entries = rest.Entries[:n]
-		fill := func(b []byte) []byte { return appendAppend(b, &part) }
 		if n == len(rest.Entries) {
-			return l.call(frameAppend, t.id, appendTime, true, fill, done)
+			return l.callAppend(t.id, &part, size, true, done)
 		}
-		err := l.call(frameAppend, t.id, appendTime, true, fill, func([]byte, error) {})
+		err := l.callAppend(t.id, &part, size, true, func([]byte, error) {})
 		if err != nil {
 			return err
 		}
