@@ -13,6 +13,10 @@ func (c *Client) newReads() *fileread.Client {
 	return fileread.New(fileread.Config{
 		RPC: c.rpc, Blocks: c.blocks, Timeout: c.o.Timeout, Logger: c.log, Query: c.Query, MinHole: minHole,
 		Cache: c.o.Lease || c.o.WriteBehind, Listing: c.cachedListing,
+		List: func(ctx context.Context, dir eggs.InodeID, limit int) (eggs.InodeID, error) {
+			page, err := c.meta.readDir(ctx, dir, 0, limit, false)
+			return page.owner, err
+		},
 		ReportBad: func(ctx context.Context, b *wire.BadBlock) error { return ReportBad(ctx, c, b) },
 		Holes: func(ctx context.Context, id eggs.InodeID) func(int64) int64 {
 			var holes []Hole
@@ -68,7 +72,12 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 
 // Anticipate announces that Open will probably follow for a finished file. If the client's recent files had up to 4 MiB
 // and were read to their ends, it starts to fetch this one, and returns a function to call if Open does not follow.
-func (c *Client) Anticipate(id eggs.InodeID) (unread func()) { return c.reads.Anticipate(id) }
+func (c *Client) Anticipate(id eggs.InodeID) (unread func()) { return c.AnticipateOpen(c.ctx, id) }
+
+// AnticipateOpen is Anticipate with the context that Open will get. Canceling it does not end the fetch.
+func (c *Client) AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func()) {
+	return c.reads.Anticipate(ctx, id)
+}
 
 // View is the result of a zero-copy read. It must be released after use.
 type View struct {

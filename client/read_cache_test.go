@@ -192,8 +192,8 @@ func TestCachedSpanOfReplacedFile(t *testing.T) {
 	})
 }
 
-// TestPrefetchInOrder: after three files in order the next eight are fetched, and each only once. Two files out of
-// order end that, and free the memory.
+// TestPrefetchInOrder: after three files in order the next eight are fetched, then more, and each only once. Two files
+// out of order end that, and free the memory.
 func TestPrefetchInOrder(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		s := newDataSet(t, 40)
@@ -209,8 +209,8 @@ func TestPrefetchInOrder(t *testing.T) {
 			}
 			wantGets(2, order[:2]...)
 			wantGets(1+8, order[2])
-			wantGets(10, order[3:13]...)
-			wantGets(2, order[35], order[30])
+			wantGets(10+10, order[3:13]...)
+			wantGets(2, order[38], order[35])
 			if client.Budget(s.c) != budget {
 				t.Error("prefetched files are kept after the order has ended")
 			}
@@ -219,6 +219,66 @@ func TestPrefetchInOrder(t *testing.T) {
 			if finishBackground(); client.Budget(s.c) != budget {
 				t.Error("prefetched files are kept although nobody reads")
 			}
+		}
+	})
+}
+
+// TestPrefetchAcrossTree: a program that reads directory after directory in order stops waiting for listings and files,
+// and each file is fetched once. If it then reads only first files, prefetching ends.
+func TestPrefetchAcrossTree(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const files = 5
+		s := newDataSet(t, 0)
+		top, names := s.dir, []string{"0000", "0001", "0002", "0003", "0004"}
+		var dirs []eggs.InodeID
+		for i := range 8 {
+			dirs = append(dirs, mkdir(t, s.c, top, fmt.Sprint(i)))
+			for _, name := range names {
+				put(t, s.c, dirs[i], name, sampleOf(name))
+			}
+		}
+		s.c = s.w.ClientWith(client.Options{Lease: true})
+		s.listing()
+		before := totalGets(s.w)
+		for i, dir := range dirs {
+			s.dir = dir
+			queries, ahead := s.w.Count(wire.MethodShardQuery), totalGets(s.w)-before-i*files
+			s.listing()
+			if i >= 1 && s.w.Count(wire.MethodShardQuery) != queries {
+				t.Errorf("directory %d was not listed ahead", i)
+			}
+			if i >= 2 && ahead < files {
+				t.Errorf("%d files of directory %d were prefetched", ahead, i)
+			}
+			s.read(names...)
+		}
+		if gets := totalGets(s.w) - before; gets != len(dirs)*files {
+			t.Errorf("%d files took %d block reads", len(dirs)*files, gets)
+		}
+		time.Sleep(time.Minute)
+		for i, dir := range dirs {
+			s.dir = dir
+			s.listing()
+			if _, gets := s.read(names[0]); i >= 1 && gets != 1 {
+				t.Errorf("the first file of directory %d took %d block reads", i, gets)
+			}
+		}
+	})
+}
+
+// TestPrefetchForSlowProgram: prefetched files are kept while the program advances. They expired after 20 s.
+func TestPrefetchForSlowProgram(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := newDataSet(t, 12)
+		s.listing()
+		_, all := s.read(s.names[:3]...)
+		for _, name := range s.names[3:] {
+			time.Sleep(10 * time.Second)
+			_, gets := s.read(name)
+			all += gets
+		}
+		if all != len(s.names) {
+			t.Errorf("%d files took %d block reads", len(s.names), all)
 		}
 	})
 }
@@ -308,7 +368,7 @@ func TestWholeFetch(t *testing.T) {
 			return int(c.Counters().BytesGot - before)
 		}
 		for i, step := range []struct{ read, want int }{
-			{size, size + piece}, {size, size + piece}, {size, size}, {piece, size}, {piece, piece},
+			{size, size}, {size, size}, {size, size}, {piece, size}, {piece, piece},
 		} {
 			if got := fetched(step.read); got != step.want {
 				t.Errorf("step %d: %d bytes were fetched for %d, want %d", i, got, step.read, step.want)
@@ -339,7 +399,7 @@ func TestExpectedRange(t *testing.T) {
 				off += len(p)
 			}
 			r.Close()
-			if all := int(c.Counters().BytesGot - before); early != to-2*from || all != to-from {
+			if all := int(c.Counters().BytesGot - before); early != to-from || all != to-from {
 				t.Errorf("from %d: %d bytes were fetched before the first read, and %d in all", from, early, all)
 			}
 		}

@@ -21,15 +21,17 @@ import (
 type Config struct {
 	RPC     *rpc.Client // closing it ends all readers
 	Blocks  *blockio.Client
-	Timeout time.Duration // of one read
+	Timeout time.Duration // how long a read may make no progress
 	Logger  *slog.Logger
 	MinHole int64 // bytes of the shortest span that may be a hole
 
 	// Cache enables the span cache and the prefetching of files. Open may then succeed for a file that was destroyed.
 	Cache bool
 	// Listing returns the entries of a directory in the order of their hashes, if they are known without a request and
-	// are at most limit. They need not be current.
+	// are at most limit. Otherwise it returns nil. They need not be current.
 	Listing func(dir eggs.InodeID, limit int) []Listed
+	// List fetches the first entries of a directory for Listing, unless they are known, and returns its parent.
+	List func(ctx context.Context, dir eggs.InodeID, limit int) (parent eggs.InodeID, err error)
 
 	Query     func(context.Context, *wire.ShardQuery) (*wire.ShardAnswer, error)
 	ReportBad func(context.Context, *wire.BadBlock) error
@@ -43,13 +45,16 @@ type Client struct {
 	cfg     Config
 	rpc     *rpc.Client
 	blocks  *blockio.Client
-	budget  atomic.Int64 // bytes of read-ahead that may still be held
+	budget  budget
 	inline  inlineFiles
 	reports badReports
 	spans   *spanCache                     // nil without Config.Cache
 	scans   lru.Cache[eggs.InodeID, *scan] // by directory
 
-	wholeReads atomic.Int32 // consecutive files of up to wholeFile bytes that were read from start to end
+	wholeReads   atomic.Int32   // consecutive files of up to wholeFile bytes that were read from start to end
+	wholeStreams atomic.Int32   // the same for larger files
+	inOrder      [2]atomic.Bool // the last directory was read in order: by hash, by name
+	walking      atomic.Bool    // a treeWalk is running
 
 	mu         sync.Mutex
 	readers    map[*Reader]struct{}
@@ -59,7 +64,6 @@ type Client struct {
 // New returns a Client.
 func New(cfg Config) *Client {
 	c := &Client{cfg: cfg, rpc: cfg.RPC, blocks: cfg.Blocks, readers: map[*Reader]struct{}{}}
-	c.budget.Store(readAheadBudget)
 	c.scans, c.prefetched = lru.New[eggs.InodeID, *scan](maxScans), map[eggs.InodeID]*prefetched{}
 	if cfg.Cache {
 		c.spans = newSpanCache()
@@ -70,7 +74,7 @@ func New(cfg Config) *Client {
 }
 
 // Budget returns how many bytes the read-ahead of all readers may still take.
-func (c *Client) Budget() int64 { return c.budget.Load() }
+func (c *Client) Budget() int64 { return c.budget.free() }
 
 // FlushReports waits briefly for the reports of bad blocks that are being sent.
 func (c *Client) FlushReports() { c.reports.flush() }
@@ -107,13 +111,4 @@ func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc
 // fail adds the operation and the file to err.
 func fail(op string, id eggs.InodeID, err error) error {
 	return &eggs.Error{Op: "client." + op, Inode: id, Err: err}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

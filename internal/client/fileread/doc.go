@@ -5,13 +5,18 @@
 //
 // # Read-ahead
 //
-// Sequential reads get up to 16 MiB of read-ahead, and random reads fetch only the pages that they touch. Files of up
-// to 256 KiB are fetched whole, and so are those of up to 4 MiB while such files are being read to their ends
-// (readahead.go). All readers share a budget of 96 MiB.
+// A read fetches only the pages that it touches, unless it continues a run: a range that has been read without gaps
+// (runs.go). A reader may have several runs. From its third read on, a run from the start of the file is read ahead by
+// its length, and any other by a quarter of it, up to 16 MiB. A slow run gets only what it reads in two seconds. Files
+// of up to 256 KiB are fetched whole, and so are those of up to 4 MiB while such files are being read to their ends
+// (readahead.go). While larger files are, each starts with 8 MiB of read-ahead.
 //
-// Read-ahead fetches 1 MiB at a time. From disks of class hdd, a stream that has read 8 MiB gets the rest of each span,
-// up to 32 MiB, with one request for each block (batch.go). The budget holds two such batches; further streams get
-// single chunks.
+// Read-ahead fetches chunks of up to 1 MiB (chunk.go). From disks of class hdd, a stream gets the rest of each span, up
+// to 32 MiB, with one request for each block (batch.go). A chunk is kept until its run has passed it or has ended. A
+// reader that waits for a transfer is never idle, and only the transfer has a deadline.
+//
+// All readers share a budget of 96 MiB, which is divided among their users (budget.go). It holds two batches; further
+// streams get single chunks.
 //
 // # The span cache
 //
@@ -25,10 +30,13 @@
 //
 // # Prefetching
 //
-// When a program reads the files of a directory in the order of its listing or of their names, the next eight are
-// fetched in the background (prefetch.go). Only a listing that is in the lease cache is used. While files are being
-// read to their ends, in any order, a mount also has each fetched when it is opened, ahead of its first read
-// (Anticipate).
+// When a program reads the files of a directory in the order of its listing or of their names, the next 8 to 32 are
+// fetched in the background (scan.go, prefetch.go). Only a listing that is in the lease cache is used. Near its end the
+// next directory is listed. Once the program goes on to another directory in the same order, up to four directories
+// and their first files are fetched ahead of it (tree.go).
+//
+// While files are being read to their ends, in any order, a mount also has each fetched when it is opened, ahead of its
+// first read (Anticipate).
 //
 // Errors name their operation "client.…", since callers see them as errors of that package.
 package fileread

@@ -1,7 +1,6 @@
 package fileread
 
 import (
-	"context"
 	"sync"
 
 	"eggsfs/internal/model/erasure"
@@ -15,11 +14,15 @@ type knownHoles struct {
 
 // has reports whether n bytes from off on are a hole, so that no disk has to be read. Both the span's checksum and the
 // file's attributes must say so.
-func (k *knownHoles) has(ctx context.Context, r *Reader, off, n int64) bool {
+func (k *knownHoles) has(r *Reader, off, n int64) bool {
 	s := r.cachedSpan(off)
 	if s == nil || s.Size < r.c.cfg.MinHole || r.cookie != nil || s.CRC != erasure.ZerosCRC(0, s.Size) {
 		return false
 	}
-	k.once.Do(func() { k.at = r.c.cfg.Holes(ctx, r.id) })
+	k.once.Do(func() {
+		ctx, cancel := r.limit(r.ctx)
+		defer cancel()
+		k.at = r.c.cfg.Holes(ctx, r.id)
+	})
 	return k.at(off) >= n
 }

@@ -12,7 +12,9 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -20,7 +22,6 @@ import (
 const (
 	spanAhead      = 1 << 30          // bytes of a file whose spans are fetched at a time
 	maxCachedSpans = 4096             // per file; a kilobyte each
-	readPart       = 4 << 20          // bytes read at a time; a reconstruction doubles that
 	readerIdle     = 20 * time.Second // read-ahead that nobody has read is freed after this
 	maxRefetches   = 8                // how often one read follows a span that has moved
 )
@@ -31,21 +32,23 @@ type Reader struct {
 	id     eggs.InodeID
 	cookie []byte
 	size   int64
+	user   any // see flow.WithUser
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	smu   sync.Mutex
-	spans []*blockio.Span // by offset, not overlapping
-	fetch chan struct{}
+	smu      sync.Mutex
+	spans    []*blockio.Span // by offset, not overlapping
+	fetch    chan struct{}
+	fetching progress.Meter // of the holder of fetch
 
 	ahead readAhead
 }
 
-// Open opens a finished file for reading.
+// Open opens a finished file for reading. Its transfers belong to the user of ctx.
 func (c *Client) Open(ctx context.Context, id eggs.InodeID) (*Reader, error) {
 	r := c.openPrefetched(ctx, id)
 	if r == nil {
-		r = c.NewReader(id, nil, 0)
+		r = c.newReader(flow.UserOf(ctx), id)
 		if err := r.load(ctx); err != nil {
 			r.cancel()
 			return nil, fail("Open", id, err)
@@ -89,10 +92,22 @@ func (r *Reader) load(ctx context.Context) error {
 
 // NewReader makes a reader of size bytes; cookie is needed while the file is being made.
 func (c *Client) NewReader(id eggs.InodeID, cookie []byte, size int64) *Reader {
-	r := &Reader{c: c, id: id, cookie: cookie, size: size, fetch: make(chan struct{}, 1)}
-	r.ctx, r.cancel = context.WithCancel(c.rpc.Context())
+	r := c.newReader(nil, id)
+	r.cookie, r.size = cookie, size
+	return r
+}
+
+func (c *Client) newReader(user any, id eggs.InodeID) *Reader {
+	r := &Reader{c: c, id: id, user: user, fetch: make(chan struct{}, 1)}
+	r.ctx, r.cancel = context.WithCancel(flow.WithUser(c.rpc.Context(), user))
 	r.ahead.r = r
 	return r
+}
+
+// limit ends a transfer that makes no progress for the client's timeout. It may be waiting for spans that another one
+// fetches.
+func (r *Reader) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return r.fetching.WithTimeout(ctx, r.c.cfg.Timeout)
 }
 
 // Expect announces that only the bytes in [from, to) will be read, in order. Read-ahead starts at once, and nothing
@@ -134,9 +149,7 @@ func (r *Reader) read(p []byte, off int64, view *View) (int, error) {
 	if int64(len(p)) > r.size-off {
 		p, end = p[:r.size-off], io.EOF
 	}
-	ctx, cancel := r.c.limit(r.ctx)
-	defer cancel()
-	n, err := r.ahead.read(ctx, p, off, view)
+	n, err := r.ahead.read(p, off, view)
 	if err != nil {
 		return n, fail("ReadAt", r.id, WithoutEOF(err))
 	}
@@ -155,11 +168,6 @@ func WithoutEOF(err error) error {
 // readUncached fills p from off on, without read-ahead. All bytes that it returns are verified. With padded it
 // may overwrite the capacity of p.
 func (r *Reader) readUncached(ctx context.Context, p []byte, off int64, padded bool) (int, error) {
-	return r.readParts(ctx, p, off, padded, readPart)
-}
-
-// readParts is readUncached with at most limit bytes at a time.
-func (r *Reader) readParts(ctx context.Context, p []byte, off int64, padded bool, limit int64) (int, error) {
 	n := 0
 	for n < len(p) {
 		s, err := r.span(ctx, off+int64(n))
@@ -167,7 +175,7 @@ func (r *Reader) readParts(ctx context.Context, p []byte, off int64, padded bool
 			return n, err
 		}
 		in := off + int64(n) - s.Offset
-		part := p[n:min(int64(len(p)), int64(n)+min(s.Size-in, limit))]
+		part := p[n:min(int64(len(p)), int64(n)+s.Size-in)]
 		if s.Inline != nil {
 			copy(part, s.Inline[in:])
 		} else if err := r.readSpan(ctx, s, in, part, padded); err != nil {
@@ -184,8 +192,7 @@ func (r *Reader) readParts(ctx context.Context, p []byte, off int64, padded bool
 func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte, padded bool) error {
 	pause := 20 * time.Millisecond
 	moved := 0
-	begin := time.Now()
-	var failing time.Time // since when
+	var failing, unreachable time.Time // since when; the first attempt may have waited long for its turn
 	outage := r.c.blocks.NewOutage()
 	defer outage.End()
 	for {
@@ -209,13 +216,16 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 		if k := eggs.KindOf(ferr); s.Cached && ferr != nil && (k == eggs.NotExist || k == eggs.Permission) {
 			return ferr // the file was destroyed, as Open would have found without the cache
 		}
+		if eggs.KindOf(err) == eggs.IO && (errors.Is(ferr, eggs.Timeout) || errors.Is(ferr, eggs.Busy)) {
+			return ferr // only the shard can tell lost blocks from moved ones
+		}
 		if ferr == nil && sameCerts(s, next) {
 			sr.ReportSuspects()
 		}
 		sr.ReportLost()
 		final := &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
 		if eggs.KindOf(err) == eggs.Busy {
-			begin, final.Kind = time.Now(), eggs.Timeout
+			unreachable, final.Kind = time.Now(), eggs.Timeout
 		} else if eggs.KindOf(err) != eggs.Unavailable {
 			return err
 		}
@@ -226,12 +236,12 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 			return final
 		}
 		if failing.IsZero() {
-			failing = time.Now()
+			failing, unreachable = time.Now(), time.Now()
 		} else if time.Since(failing) >= r.c.cfg.Timeout { // ctx takes the good blocks of each attempt for progress
 			return final
 		}
 		whole := r.c.rpc.Map().AllUpSince
-		if !whole.IsZero() && min(time.Since(whole), time.Since(begin)) > blockio.GoneAfter {
+		if !whole.IsZero() && min(time.Since(whole), time.Since(unreachable)) > blockio.GoneAfter {
 			return final
 		}
 		select {
@@ -276,7 +286,7 @@ func (r *Reader) span(ctx context.Context, off int64) (*blockio.Span, error) {
 	if s := r.cachedSpan(off); s != nil {
 		return s, nil
 	}
-	spans, _, err := r.getSpans(ctx, off, spanAhead)
+	spans, _, err := r.getSpans(r.fetching.Observe(ctx), off, spanAhead)
 	if err != nil {
 		return nil, err
 	}

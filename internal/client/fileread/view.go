@@ -11,9 +11,7 @@ type View struct {
 // lentChunk is a read-ahead chunk to which a view refers.
 type lentChunk struct {
 	from  *readAhead
-	index int64
 	chunk *chunk
-	bytes int64
 }
 
 // ReadView reads like ReadAt into the empty view v, but uses p only for bytes that are not already in memory.
@@ -28,7 +26,7 @@ func (r *Reader) ReadView(v *View, p []byte, off int64) error {
 // Release frees the memory. The slices must not be used any more.
 func (v *View) Release() {
 	for _, l := range v.lent {
-		l.from.release(l.index, l.chunk, l.bytes)
+		l.from.release(l.chunk)
 	}
 	v.Slices, v.lent = nil, nil
 }
@@ -41,7 +39,7 @@ func (v *View) own(p []byte) {
 }
 
 // lend adds a part of a chunk, which is released with the view.
-func (v *View) lend(p []byte, from *readAhead, index int64, c *chunk) {
+func (v *View) lend(p []byte, from *readAhead, c *chunk) {
 	v.Slices = append(v.Slices, p)
-	v.lent = append(v.lent, lentChunk{from, index, c, int64(len(p))})
+	v.lent = append(v.lent, lentChunk{from, c})
 }
