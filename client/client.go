@@ -106,6 +106,8 @@ type Client struct {
 	streams   atomic.Int64  // writers whose spans are large
 	replaced  atomic.Uint64 // see Counters
 	keyFile   *rpc.KeyFile  // nil unless Open made the client
+
+	uploads progress.Meter // of the work that derives from ctx, which readers do not
 }
 
 var _ Operator = (*Client)(nil)
@@ -210,7 +212,7 @@ func New(o Options) (*Client, error) {
 		RPC: c.rpc, Dial: o.Dial, TLS: o.BlockTLS, Timeout: c.finiteTimeout(), Random: o.Random, Logger: o.Logger,
 		Facts: c.facts,
 	})
-	c.ctx = c.rpc.Context()
+	c.ctx = c.uploads.Observe(c.rpc.Context())
 	c.reads = c.newReads()
 	c.stackLayers()
 	c.registrations, c.blockLeases = newRegistrations(c), c.newBlockLeases()
@@ -302,6 +304,9 @@ func (c *Client) Timeout() time.Duration { return c.o.Timeout }
 
 // Stalled reports whether some call has been waiting for the cluster for a second or more.
 func (c *Client) Stalled() bool { return c.rpc.Stalled() }
+
+// UploadIdle returns for how long none of the client's uploads has made progress.
+func (c *Client) UploadIdle() time.Duration { return c.uploads.Idle() }
 
 // Timeout and Stalled are those of the snapshot's client.
 func (v readOnlyView) Timeout() time.Duration { return v.c.Timeout() }

@@ -99,7 +99,7 @@ type Config struct {
 	FileTimeout, NegativeTimeout, DirTimeout time.Duration
 
 	PollInterval  time.Duration // between two polls of a file; default 5 s
-	ShutdownLimit time.Duration // how long Shutdown waits for the cluster; default 45 s
+	ShutdownLimit time.Duration // how long Shutdown waits without progress; default 45 s
 }
 
 // Caller is the thread that makes a request.

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// shutdownLimit is how long a shutdown waits for the cluster. It covers a failover, and leaves eggsfuse time to
-	// close its client and exit within a minute.
+	// shutdownLimit is how long a shutdown waits for the cluster while no upload makes progress. It covers a failover,
+	// and leaves eggsfuse time to close its client and exit within a minute if the cluster is down.
 	shutdownLimit = 45 * time.Second
 	// drainLimit is how long requests in progress may delay the saving of open files.
 	drainLimit = 5 * time.Second
@@ -56,8 +56,7 @@ type outcome struct {
 // when the requests in progress have returned.
 func (fs *FS) Shutdown(drain func() <-chan struct{}) error {
 	defer fs.cancel()
-	limit := cmp.Or(fs.config.ShutdownLimit, shutdownLimit)
-	defer time.AfterFunc(limit, fs.cancel).Stop()
+	go fs.cancelWhenStalled(cmp.Or(fs.config.ShutdownLimit, shutdownLimit))
 	open := map[*file]bool{}
 	for _, f := range fs.inodes.all() {
 		s := f.info()
@@ -65,18 +64,45 @@ func (fs *FS) Shutdown(drain func() <-chan struct{}) error {
 	}
 	fs.outcome.begun.Store(true)
 	idle := drain()
-	waitFor(inBackground(func() {
+	saved := inBackground(func() {
 		waitFor(idle, drainLimit)
 		fs.saveFiles(open)
 		<-idle
 		fs.saveFiles(nil) // those that a slow request has created since
-	}), limit+cancelLimit)
+	})
+	select {
+	case <-saved:
+	case <-fs.ctx.Done():
+		waitFor(saved, cancelLimit)
+	}
 	err := fs.Sync() // after the limit it only names what is still pending
 	if err != nil {
 		err = fmt.Errorf("shutdown: send pending changes: %w", err)
 		fs.log.Error("pending changes may be lost", "err", err)
 	}
 	return errors.Join(append(fs.outcome.errors(), err)...)
+}
+
+// Uploader is a Backend that tells for how long none of its uploads has made progress.
+type Uploader interface {
+	UploadIdle() time.Duration
+}
+
+// cancelWhenStalled cancels all operations once no upload has made progress for the limit, counted from now.
+func (fs *FS) cancelWhenStalled(limit time.Duration) {
+	defer fs.cancel()
+	for wait := limit; fs.sleep(wait); {
+		uploader, ok := unwrap(fs.client).(Uploader)
+		if !ok {
+			return
+		}
+		wait = limit - uploader.UploadIdle()
+		if wait <= 0 {
+			return
+		}
+		// A supervisor may kill the process before it can report its losses.
+		fs.log.Warn("the shutdown is waiting for slow uploads", "files", fs.outcome.unsavedPaths())
+	}
 }
 
 // saveFiles ends all open files. open says which had unpublished content when the shutdown began. A request in
@@ -183,6 +209,20 @@ func (o *outcome) setUnsaved(f *file, unsaved bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.unsaved[f] = unsaved
+}
+
+// unsavedPaths lists the files that the shutdown has not finished yet.
+func (o *outcome) unsavedPaths() (paths []string) {
+	o.mu.Lock()
+	all := maps.Clone(o.unsaved)
+	o.mu.Unlock()
+	for f, unsaved := range all {
+		if unsaved {
+			paths = append(paths, f.fs.describe(f.info().at))
+		}
+	}
+	slices.Sort(paths)
+	return paths
 }
 
 func (o *outcome) setSaving(f *file, saving bool) {

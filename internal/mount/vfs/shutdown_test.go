@@ -5,9 +5,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -47,6 +49,53 @@ func TestShutdownReportsWritebackWithoutLock(t *testing.T) {
 		})
 		if err == nil || !strings.Contains(err.Error(), "write back mapped pages of f: ") {
 			t.Errorf("Shutdown: %v, want the loss of f", err)
+		}
+	})
+}
+
+// TestShutdownOverSlowLink: the shutdown saves a file for as long as its upload makes progress, and no longer. It gave
+// up after 45 s in any case.
+func TestShutdownOverSlowLink(t *testing.T) {
+	for _, cut := range []bool{false, true} {
+		runChangeable(t, func(m *testFS) {
+			m.testCluster.options.Timeout = client.NoTimeout
+			hard := m.mount(m.t, m.config)
+			text := strings.Repeat("eggs", 2<<20)
+			hard.appendLine("f", "old")
+			hard.append(hard.open("f", unix.O_WRONLY|unix.O_APPEND), text)
+			m.net.SetRate(mountHost, 64<<10)
+			if cut {
+				time.AfterFunc(time.Minute, func() { m.partition(true) })
+			}
+			begin := time.Now()
+			err := hard.Shutdown(noRequests)
+			took := time.Since(begin)
+			if took < 2*shutdownLimit || cut != (err != nil) || cut && took > 2*time.Minute {
+				m.t.Fatalf("cut %v: Shutdown took %v: %v", cut, took, err)
+			}
+			m.net.Heal()
+			if !cut {
+				m.published("f", "old"+text)
+			}
+		})
+	}
+}
+
+// TestShutdownWithHungDisks: the answers of shards and repeated attempts don't count as the progress of an upload.
+func TestShutdownWithHungDisks(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.testCluster.options.Timeout = client.NoTimeout
+		hard := m.mount(m.t, m.config)
+		hard.appendLine("f", "old")
+		hard.append(hard.open("f", unix.O_WRONLY|unix.O_APPEND), strings.Repeat("eggs", 1<<16))
+		for _, d := range m.world.Disks() {
+			d.Stall(true)
+			defer d.Stall(false)
+		}
+		defer time.AfterFunc(10*time.Minute, hard.Close).Stop()
+		begin := time.Now()
+		if err := hard.Shutdown(noRequests); err == nil || time.Since(begin) > time.Minute {
+			m.t.Errorf("Shutdown took %v: %v", time.Since(begin), err)
 		}
 	})
 }
