@@ -15,7 +15,8 @@ import (
 
 // Values of st_blksize: what cp and cat read and write at once, and the size of Python's buffer for a file.
 const (
-	ioSize = mib
+	// ioSize is small because Python fills its whole buffer after each seek. Read-ahead makes the requests of a stream.
+	ioSize = 128 << 10
 	// emptyIOSize is that of a file that is about to be written. Python copies a write that fits its buffer, and with
 	// 1 MiB malloc returns the buffer to the kernel at each close: 480 page faults for a file of that size.
 	emptyIOSize = 256 << 10

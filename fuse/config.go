@@ -53,10 +53,10 @@ type Config struct {
 	DirTimeout      time.Duration // names and attributes of directories
 
 	// ReadAhead is the bytes that the kernel reads ahead of a sequential reader. Only root can set it, and Mount fails
-	// if it cannot. The default is 4 MiB where that can be set, and the kernel's own elsewhere.
+	// if it cannot. The default is 1 MiB where that can be set, and the kernel's own elsewhere.
 	ReadAhead int
 
-	MaxBackground int // the kernel's read-ahead, writeback and RELEASE requests in flight; default 128
+	MaxBackground int // the kernel's read-ahead, writeback and RELEASE requests in flight; default 1024
 
 	FileMemory  int64  // bytes of one file under construction kept in memory; default 4 MiB
 	TotalMemory int64  // the same for all files; beyond, each keeps 64 KiB; default 96 MiB
@@ -102,8 +102,12 @@ const (
 
 	// maxWrite is the largest read or write the kernel sends: its own bound.
 	maxWrite = vfs.MaxWrite
-	// defaultReadAhead keeps several of the largest reads in flight.
-	defaultReadAhead = 4 * mib
+	// defaultReadAhead lets a stream use the largest reads. The client reads further ahead. The kernel also reads this
+	// much around each page fault of a mapping, and up to twice as much beyond the end of a partial read.
+	defaultReadAhead = maxWrite
+	// defaultMaxBackground covers 500 threads that stream. Further reads wait in the kernel in the order of their
+	// arrival, whoever their user is. Each request in flight has a buffer of up to maxWrite.
+	defaultMaxBackground = 1024
 )
 
 func (c *Config) setDefaults() {
@@ -126,7 +130,7 @@ func (c *Config) setDefaults() {
 		c.DirTimeout = 0
 	}
 	if c.MaxBackground == 0 {
-		c.MaxBackground = 128
+		c.MaxBackground = defaultMaxBackground
 	}
 	if c.FileMemory == 0 {
 		c.FileMemory = 4 * mib

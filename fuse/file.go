@@ -57,7 +57,7 @@ func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (handle, er
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	if n := f.snapshots.get(in.NodeId); n != nil {
-		h, err := f.vfs.OpenSnapshot(eggs.InodeID(in.NodeId), n.id, in.Flags)
+		h, err := f.vfs.OpenSnapshot(callerOf(&in.InHeader, false), eggs.InodeID(in.NodeId), n.id, in.Flags)
 		if err == nil && n.view != nil {
 			if err = n.view.Open(ctx); err != nil {
 				h.Release()

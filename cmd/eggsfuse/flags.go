@@ -41,8 +41,9 @@ While the cluster is unreachable, programs wait and then go on, as on a hard NFS
 that time instead, and a file that is being written may be lost.
 
 umount(8), "fusermount3 -u", SIGTERM, SIGINT and SIGHUP unmount. After a signal eggsfuse
-exits within 60 s, even if the mount is in use. It publishes open changeable files, and
-keeps other files that are open for writing as unfinished versions ("eggs undelete").
+exits within 60 s, even if the mount is in use, unless uploads are still making progress.
+It publishes open changeable files, and keeps other files that are open for writing as
+unfinished versions ("eggs undelete").
 A stale mount left by a crashed daemon is replaced.
 
 As mount.eggs, or through "mount -t fuse.eggsfs", it accepts the options of mount(8), including
@@ -115,8 +116,8 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.DurationVar(&m.NegativeTimeout, "negative-timeout", 0, "how long the kernel caches failed lookups")
 	f.DurationVar(&m.DirTimeout, "dir-timeout", time.Second,
 		"how long the kernel caches names and attributes of directories")
-	f.Var(size(&m.ReadAhead, 4<<20), "read-ahead", "kernel read-ahead size (root only)")
-	f.IntVar(&m.MaxBackground, "max-background", 128, "maximum kernel read-ahead and writeback requests in flight")
+	f.Var(size(&m.ReadAhead, 1<<20), "read-ahead", "kernel read-ahead size (root only)")
+	f.IntVar(&m.MaxBackground, "max-background", 1024, "maximum kernel read-ahead and writeback requests in flight")
 	f.Var(size(&m.FileMemory, 4<<20), "file-memory", "memory buffer limit for each file being written")
 	f.Var(size(&m.TotalMemory, 96<<20), "memory", "memory buffer limit for all files being written")
 	f.StringVar(&m.SpillDir, "spill-dir", fuse.SpillFolder(),

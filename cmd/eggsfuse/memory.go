@@ -12,7 +12,7 @@ const (
 	// gcPercent trades memory for time: a mount's heap is small, and at the default of 100 it would be collected
 	// several times a second.
 	gcPercent = 400
-	// heapHeadroom is the bytes that the client's spans and read-ahead and the kernel's requests take at most, beside
+	// heapHeadroom is the bytes that the client's spans and read-ahead and the kernel's requests usually take, beside
 	// the files under construction (--memory). With gcPercent alone, garbage could be four times as much as all that
 	// together: near this limit it is collected earlier.
 	heapHeadroom = 352 << 20
@@ -39,9 +39,24 @@ func (s *settings) tune() {
 			limit += cacheHeadroom
 		}
 		debug.SetMemoryLimit(limit)
+		go followHeap(limit)
 	}
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + extraProcs)
+	}
+}
+
+// followHeap keeps the memory limit above the live heap. Hundreds of threads that read have more buffers in flight than
+// heapHeadroom covers, and the collector would then run without a pause.
+func followHeap(least int64) {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	limit := least
+	for range time.Tick(time.Second) {
+		metrics.Read(live)
+		if want := max(least, int64(live[0].Value.Uint64())*5/4); want != limit {
+			limit = want
+			debug.SetMemoryLimit(limit)
+		}
 	}
 }
 

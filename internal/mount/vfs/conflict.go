@@ -201,7 +201,7 @@ func (f *changeable) replacesWhole(theirs *client.Attr) (bool, error) {
 	case f.changes.Discards() && (emptied == 0 || emptied == f.lineage().Emptied):
 		return true, nil
 	}
-	r := f.fs.openReader(theirs.ID)
+	r := f.fs.openReader(theirs.ID, f.user)
 	defer r.Close()
 	return f.changes.Overlaps(r, theirs.Size)
 }
@@ -215,7 +215,7 @@ func (f *changeable) replay(theirs *client.Attr) error {
 	}
 	f.dropWriter() // it may have bytes of the old content
 	f.inode.pages.stale.Store(true)
-	f.body.Replay(&f.changes, f.fs.openReader(theirs.ID), theirs.Size)
+	f.body.Replay(&f.changes, f.fs.openReader(theirs.ID, f.user), theirs.Size)
 	_ = f.body.Load(f.wholeSize()) // it only saves requests; whoever needs the bytes gets the error
 	f.touch()
 	return nil

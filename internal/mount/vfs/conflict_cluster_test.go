@@ -67,7 +67,7 @@ func TestRefusedStream(t *testing.T) {
 			b.close(h)
 			e, err := a.api.Lookup(a.ctx, eggs.Root, name)
 			a.ok(err)
-			r := a.openReader(e.Target)
+			r := a.openReader(e.Target, 0)
 			got, err := io.ReadAll(io.NewSectionReader(r, 0, e.Attr.Size))
 			if r.Close(); err != nil || string(got) != c.want {
 				t.Errorf("%s has %d bytes %.5q, %v; want %d bytes %.5q", name, len(got), got, err, len(c.want), c.want)

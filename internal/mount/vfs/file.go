@@ -24,6 +24,7 @@ type file struct {
 	node           eggs.InodeID
 	inode          *inode
 	opener         uint32      // the process that opened it first; 0: of another pid namespace
+	user           uint32      // the uid that opened it first, in whose turns its published content is read
 	forksAtOpen    uint64      // Processes.Forks when it was opened
 	wasPlaceholder bool        // it began as one, so the kernel has not checked the mode of a file that it adopts
 	nodeIsFinished atomic.Bool // the node is that of a published write-once file with content
@@ -177,6 +178,7 @@ func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.
 	b.state, b.linked = dirty, true
 	f := fs.newFile(w.ID(), b)
 	f.setOpener(thread)
+	f.user = o.UID
 	f.charge = o.Charge
 	f.writer, f.writerFor, f.exclusive = w, b.at, o.Exclusive
 	f.attrs = initialAttrs(w)

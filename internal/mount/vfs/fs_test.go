@@ -152,7 +152,7 @@ type anticipating struct {
 	announced, unread int
 }
 
-func (a *anticipating) Anticipate(eggs.InodeID) func() {
+func (a *anticipating) AnticipateOpen(context.Context, eggs.InodeID) func() {
 	a.announced++
 	return func() { a.unread++ }
 }

@@ -34,6 +34,7 @@ type Handle struct {
 	publishes bool   // its close may publish
 	counted   bool   // it is counted in file.unclosed; under file.io
 	opener    uint32 // the thread that opened it
+	uid       uint32 // of that thread
 	left      bool   // its opener has closed it, but a child may hold it still; under file.io
 	changed   uint64 // the number of the publish that its last change belongs to; under file.io
 

@@ -57,7 +57,7 @@ func (f *changeable) isContinuedBy(newer *client.Attr) (bool, error) {
 // matches reports whether another version has the file's n bytes at each offset. It returns ifCollected if the
 // collector has removed the file's version, which must not block the name. io is held.
 func (f *changeable) matches(other *client.Attr, ifCollected bool, n int64, offsets ...int64) (bool, error) {
-	r := f.fs.openReader(other.ID)
+	r := f.fs.openReader(other.ID, f.user)
 	defer r.Close()
 	mine, theirs := make([]byte, n), make([]byte, n)
 	for _, off := range offsets {

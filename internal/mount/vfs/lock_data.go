@@ -235,7 +235,7 @@ func (f writeOnce) adopt(at dentry, a client.Attr) {
 	next := clean
 	if a.Size > 0 {
 		next = finished
-		f.body.SetBase(&lazyReader{fs: f.fs, id: a.ID}, a.Size)
+		f.body.SetBase(&lazyReader{fs: f.fs, id: a.ID, uid: f.user}, a.Size)
 	}
 	t, at := f.fs.inodes, homeOf(&a, at)
 	f.fs.sawLinks.CompareAndSwap(false, at.inAnchor())

@@ -19,7 +19,7 @@ func (fs *FS) Create(
 	if err := fs.paths.checkCreate(ctx, c.PID, dir); err != nil {
 		return Entry{}, nil, err
 	}
-	h := &Handle{fs: fs, flags: flags, opener: c.PID}
+	h := &Handle{fs: fs, flags: flags, opener: c.PID, uid: c.UID}
 	if err := fs.createFile(ctx, origin{c, h}, dentry{dir, name}, mode); err != nil {
 		return Entry{}, nil, fs.paths.staleIfRemoved(ctx, c.PID, dir, err)
 	}
@@ -133,7 +133,7 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 			return nil, err
 		}
 	}
-	h := &Handle{fs: fs, node: node, flags: flags, opener: c.PID}
+	h := &Handle{fs: fs, node: node, flags: flags, opener: c.PID, uid: c.UID}
 	if fs.inodes.hasPlaceholder(node) {
 		f := fs.inodes.retain(node)
 		if f == nil {
@@ -159,11 +159,11 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 }
 
 // OpenSnapshot opens the file id of a snapshot for reading. node must differ from the nodes of all current files.
-func (fs *FS) OpenSnapshot(node, id eggs.InodeID, flags uint32) (*Handle, error) {
+func (fs *FS) OpenSnapshot(c Caller, node, id eggs.InodeID, flags uint32) (*Handle, error) {
 	if Mutates(flags) {
 		return nil, eggs.ReadOnly
 	}
-	h := &Handle{fs: fs, node: node, flags: flags, keepCache: true, snapshot: true, reader: fs.openReader(id)}
+	h := &Handle{fs: fs, node: node, flags: flags, keepCache: true, snapshot: true, reader: fs.openReader(id, c.UID)}
 	fs.inodes.addHandle(h, node, dentry{}, false)
 	return h, nil
 }
@@ -193,7 +193,7 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 	if Mutates(h.flags) {
 		return fs.openToWrite(ctx, by, id)
 	}
-	if h.reader = fs.openReader(id); n == nil && !fs.inodes.mayHavePages(node) {
+	if h.reader = fs.openReader(id, by.UID); n == nil && !fs.inodes.mayHavePages(node) {
 		h.reader.anticipate()
 	}
 	if h.direct.Store(direct); !direct {

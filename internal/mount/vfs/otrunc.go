@@ -221,9 +221,10 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 	} else {
 		f = fs.newFile(node, binding{at: at, state: clean, linked: named, replaces: true, id: a.ID})
 		f.setOpener(by.PID)
+		f.user = by.UID
 		if a.Size > 0 {
 			f.state = finished
-			f.body.SetBase(&lazyReader{fs: fs, id: a.ID}, a.Size)
+			f.body.SetBase(&lazyReader{fs: fs, id: a.ID, uid: f.user}, a.Size)
 		}
 		f.adoptAttr(a)
 		t.insert(f)

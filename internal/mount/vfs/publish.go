@@ -29,7 +29,7 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	if err := f.mergeLateAttr(); err != nil {
 		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}
-	f.body.Rebase(&lazyReader{fs: f.fs, id: f.id}, f.wholeSize())
+	f.body.Rebase(&lazyReader{fs: f.fs, id: f.id, uid: f.user}, f.wholeSize())
 	f.fs.log.Debug("published", "inode", f.id, "name", at.name, "size", f.body.Size(), "took", time.Since(start))
 }
 

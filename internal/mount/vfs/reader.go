@@ -1,10 +1,12 @@
 package vfs
 
 import (
+	"context"
 	"sync/atomic"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/flow"
 	"eggsfs/internal/model/share"
 	"eggsfs/internal/mount/filecache"
 )
@@ -13,6 +15,7 @@ import (
 type lazyReader struct {
 	fs   *FS
 	id   eggs.InodeID
+	uid  uint32          // the user in whose turns it is read
 	copy *filecache.File // the file in Config.Cache; may be nil
 
 	mu     ioMutex
@@ -21,8 +24,8 @@ type lazyReader struct {
 }
 
 // openReader returns a reader that uses the cache, if the mount has one.
-func (fs *FS) openReader(id eggs.InodeID) *lazyReader {
-	r := &lazyReader{fs: fs, id: id}
+func (fs *FS) openReader(id eggs.InodeID, uid uint32) *lazyReader {
+	r := &lazyReader{fs: fs, id: id, uid: uid}
 	if fs.config.Cache != nil {
 		r.copy = fs.config.Cache.Open(filecache.Key(id))
 	}
@@ -31,14 +34,14 @@ func (fs *FS) openReader(id eggs.InodeID) *lazyReader {
 
 // Anticipator is a Backend that can fetch a file before its first read.
 type Anticipator interface {
-	Anticipate(id eggs.InodeID) (unread func())
+	AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func())
 }
 
 // anticipate lets the client fetch the file while the kernel completes open(2) and allocates pages for the first read.
 // It is called before the handle is in use, and only if the kernel has none of the file's pages.
 func (l *lazyReader) anticipate() {
 	if a := l.fs.anticipator; a != nil && l.copy == nil {
-		l.unread = a.Anticipate(l.id)
+		l.unread = a.AnticipateOpen(flow.WithUser(l.fs.ctx, l.uid), l.id)
 	}
 }
 
@@ -48,7 +51,7 @@ func (l *lazyReader) open() (Reader, error) {
 	if l.r != nil {
 		return l.r, nil
 	}
-	r, err := l.fs.client.Open(l.fs.ctx, l.id)
+	r, err := l.fs.client.Open(flow.WithUser(l.fs.ctx, l.uid), l.id)
 	if err != nil {
 		return nil, err
 	}

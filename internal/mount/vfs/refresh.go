@@ -105,7 +105,7 @@ func (f *changeable) adopt(version *client.Attr) {
 	}
 	f.inode.pages.stale.Store(true)
 	f.body.Reset()
-	f.body.SetBase(f.fs.openReader(version.ID), version.Size)
+	f.body.SetBase(f.fs.openReader(version.ID, f.user), version.Size)
 	f.setVersion(version)
 	a := *version
 	f.adoptAttr(&a)

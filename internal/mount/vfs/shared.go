@@ -93,6 +93,7 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 	first := fs.inodes.firstOf(h.node)
 	f := fs.newFile(h.node, binding{at: at, state: clean, linked: true, replaces: true, first: first, id: version.ID})
 	f.changeable.Store(&changeable{file: f})
+	f.user = h.uid
 	if h.publishes {
 		f.setOpener(pid)
 	}
@@ -105,7 +106,7 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 		other.handles++
 		return other
 	}
-	f.body.SetBase(fs.openReader(f.id), a.Size)
+	f.body.SetBase(fs.openReader(f.id, f.user), a.Size)
 	t.insert(f)
 	if cmp.Or(f.inode.version, f.node) != f.id {
 		f.inode.pages.stale.Store(true)

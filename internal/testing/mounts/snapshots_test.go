@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/snapshots"
+	"eggsfs/internal/mount/vfs"
 )
 
 // snapshotNames are reused in turn, for snapshots of the root.
@@ -69,7 +70,7 @@ func (w *world) readSnapshot(m *mount, v *snapshots.View, p string, dir eggs.Ino
 			continue
 		}
 		const node = 1 << 63 // no live file has it
-		h, err := m.fs.OpenSnapshot(node, e.Target, unix.O_RDONLY)
+		h, err := m.fs.OpenSnapshot(vfs.Caller{}, node, e.Target, unix.O_RDONLY)
 		w.expect(err, nil)
 		_, view, err := h.Read(make([]byte, 4096), 0)
 		w.expect(err, nil)
