@@ -50,8 +50,12 @@ func (g *Gossip) broadcast(id eggs.NodeID, n uint32, b []byte) {
 	g.queue.QueueBroadcast(&chunk{name: fmt.Sprintf("%s/%d", id, n), b: b})
 }
 
-// NotifyMsg takes a broadcast, and passes it on if it was new.
+// NotifyMsg takes a beacon or a broadcast, and passes a new broadcast on.
 func (d delegate) NotifyMsg(b []byte) {
+	if sign, ok := decodeBeacon(b); ok {
+		d.g.receiveBeacon(sign)
+		return
+	}
 	if left, ok := decodeDeparture(b); ok {
 		d.g.departed(left)
 		return
@@ -166,6 +170,7 @@ func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payl
 	version := binary.LittleEndian.Uint64(payload[8:])
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
+	d.g.lateProbes = 0
 	d.g.measured(id, offset)
 	if len(payload) >= 32 {
 		start, epoch := binary.LittleEndian.Uint64(payload[16:]), binary.LittleEndian.Uint64(payload[24:])

@@ -45,6 +45,10 @@
 //
 //	1 fixed64 node   7 varint start of the process
 //
+// Beacon: a packet to one member, which is not passed on. Released nodes drop it as an invalid record.
+//
+//	8 fixed64 sender   9 varint milliseconds since the receiver's last beacon arrived   10 varint asks for beacons
+//
 // # Authentication
 //
 // Streams are mutual TLS. Packets and streams are sealed with the cluster's
@@ -58,6 +62,8 @@
 // by the decimal logarithm of their number. Dead nodes, and members of the Roster that left or were never met, are
 // dialed again, at most one every reconnectEvery, so that a healed partition merges automatically. The seeds take turns
 // with them, so that members that have moved meet, too.
+//
+// A member behind a full link answers late, but steadily. It stays alive while beacons pass: see beacon.go.
 //
 // # Traffic
 //

@@ -75,6 +75,11 @@ type Gossip struct {
 	recorded time.Time // when this node's record was last broadcast
 	repeat   int       // how many of the next refreshes broadcast it in any case
 
+	lateProbes int       // in a row, up to the last probe; mu
+	lastBeacon time.Time // when one arrived from any member; mu
+
+	beaconsDue chan struct{} // capacity 1: wakes sendBeacons
+
 	push     chan struct{} // capacity 1: read Self and broadcast what changed
 	dialing  atomic.Bool   // reconnect is under way
 	fetching atomic.Bool   // exchange is
@@ -105,6 +110,7 @@ func Open(cfg Config) (*Gossip, error) {
 	g := &Gossip{
 		cfg: cfg, members: map[eggs.NodeID]*member{}, changed: make(chan struct{}),
 		push: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{}), repeat: repeats,
+		beaconsDue: make(chan struct{}, 1),
 	}
 	self := g.self()
 	g.start = self.Start
@@ -122,6 +128,7 @@ func Open(cfg Config) (*Gossip, error) {
 	}
 	label := "eggs " + cfg.Cluster.String()
 	g.bridge = newBridge(cfg.Logger)
+	g.bridge.late = g.probeWasLate
 	g.transport = newTransport(&g.cfg, label)
 	mc := g.listConfig(label)
 	g.queue = &memberlist.TransmitLimitedQueue{
@@ -284,6 +291,9 @@ func (g *Gossip) joinOne(addr string) error {
 // run broadcasts what changes here, exchanges states, and dials missing members.
 func (g *Gossip) run() {
 	defer close(g.done)
+	var beacons sync.WaitGroup
+	defer beacons.Wait()
+	beacons.Go(g.sendBeacons)
 	refresh := time.NewTicker(refreshEvery)
 	defer refresh.Stop()
 	reconnect := time.NewTicker(reconnectEvery)

@@ -28,6 +28,7 @@ type cluster struct {
 	net wire.Network
 	key *auth.Key
 
+	host    string // default: 127.0.0.1
 	seeds   []string
 	resolve func(addr string) string // nil: addresses have no names
 }
@@ -109,7 +110,7 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 	require.NoError(t, err)
 	var udp net.PacketConn
 	for try := 0; udp == nil; try++ {
-		p.l, err = wire.Listen(c.net, "127.0.0.1:0", server, false, nil)
+		p.l, err = wire.Listen(c.net, cmp.Or(c.host, "127.0.0.1")+":0", server, false, nil)
 		require.NoError(t, err)
 		if udp, err = c.net.ListenPacket(p.l.Addr().String()); err != nil {
 			p.l.Close()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"eggsfs/eggs"
 )
 
 // How many lines of memberlist are passed on. A burst tells what happened; lines that unknown peers or a broken network
@@ -26,6 +28,7 @@ type bridge struct {
 	dropped int         // log.Logger calls Write one at a time
 	closed  atomic.Bool // after Close memberlist complains about closed sockets
 	tcp     tcpOnly
+	late    func(eggs.NodeID) // gets the target of each probe that is not answered in time
 }
 
 func newBridge(to *slog.Logger) *bridge {
@@ -51,6 +54,9 @@ func (b *bridge) Write(p []byte) (int, error) {
 			b.to.Warn("UDP between this node and another one is blocked, and TCP is not", "peer", id)
 		}
 		return len(p), nil // it comes with every probe
+	}
+	if id, ok := lateProbe(p); ok {
+		b.late(id)
 	}
 	level, text := slog.LevelInfo, p
 	for _, l := range levels {

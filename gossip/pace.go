@@ -125,11 +125,11 @@ func (g *Gossip) someMissing() string {
 	}
 	living := map[string]bool{}
 	for _, m := range g.members {
-		switch m.view.State {
-		case Alive:
-			living[m.view.Addr] = true
-		case Dead:
+		switch {
+		case m.view.State == Dead || m.contact.overruled:
 			missing = append(missing, m.view.Addr)
+		case m.view.State == Alive:
+			living[m.view.Addr] = true
 		}
 	}
 	var seeds []string

@@ -81,6 +81,7 @@ func (v *View) Node(id eggs.NodeID) (*NodeView, bool) {
 // member is what is kept of a node. Gossip.mu guards it.
 type member struct {
 	view     NodeView
+	contact  contact
 	leaving  bool
 	departed int64              // NodeInfo.Start in the last departure, or 0
 	version  uint64             // of the disks
@@ -139,6 +140,7 @@ func (g *Gossip) announced(mt meta) {
 		g.alive.Add(1)
 	}
 	m.leaving = mt.leaving
+	m.contact.overruled = false
 	if mt.info.Start == m.view.Start { // a probe may have brought a later one
 		mt.info.Epoch = max(mt.info.Epoch, m.view.Epoch)
 	}
@@ -166,17 +168,23 @@ func (g *Gossip) forget() {
 	}
 }
 
-// gone notes that a member is dead or has left. g.mu is held.
+// gone notes that a member has left, or is dead unless its beacons show otherwise. g.mu is held.
 func (g *Gossip) gone(id eggs.NodeID) {
 	m := g.members[id]
 	if m == nil || id == g.cfg.Node {
+		return
+	}
+	left := m.leaving || m.departed != 0 && m.departed == m.view.Start
+	m.contact.overruled = !left && m.view.State == Alive && g.overrules(&m.contact)
+	if m.contact.overruled {
+		g.poke(g.beaconsDue)
 		return
 	}
 	if m.view.State == Alive {
 		g.alive.Add(-1)
 	}
 	m.view.State = Dead
-	if m.leaving || m.departed != 0 && m.departed == m.view.Start {
+	if left {
 		m.view.State = Left
 	}
 	m.view.Since, m.view.Measured = g.now(), false
