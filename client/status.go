@@ -9,11 +9,12 @@ import (
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/model/delta"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 const (
-	// statusTimeout is how long a node may take to respond.
+	// statusTimeout is how long a request for a status may make no progress.
 	statusTimeout = 2 * time.Second
 	// electionTime is how long groups take to elect a leader after a failure or a transfer.
 	electionTime = 500 * time.Millisecond
@@ -62,7 +63,14 @@ func (c *Client) NodeStatus(ctx context.Context, node eggs.NodeID) (*wire.NodeSt
 }
 
 func (c *Client) askStatus(ctx context.Context, node eggs.NodeID, q *wire.GetNodeStatus) (*wire.NodeStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	// A dial has its own limit. Its duration is a few round trips, which the request may need too.
+	began := time.Now()
+	if node != c.o.Self {
+		if _, err := c.rpc.Conn(ctx, node); eggs.KindOf(err) == eggs.Unavailable { // CallNode reports other kinds
+			return nil, fail("NodeStatus", 0, node.String(), err)
+		}
+	}
+	ctx, cancel := progress.WithTimeout(ctx, statusTimeout+time.Since(began))
 	defer cancel()
 	msg, err := c.CallNode(ctx, node, wire.MethodNodeStatus, q, func() wire.Message { return &wire.NodeStatus{} })
 	if err != nil {
@@ -112,7 +120,7 @@ func PlainCause(text string) string { return health.PlainCause(text) }
 // rootSpan is the span policy that the root sets itself. It is nil when there is none, or when the root does not
 // respond soon.
 func (c *Client) rootSpan(ctx context.Context) eggs.SpanPolicy {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := progress.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	a, err := c.direct.stat(ctx, eggs.Root)
 	if err != nil {
@@ -136,7 +144,7 @@ func (c *Client) collectStatus(ctx context.Context) (*health.Input, error) {
 	s := &health.Input{Now: eggs.TimeOf(time.Now()), Map: r}
 	s.Nodes, s.Errors = delta.CollectStatuses(ctx, r, c.askStatus)
 	if len(s.Nodes) == 0 {
-		return nil, eggs.E("client.ClusterStatus", eggs.Unavailable, "no node answers")
+		return nil, eggs.E("client.ClusterStatus", eggs.Unavailable, health.NoAnswer(*s))
 	}
 	for id := range s.Errors {
 		s.Silent = append(s.Silent, eggs.NodeID(id))

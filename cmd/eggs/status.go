@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/maintenance/usage"
+	stall "eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -213,7 +214,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 // addLeavingDisks adds to a status what is left on disks that are leaving. If that can't be counted, it adds this as a
 // problem.
 func addLeavingDisks(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
-	ctx, cancel := context.WithTimeout(ctx, 2*firstAnswer) // for a few hundred queries of a millisecond or two
+	ctx, cancel := stall.WithTimeout(ctx, 2*firstAnswer)
 	defer cancel()
 	all := slices.Sorted(maps.Keys(clusterfacts.LeavingDisks(st.NewestFacts())))
 	if len(all) == 0 {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -270,7 +271,8 @@ func (e *diagnosis) unreachableNodes(needed map[uint64]bool) {
 		m := e.gossip[uint64(id)]
 		switch {
 		case e.up(uint64(id)):
-			e.problem(false, "the other nodes can reach it: check the network path to it", "%s", what)
+			e.problem(false, "the other nodes can reach it: check the network path to it; 'eggs doctor' tests its "+
+				"advertised address, and the MTU", "%s", what)
 			continue
 		case m.GetState() != "alive" && m.GetSince() != 0:
 			what += "; it is down since " + eggs.Time(m.Since).Std().Local().Format(time.DateTime)
@@ -405,6 +407,8 @@ func causeOf(err error) string {
 		return ""
 	case errors.As(err, &errno):
 		return errno.Error()
+	case errors.Is(err, context.DeadlineExceeded):
+		return "timed out"
 	}
 	switch k := eggs.KindOf(err); k {
 	case eggs.Timeout, eggs.Canceled, eggs.Indeterminate:

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 )
 
 // blockedUDP reports nodes that reach each other over TCP only. A node that is cut off from several others is reported
@@ -59,4 +60,23 @@ func (e *diagnosis) blockedUDP() {
 func (e *diagnosis) port(node uint64) string {
 	_, port, _ := net.SplitHostPort(e.address(node))
 	return port
+}
+
+// AdvertiseAdvice says what to do about advertised addresses that a client can't reach.
+const AdvertiseAdvice = "add a route or a firewall rule for this machine, or start the nodes with " +
+	"--advertise and host names that resolve on each network"
+
+// NoAnswer explains an Input without any report. The caller has a cluster map, so it has reached a node before.
+func NoAnswer(in Input) string {
+	const maxListed = 3
+	nodes := in.Map.GetNodes()
+	var listed []string
+	for _, n := range nodes[:min(len(nodes), maxListed)] {
+		listed = append(listed, fmt.Sprintf("%s (%s)", n.Address, causeOf(in.Errors[n.Id])))
+	}
+	if more := len(nodes) - maxListed; more > 0 {
+		listed = append(listed, fmt.Sprintf("and %d more", more))
+	}
+	return fmt.Sprintf("no node answers at its advertised address: %s; if the nodes run, %s; 'eggs doctor' tests "+
+		"each address, and the MTU", strings.Join(listed, ", "), AdvertiseAdvice)
 }

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 const (
 	// fewNodes is the number of nodes up to which statuses are whole, which takes one round trip instead of two.
 	fewNodes = 8
-	// baselineWait is how long each of two nodes may take to send the status that the others refer to.
+	// baselineWait is how long each of two nodes may stall with the status that the others refer to.
 	baselineWait = time.Second
 
 	alive = "alive" // a wire.MemberStatus.State
@@ -84,7 +85,7 @@ func askBaseline(ctx context.Context, r *wire.Routes, ask AskStatus) *wire.NodeS
 		if id == 0 {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, baselineWait)
+		ctx, cancel := progress.WithTimeout(ctx, baselineWait)
 		st, err := ask(ctx, eggs.NodeID(id), &wire.GetNodeStatus{})
 		cancel()
 		if err == nil && st.Facts != nil {

@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/metrics/expose"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -24,7 +25,7 @@ const (
 	readTimeout  = 5 * time.Second
 	writeTimeout = 30 * time.Second
 	maxHeader    = 16 << 10        // bytes
-	askTimeout   = 3 * time.Second // one round to all nodes
+	askTimeout   = 3 * time.Second // without progress, in one round to all nodes
 	statusAge    = time.Second     // the cluster's status is asked for this often at most
 )
 
@@ -137,7 +138,7 @@ func (s *Server) cluster() (*client.ClusterStatus, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.asked) > statusAge {
-		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+		ctx, cancel := progress.WithTimeout(context.Background(), askTimeout)
 		defer cancel()
 		s.status, s.err = s.report.ClusterStatus(ctx)
 		s.asked = time.Now()
