@@ -13,8 +13,8 @@ import (
 	"eggsfs/internal/display"
 )
 
-// doctorTime bounds the checks of the cluster. Each check has a shorter time of its own.
-const doctorTime = 10 * time.Second
+// doctorTime bounds the checks of the cluster. Each check has a shorter limit on the time without progress.
+const doctorTime = time.Minute
 
 // stepTimeout limits each step of connecting to a node. A healthy node takes milliseconds. Tests raise it.
 var stepTimeout = 3 * time.Second
@@ -27,7 +27,8 @@ func doctorCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "diagnose network, configuration and host problems", Args: args(cobra.NoArgs),
 		Long: `doctor checks what 'eggs status' cannot: the key file; connectivity from this machine to each
-address in --cluster, step by step; the nodes' advertised addresses and gossip connectivity;
+address in --cluster, step by step; whether this machine reaches each node's advertised address,
+also with large packets (an MTU mismatch); gossip connectivity;
 clocks and versions; full disks; and, on this machine, resource limits of nodes, FUSE prerequisites
 and hung mounts. It is read-only, takes a few seconds and works even if the cluster is unreachable.
 If the cluster answers, nodes and mounts with the addresses of other clusters are left out.
@@ -56,6 +57,16 @@ Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	return cmd
+}
+
+// explainSilence replaces the error of a cluster that does not answer, if its first address has an MTU mismatch.
+func (o *options) explainSilence(ctx context.Context, err error) error {
+	addr, _, _ := strings.Cut(o.cluster, ",")
+	found := doctor.Config{KeyFile: o.keyFile, StepTimeout: stepTimeout}.CheckMTU(ctx, addr)
+	if len(found) == 0 {
+		return err
+	}
+	return plainError{fmt.Sprintf("no node answers at %s: %s; %s", o.cluster, found[0].What, found[0].Do), err}
 }
 
 // printFindings prints what was found. It returns the exit code 1 if something fails.

@@ -73,7 +73,10 @@ func (o *options) openFailFast(ctx context.Context) (*client.Client, error) {
 	if err == nil || first.Err() == nil || errors.Is(err, syscall.ECONNREFUSED) {
 		return c, err
 	}
-	return o.open(ctx)
+	if c, err = o.open(ctx); errors.Is(err, eggs.Timeout) || errors.Is(err, eggs.Unavailable) {
+		err = o.explainSilence(ctx, err)
+	}
+	return c, err
 }
 
 // open connects to the cluster. If no node answers, it says so and waits, since all may be restarting.

@@ -88,7 +88,7 @@ var Layers = []Layer{
 	},
 	{
 		"protocol",
-		[]string{"eggs", "wire", "internal/progress"},
+		[]string{"eggs", "wire", "internal/mtu", "internal/progress"},
 		nil,
 		"ids, errors, messages and their deadlines are below everything else",
 	},

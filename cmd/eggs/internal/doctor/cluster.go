@@ -32,7 +32,7 @@ func (cfg Config) checkCluster(ctx context.Context, c *client.Client) (all findi
 	}
 	st, err := c.ClusterStatus(ctx)
 	if err != nil {
-		all.add(Fail, "the log of the node that answers says what it waits for",
+		all.add(Fail, "if the nodes can be reached, their logs say what they wait for",
 			"the cluster does not report its status: %s", cfg.ErrorText(err))
 		return all
 	}

@@ -50,7 +50,7 @@ type Config struct {
 
 // Examine runs all checks. Those of this machine need to know the cluster's addresses first.
 func Examine(ctx context.Context, cfg Config) []Finding {
-	var cluster findings
+	var cluster, paths findings
 	addrs := cfg.Addrs
 	connections, clients := make([]findings, len(addrs)), make([]*client.Client, len(addrs))
 	key, usable := cfg.checkKey()
@@ -67,6 +67,7 @@ func Examine(ctx context.Context, cfg Config) []Finding {
 		defer c.Close()
 		if own == nil {
 			wg.Go(func() { cluster = cfg.checkCluster(ctx, c) })
+			wg.Go(func() { paths = cfg.checkPaths(ctx, c.Routes().GetNodes()) })
 			own = addressesOf(c.Routes(), addrs)
 		}
 	}
@@ -76,11 +77,14 @@ func Examine(ctx context.Context, cfg Config) []Finding {
 	all := key
 	for _, w := range connections {
 		for _, f := range w {
+			if slices.Contains(paths, f) {
+				continue
+			}
 			if f.State == Fail && cluster != nil {
 				f.State = Warn // another address answers, which is enough
 			}
 			all = append(all, f)
 		}
 	}
-	return slices.Concat(all, cluster, machine)
+	return slices.Concat(all, paths, cluster, machine)
 }

@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/progress"
 )
 
 // checkKey says whether the key file can be used.
@@ -90,7 +91,7 @@ func (cfg Config) checkConnection(ctx context.Context, addr string, key bool) (a
 		return all, nil
 	}
 	began := time.Now()
-	step, cancel = context.WithTimeout(ctx, cfg.StepTimeout)
+	step, cancel = progress.WithTimeout(ctx, cfg.StepTimeout)
 	defer cancel()
 	c, err = client.Open(step, client.Config{Addrs: []string{addr}, KeyFile: cfg.KeyFile, Timeout: cfg.StepTimeout})
 	switch eggs.KindOf(err) {
@@ -106,6 +107,9 @@ func (cfg Config) checkConnection(ctx context.Context, addr string, key bool) (a
 		all.add(Fail, "install the version that the nodes have ('eggsnode --version' there)",
 			"the node at %s speaks another protocol: %s", addr, innermost(err))
 		return all, nil
+	}
+	if mismatch := cfg.CheckMTU(ctx, addr); mismatch != nil {
+		return mismatch, nil
 	}
 	all.add(Fail, "see whether eggsnode has this port, and not its status page or another program; its log says what "+
 		"it waits for", "something listens at %s, but does not answer as a node: %s", addr, innermost(err))
