@@ -231,3 +231,13 @@ type Sink interface {
 	Value(m *Metric, v float64, labels ...string)
 	Durations(m *Metric, c Counts, labels ...string)
 }
+
+// The network link of the one peer that a node watches. They are absent on loopback.
+var (
+	LinkFaulty = ofNode.gauge("link_faulty",
+		"1 when the link to the watched peer is much slower than others, or loses packets", "peer")
+	LinkRoundTrip = ofNode.gauge("link_round_trip_seconds", "shortest round trip of the last probe", "peer")
+	LinkLoss      = ofNode.gauge("link_retransmitted_ratio", "retransmissions per packet of the last probe", "peer")
+	LinkRate      = ofNode.gauge("link_bytes_per_second",
+		"rate of the peer's link in its slower direction, as last measured; absent until data moves", "peer")
+)

@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/node/authz"
 	"eggsfs/internal/node/datadir"
+	"eggsfs/internal/node/links"
 	"eggsfs/internal/node/probe"
 	"eggsfs/internal/node/views"
 	"eggsfs/internal/progress"
@@ -30,7 +31,7 @@ func (n *Node) prober() probe.Prober { return probe.Prober{Network: n.cfg.Networ
 
 // listen takes the node's one address, TCP and UDP.
 func (n *Node) listen() error {
-	conf, err := n.key.ServerTLS(n.self(), wire.ALPNRPC, wire.ALPNRaft, wire.ALPNGossip, wire.ALPNBlock)
+	conf, err := n.key.ServerTLS(n.self(), wire.ALPNRPC, wire.ALPNRaft, wire.ALPNGossip, wire.ALPNBlock, links.ALPN)
 	if err != nil {
 		return err
 	}
@@ -92,7 +93,7 @@ func (n *Node) accept(alpn string, serve func(net.Conn)) {
 			}
 			who := authz.PeerOf(conn)
 			if _, secure := conn.(*tls.Conn); secure && who.Role != auth.Operator &&
-				(alpn == wire.ALPNRaft || alpn == wire.ALPNGossip) {
+				(alpn == wire.ALPNRaft || alpn == wire.ALPNGossip || alpn == links.ALPN) {
 				n.log.Warn("refused a connection", "from", conn.RemoteAddr(), "err", authz.Forbidden(who, alpn))
 				conn.Close()
 				continue

@@ -13,6 +13,7 @@ func (n *Node) Measure(to metrics.Sink) {
 	n.measureBackups(to)
 	n.measureRequests(to)
 	n.measureDisks(to)
+	n.measureLinks(to)
 	n.measureVolumes(to)
 	n.measureSnapshots(to)
 	n.measureMirrors(to)

@@ -20,6 +20,7 @@ import (
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/node/clock"
 	"eggsfs/internal/node/datadir"
+	"eggsfs/internal/node/links"
 	"eggsfs/internal/node/views"
 	"eggsfs/internal/node/web"
 	"eggsfs/wire"
@@ -76,6 +77,7 @@ type tasks struct {
 	safety   *safety.Monitor
 	usage    atomic.Pointer[usage.Reporter]
 	volumes  atomic.Pointer[usage.Accountant] // nil unless this node leads the coordinator
+	links    *links.Monitor
 	attempts snapshotAttempts
 }
 
@@ -125,6 +127,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.openSearcher,
 		n.openBackups,
 		n.openGossip,
+		n.openLinks,
 		n.serve, // from here on others can ask
 		n.openWeb,
 		n.openPprof,
@@ -161,6 +164,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.logWaiting)
 	n.background(n.reportDisks)
 	n.background(n.watchMinutes)
+	n.background(n.watchLinks)
 	return n, nil
 }
 

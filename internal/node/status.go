@@ -136,6 +136,9 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	if p := n.clock.Problem(n.replicas.ledTimes()); p != nil {
 		all = append(all, p)
 	}
+	if p := n.tasks.links.Status().Problem; p != nil {
+		all = append(all, p)
+	}
 	if r := n.dataSpace.Load(); r != nil {
 		if p := r.Problem(me, n.cfg.Data, n.cfg.Reserve); p != nil {
 			all = append(all, p)

@@ -89,6 +89,15 @@ groups:
         annotations:
           summary: "Disk {{ $labels.disk }} of {{ $labels.instance }} takes {{ $value | humanizeDuration }} per operation, much longer than the others."
           runbook_url: docs/runbook/disk-slow.md
+      - alert: EggsLinkSlow
+        expr: |-
+          eggsfs_link_faulty > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The network link to the node at {{ $labels.peer }} is slow or loses packets."
+          runbook_url: docs/runbook/link-slow.md
       - alert: EggsClockWrong
         expr: |-
           eggsfs_node_clock_wrong > 0

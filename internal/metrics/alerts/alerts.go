@@ -238,6 +238,11 @@ func causeAlerts() []Alert {
 				"operation, much longer than the others.", "disk-slow",
 		},
 		{
+			"EggsLinkSlow", "warning", "5m",
+			fmt.Sprintf("%s > 0", metrics.LinkFaulty),
+			"The network link to the node at {{ $labels.peer }} is slow or loses packets.", "link-slow",
+		},
+		{
 			"EggsClockWrong", "warning", "2m",
 			fmt.Sprintf("%s > 0", metrics.ClockWrong),
 			"The clock of {{ $labels.instance }} differs from the others'.", "clock-wrong",

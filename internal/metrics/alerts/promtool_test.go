@@ -239,6 +239,8 @@ func TestAlertsFire(t *testing.T) {
 			[]string{"EggsDiskSlow"},
 		},
 		{"all disks are busy", healthy().all(metrics.DiskSeconds, each(300)), nil},
+		{"a link is slow", healthy().with(at(metrics.LinkFaulty, "b", "c"), "1"+steady), []string{"EggsLinkSlow"}},
+		{"a link is good", healthy().with(at(metrics.LinkFaulty, "b", "c"), "0"+steady), nil},
 		{"a clock is wrong", healthy().with(at(metrics.ClockWrong, "b"), "1"+steady), []string{"EggsClockWrong"}},
 		{"no space for metadata", healthy().with(at(metrics.DataShort, "b"), "1"+steady), []string{"EggsDataFolderFull"}},
 		{"a day is left", healthy().all(metrics.DiskFree, "600e9-0.3e9x180"), []string{"EggsDisksFillUp"}},
