@@ -32,7 +32,7 @@ var (
 	modelSeeds    = append(fastLinkSeeds, linkSeed)
 )
 
-const linkSeed = 1
+const linkSeed = 19
 
 const (
 	modelSteps = 30 // of one run
