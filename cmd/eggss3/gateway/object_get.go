@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"sync"
 
@@ -94,6 +95,7 @@ var pieces = sync.Pool{New: func() any { return new([pieceSize]byte) }}
 type content struct {
 	client.Reader
 	from, to int64
+	log      *slog.Logger
 }
 
 // open returns the bytes of a span. Nothing beyond its end is fetched.
@@ -108,7 +110,7 @@ func (g *Gateway) open(ctx context.Context, s span) (io.ReadCloser, error) {
 	if r, ok := r.(interface{ Expect(from, to int64) }); ok {
 		r.Expect(s.from, s.from+s.size)
 	}
-	return &content{Reader: r, from: s.from, to: s.from + s.size}, nil
+	return &content{Reader: r, from: s.from, to: s.from + s.size, log: g.log}, nil
 }
 
 // Read implements io.Reader.
@@ -146,6 +148,7 @@ func (c *content) WriteTo(w io.Writer) (sent int64, err error) {
 func (c *content) send(w io.Writer, buf []byte) (sent int, err error) {
 	view, err := c.Reader.(client.Viewer).View(buf, c.from) // the readers of a *client.Client are Viewers
 	if err != nil {
+		c.log.Warn("a download was cut off", "offset", c.from, "err", err) // the client sees only a closed connection
 		return 0, err
 	}
 	defer view.Release()
