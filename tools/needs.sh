@@ -3,7 +3,7 @@
 # needs.sh --list COMMAND...: prints the Debian packages of the missing commands instead.
 set -euo pipefail
 declare -A package=(
-  [fusermount3]=fuse3 [setfattr]=attr [setfacl]=acl [protoc]=protobuf-compiler [ip]=iproute2 [nft]=nftables
+  [fusermount3]=fuse3 [setfattr]=attr [setfacl]=acl [protoc]=protobuf-compiler [ip]=iproute2 [tc]=iproute2 [nft]=nftables
   [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [systemd-analyze]=systemd [smbd]=samba
   [qemu-aarch64]=qemu-user [dpkg-deb]=dpkg [rpm2archive]=rpm2cpio
 )

@@ -213,8 +213,8 @@ func openTap(name string) (*os.File, error) {
 
 // packetSocket sees everything that comes out of a device and can put frames into it.
 func packetSocket(device string) (int, error) {
-	all := uint16(unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8) // network order
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, int(all))
+	all := uint16(unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8)                       // network order
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0) // 0: no frames before Bind
 	if err != nil {
 		return -1, fmt.Errorf("netns: packet socket: %w", err)
 	}
@@ -230,6 +230,9 @@ func packetSocket(device string) (int, error) {
 	}
 	if err == nil {
 		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 4<<20)
+	}
+	if err == nil { // so that the queue of a shaped link drops frames before a write blocks
+		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, 16<<20)
 	}
 	if err != nil {
 		unix.Close(fd)

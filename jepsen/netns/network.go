@@ -61,7 +61,8 @@ func NewNetwork() (*Network, error) {
 	}
 	bridge := n.bridge()
 	if err := batch(
-		"link add "+bridge+" type bridge",
+		// Without a MAC address of its own, a bridge changes it with its ports, which cuts Host off for seconds.
+		fmt.Sprintf("link add %s address 02:00:0a:d5:%02x:fe type bridge", bridge, n.subnet),
 		"link set "+bridge+" up",
 		"addr add "+n.address(Host)+"/24 dev "+bridge,
 	); err != nil {
