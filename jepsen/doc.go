@@ -5,7 +5,7 @@
 // record their operations. The command eggsjepsen runs it. It consists of these packages:
 //
 //	cluster   nodes, mounts, an S3 gateway and the eggs command, as processes
-//	netns     a network for the nodes, with partitions and slow, lossy links
+//	netns     a network for the nodes, with partitions and limited, slow or lossy links
 //	lossy     a file system below the nodes' data, which fails and loses what was not synced
 //	ondisk    the blocks on the nodes' disks, in files and in segments
 //	nemesis   the faults, among them mistakes of an operator, and their seeded schedule
@@ -32,6 +32,9 @@
 //
 // The workload snapshots takes named snapshots of running SQLite databases and git repositories, and has these programs
 // check a copy of each. `make jepsen SUITE=snapshots` runs it under kills, pauses, partitions and power loss.
+//
+// The workload streams fills links that the faults full-link and slow-link limit. `make jepsen SUITE=networks` checks
+// that this only makes it slower.
 //
 // `make jepsen SUITE=mirror` runs two sites with `eggs mirror run` between them (harness/mirror.go). It checks the
 // snapshots of the rounds against the writers' history, then a promotion, a failback and a planned switchover.

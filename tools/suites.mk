@@ -105,6 +105,18 @@ jepsen-growth: build #- five nodes that grow, shrink, lose a node and repair blo
 	  --nemesis grow,replace,rot-blocks,unreadable-blocks,kill-one \
 	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),2) --out run/growth $(JEPSEN)
 
+# A schedule of 22 s has two of these faults, and one of 14 s has one. Each lasts until all streams have made progress.
+STREAMS = $(or $(EGGS_TEST_BIN),$(BIN))/eggsjepsen run --nodes 3 --pace 1s --workload streams --mounts 2 --one-write-behind --brief
+
+jepsen-networks: $(if $(EGGS_TEST_BIN),,build-main) #- streams over full and slow links; SEEDS (20) from FROM (1), JOBS (4) at once (7 minutes, as root)
+	@tools/needs.sh fusermount3 ip tc
+	@$(STREAMS) --time 22s --nemesis full-link,slow-link \
+	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),4) --out run/networks $(JEPSEN)
+
+jepsen-networks-short: $(if $(EGGS_TEST_BIN),,build-main) #- streams over full links, one seed (half a minute, as root); part of make check
+	@tools/needs.sh fusermount3 ip tc
+	@$(STREAMS) --time 14s --nemesis full-link --seed 1 --out run/networks-short $(JEPSEN)
+
 jepsen-alerts: build #- inject the fault behind each alert, and check which alerts fire (4 minutes, as root)
 	@tools/needs.sh fusermount3 ip promtool
 	@$(BIN)/eggsjepsen alerts $(JEPSEN)
@@ -165,6 +177,10 @@ bench-peers: build #- compare a mount with go-fuse loopback, SeaweedFS, JuiceFS 
 bench-s3: build #- compare eggss3 with versitygw over a folder and SeaweedFS's gateway (12 minutes; needs versitygw, weed)
 	@$(GO) build -C $(S3) -o $(abspath $(BIN))/ ./s3load
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts s3
+
+bench-networks: build-main build-s3 #- compare plain TCP, EggsFS, SeaweedFS and CephFS on shaped links, and overload the nodes' links; BENCH_PARTS=streams,column,small,overload (8 minutes, as root; needs weed, Ceph)
+	@tools/needs.sh fusermount3 ip tc
+	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --networks
 
 bench-grow: #- measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
 	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s

@@ -72,7 +72,7 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.IntVar(&f.o.Voters, "replicas", 3, "voters of each group, 3 or 5")
 	l.DurationVar(&f.o.Time, "time", 2*time.Minute, "how long clients work under faults")
 	l.StringSliceVar(&f.workloads, "workload", []string{"all"},
-		"names from list, all (but for datasets, copies, hardlinks, snapshots and sharing), or sharing")
+		"names from list, all (but for datasets, copies, hardlinks, snapshots, streams and sharing), or sharing")
 	l.StringSliceVar(&f.nemeses, "nemesis", []string{"mixed"},
 		"names from list, mixed, all (but for long faults and operator mistakes), sharing, datasets, operator, or none")
 	l.IntVar(&f.o.Tempo, "tempo", 1, "this many times as many faults, each that much shorter")

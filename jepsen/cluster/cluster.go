@@ -46,6 +46,8 @@ type Config struct {
 	Network bool
 	// Beside is another cluster, whose network this one shares. Close that one last.
 	Beside *Cluster
+	// In is an existing network for the nodes. Its owner closes it after the cluster.
+	In *netns.Network
 }
 
 // Cluster is a cluster of processes.
@@ -69,10 +71,10 @@ func New(cfg Config) (*Cluster, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	c := &Cluster{cfg: cfg}
+	c := &Cluster{cfg: cfg, net: cfg.In}
 	if cfg.Beside != nil {
 		c.net = cfg.Beside.net
-	} else if cfg.Network {
+	} else if cfg.Network && cfg.In == nil {
 		var err error
 		if c.net, err = netns.NewNetwork(); err != nil {
 			return nil, err
@@ -185,7 +187,7 @@ func (c *Cluster) Close() {
 	for _, n := range c.Nodes() {
 		n.Kill()
 	}
-	if c.net != nil && c.cfg.Beside == nil {
+	if c.net != nil && c.cfg.Beside == nil && c.cfg.In == nil {
 		c.net.Close()
 	}
 }

@@ -44,6 +44,9 @@ func (r *run) checkFinalState(ctx context.Context) {
 		text, err := r.countSegments()
 		r.expect("segments", text, err)
 	}
+	if r.hasStreams() {
+		r.expect("corrected spans", "the nodes had none to widen or spread", r.noCorrectedSpans())
+	}
 	r.phase("final", begin)
 	r.expect("panics", "no node has panicked", r.panics())
 	if r.o.Brief {

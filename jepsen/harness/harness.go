@@ -44,13 +44,13 @@ const (
 	longRun     = time.Minute      // a run of this length or more must have done these to count:
 	leastFaults = 3
 	leastBusy   = 1000 // acknowledged operations of each workload
-	leastShared = 15   // or of a sharing workload, which mostly waits for locks and long faults
+	leastShared = 15   // or of streams or a sharing workload, which mostly wait
 	leastLinks  = 300  // or of hardlinks, whose runs are short: it must do these in a run of any length
 )
 
 // leastAcked is how many operations of a workload a long run must have acknowledged.
 func leastAcked(name string) int {
-	if workload.Shares(name) {
+	if workload.Shares(name) || name == workload.Streams {
 		return leastShared
 	}
 	if name == "hardlinks" {
@@ -193,6 +193,9 @@ func (r *run) check() error {
 	case r.needs&nemesis.Clocks != 0 && !HasClock(r.o.Bin):
 		return errors.New("harness: these binaries have no clock to set")
 	}
+	if err := r.checkStreams(); err != nil {
+		return err
+	}
 	for _, name := range r.o.Workloads {
 		i := slices.IndexFunc(workload.Known(), func(w workload.Workload) bool { return w.Name() == name })
 		if i < 0 {
@@ -259,7 +262,8 @@ func (r *run) runFaults(ctx context.Context, steps []nemesis.Step) error {
 		wg.Go(func() { r.warm(tctx) })
 	}
 	faults := tctx
-	if nemesis.Mistakes(steps) { // their remedies can outlast the run's time, and a seed must get all its mistakes
+	// Remedies and waits for progress can outlast the run's time, and a seed must get all its faults.
+	if nemesis.Mistakes(steps) || r.hasStreams() {
 		faults = ctx
 	}
 	var err error

@@ -39,7 +39,7 @@ func (r *run) setup(ctx context.Context, steps []nemesis.Step) error {
 	cfg := cluster.Config{
 		Bin: r.o.Bin, Dir: data, Nodes: r.o.Nodes, Env: r.o.Env,
 		Network: os.Getuid() == 0 && !r.o.Loopback,
-		Args:    []string{"--block-services", "4", "--gc-interval", "3s"}, Voters: r.o.Voters,
+		Args:    []string{"--block-services", fmt.Sprint(r.disksPerNode()), "--gc-interval", "3s"}, Voters: r.o.Voters,
 	}
 	if HasClock(r.o.Bin) {
 		for i := range cluster.MaxNodes { // also for nodes that join later
@@ -80,6 +80,9 @@ func (r *run) setup(ctx context.Context, steps []nemesis.Step) error {
 	r.target = &nemesis.Target{
 		Cluster: r.cluster, Client: r.clients[clients], Disks: r.disks, Mounts: r.mounts, Clocks: r.clocks,
 		Releasing: r.releasing,
+	}
+	if r.hasStreams() {
+		r.target.AwaitProgress = r.awaitProgress
 	}
 	return r.target.Prepare(ctx, steps)
 }

@@ -52,6 +52,7 @@ type activeFault struct {
 	what  string
 	mount int           // that it hits, from 1; 0: none
 	delay time.Duration // from the call of its injector to its begin
+	hold  func()        // returns when the fault may be healed after its time; may be nil
 	heal  func() error
 	met   func() uint64 // how many packets or calls it has hit; nil: the operations under way are counted
 }
@@ -70,7 +71,8 @@ type Injected struct {
 
 // Kinds are all faults, in the order of the help.
 func Kinds() []Kind {
-	return slices.Concat(processKinds, clientKinds, memberKinds, networkKinds, diskKinds, clockKinds, operatorKinds)
+	return slices.Concat(processKinds, clientKinds, memberKinds, networkKinds, linkKinds, diskKinds, clockKinds,
+		operatorKinds)
 }
 
 func kindNamed(name string) *Kind {
@@ -172,6 +174,9 @@ func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under f
 	in.What, in.Mount, in.Begin = r.what, r.mount, in.Begin+int64(r.delay)
 	say("%s: %s for %s, %d operations under way", s.Kind, r.what, s.For.Round(100*time.Millisecond), under())
 	sleep(ctx, s.For)
+	if r.hold != nil {
+		r.hold()
+	}
 	if r.met != nil {
 		in.Met = r.met()
 	}

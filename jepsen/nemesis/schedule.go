@@ -100,6 +100,9 @@ func shortSteps(kinds []string, total time.Duration, seed uint64) []Step {
 		s := Step{At: at, Kind: order[0], Seed: rng.Uint64()}
 		order = order[1:]
 		s.For = min(Shortest+time.Duration(rng.Int64N(int64(longest-Shortest))), total-at-Shortest)
+		if Overloads(s.Kind) { // it must outlast the deadlines of transfers
+			s.For = min(longest, total-at-Shortest)
+		}
 		steps = append(steps, s)
 		next := s.For + time.Second + time.Duration(rng.Int64N(int64(gap)))
 		if rng.IntN(overlap) == 0 && len(order) > 0 && kindNamed(order[0]).class != kindNamed(s.Kind).class {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -26,6 +27,9 @@ type Target struct {
 	Clocks  []string // files of clock offsets, by node; nil without
 	// Releasing is locked, by mount, to keep the workloads from releasing their locks and closing their files.
 	Releasing []sync.RWMutex
+	// AwaitProgress waits, for a limited time, until each stream has done a transfer that began after since.
+	// It may be nil.
+	AwaitProgress func(ctx context.Context, since time.Time)
 
 	mu          sync.Mutex
 	damagedNode int          // the only node whose data may be damaged, from 1; 0: not chosen yet

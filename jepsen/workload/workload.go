@@ -84,9 +84,11 @@ func All() []Workload {
 	}
 }
 
-// Known are the workloads of All, datasets, copies, hardlinks, snapshots, and those of Sharing.
+// Known are the workloads of All, datasets, copies, hardlinks, snapshots, streams, and those of Sharing.
 func Known() []Workload {
-	others := []Workload{&datasets{}, &copies{}, &hardLinks{}, &snapshots{shared: shared{name: "snapshots"}}}
+	others := []Workload{
+		&datasets{}, &copies{}, &hardLinks{}, &snapshots{shared: shared{name: "snapshots"}}, &streams{},
+	}
 	return slices.Concat(All(), others, Sharing())
 }
 
@@ -112,6 +114,7 @@ var About = map[string]string{
 
 	"hardlinks": "files changed through all their names, and link(2) as a lock: one file, the right count",
 	"snapshots": "named snapshots of running SQLite databases and git repositories: one instant, intact, unchanged",
+	"streams":   "files that fill limited links: progress, no failed call, full redundancy as written",
 
 	"sqlite":   "SQLite transfers and integrity checks on every mount: no commit lost, no damage",
 	"wal":      "the same in WAL mode",
