@@ -16,13 +16,11 @@ const (
 	cephID   = "5e0e9c1a-7b0f-4d2e-9a55-3c1f0b6d8e42" // of the cluster; any UUID serves
 )
 
-// cephConfig has the directory, the monitor's address and the cluster's id as arguments. Everything stays in the
-// directory and on loopback. Each OSD is a sparse file, and holds one of three replicas.
+// cephConfig has the directory, the monitor's address, the cluster's id and the servers' IP address as arguments.
+// Everything stays in the directory and on that address. Each OSD is a sparse file, and holds one of three replicas.
 const cephConfig = `[global]
 fsid = %[3]s
 mon host = [v2:%[2]s]
-public addr = 127.0.0.1
-cluster addr = 127.0.0.1
 ms bind msgr1 = false
 auth cluster required = none
 auth service required = none
@@ -42,6 +40,11 @@ osd pool default size = 3
 osd pool default min size = 3
 bluestore block create = true
 bluestore block size = 30G
+[osd]
+public addr = %[4]s
+cluster addr = %[4]s
+[mds]
+public addr = %[4]s
 `
 
 // cephCluster is the servers of CephFS.
@@ -69,8 +72,9 @@ func (e *env) ceph(ctx context.Context) (r *running, err error) {
 			g.end()
 		}
 	}()
-	c, addr := cephCluster{g, filepath.Join(g.dir, "ceph.conf")}, fmt.Sprintf("127.0.0.1:%d", ports[0])
-	if err := os.WriteFile(c.config, fmt.Appendf(nil, cephConfig, g.dir, addr, cephID), 0o644); err != nil {
+	c, addr := cephCluster{g, filepath.Join(g.dir, "ceph.conf")}, fmt.Sprintf("%s:%d", e.servers.ip(), ports[0])
+	config := fmt.Appendf(nil, cephConfig, g.dir, addr, cephID, e.servers.ip())
+	if err := os.WriteFile(c.config, config, 0o644); err != nil {
 		return nil, err
 	}
 	if err := c.startServers(ctx, addr); err != nil {
@@ -137,7 +141,11 @@ func (c cephCluster) run(ctx context.Context, program string, args ...string) (s
 	}
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, path, append([]string{"--conf", c.config}, args...)...).CombinedOutput()
+	var out []byte
+	err = c.e.servers.within(func() (err error) {
+		out, err = exec.CommandContext(ctx, path, append([]string{"--conf", c.config}, args...)...).CombinedOutput()
+		return err
+	})
 	if err != nil {
 		return "", fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, last(string(out), 300))
 	}

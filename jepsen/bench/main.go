@@ -31,6 +31,8 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --peers        the same as --parts mount,list,jobs,dataset,large
                  --systems mount,behind,loopback,seaweedfs,juicefs,cephfs
   --million      instead: 1,000,000 files (BENCH_FILES) against 10,000
+  --networks     instead: shaped links, in one trial and as root. The parts are streams,column,small,overload.
+                 The first three compare the systems tcp,mount,seaweedfs,cephfs
 
 weed, juicefs, redis-server, versitygw, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH, or from
 variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
@@ -52,6 +54,8 @@ type env struct {
 	undo     []func() // what Close does, last first
 	begin    time.Time
 	made     *source // what the jobs copy, once it is made
+
+	servers, clients place // of the daemons that this program starts itself
 }
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -79,6 +83,7 @@ func run(args []string) int {
 	systems := f.String("systems", os.Getenv("BENCH_SYSTEMS"), "")
 	million := f.Bool("million", false, "")
 	peers := f.Bool("peers", false, "")
+	networks := f.Bool("networks", false, "")
 	if err := f.Parse(args); err != nil || f.NArg() > 0 {
 		return 2
 	}
@@ -94,7 +99,13 @@ func run(args []string) int {
 		*out = filepath.Join(*bin, "bench.json")
 	}
 	e := &env{bin: *bin, short: *short, trials: *trials, rep: &Report{}, begin: time.Now()}
-	if err := e.choose(*parts, *systems, *peers); err != nil {
+	if *networks {
+		e.trials = 1
+		err = e.chooseNetworks(*parts, *systems)
+	} else {
+		err = e.choose(*parts, *systems, *peers)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 2
 	}
@@ -107,9 +118,15 @@ func run(args []string) int {
 	defer os.RemoveAll(e.dir)
 	defer e.Close()
 	e.rep.Machine = e.machine()
-	if *million {
+	switch {
+	case *networks:
+		if err := e.networks(ctx); err != nil {
+			fmt.Fprintln(os.Stderr, "bench:", err)
+			return 1
+		}
+	case *million:
 		e.million(ctx)
-	} else {
+	default:
 		e.all(ctx)
 	}
 	return e.finish(ctx, *out)
@@ -149,7 +166,7 @@ func (e *env) choose(parts, systems string, peers bool) error {
 // finish compares the results with the targets and prints the report.
 func (e *env) finish(ctx context.Context, out string) int {
 	e.rep.arrange()
-	e.rep.evaluate(targets)
+	e.rep.evaluate(slices.Concat(targets, networkTargets()))
 	e.rep.Machine = append(e.rep.Machine, fmt.Sprintf("- the run took %s", time.Since(e.begin).Round(time.Second)))
 	if ctx.Err() != nil {
 		e.rep.Machine = append(e.rep.Machine, "- **interrupted**: the rest was not measured")

@@ -58,7 +58,7 @@ func (e *env) group(name, label string, vars ...string) (*group, error) {
 
 // serve starts a server and waits until it answers at addr.
 func (g *group) serve(addr, program string, args ...string) error {
-	d, err := g.e.daemon(fmt.Sprintf("%s%d", g.name, len(g.daemons)), g.vars, program, args...)
+	d, err := g.e.daemon(g.e.servers, fmt.Sprintf("%s%d", g.name, len(g.daemons)), g.vars, program, args...)
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,8 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 			g.end()
 		}
 	}()
-	at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", ports[i]) }
+	ip := e.servers.ip()
+	at := func(i int) string { return fmt.Sprintf("%s:%d", ip, ports[i]) }
 	for i, args := range [][]string{
 		{
 			"master", "-mdir=" + g.dir, "-peers=none", "-telemetry=false", "-defaultReplication=001",
@@ -130,7 +131,7 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 		if err := os.MkdirAll(fmt.Sprintf("%s/vol%d", g.dir, i), 0o755); err != nil {
 			return nil, err
 		}
-		args = append(args, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", fmt.Sprintf("-port=%d", ports[i]),
+		args = append(args, "-ip="+ip, "-ip.bind="+ip, fmt.Sprintf("-port=%d", ports[i]),
 			fmt.Sprintf("-port.grpc=%d", ports[i]+10_000))
 		if err := g.serve(at(i), weed, args...); err != nil {
 			return nil, err
@@ -151,7 +152,27 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 	}
 	err = os.WriteFile(filepath.Join(s.dir, "first"), []byte("first"), 0o644)
 	unmount()
+	if err == nil {
+		err = awaitVolumes(ctx, g.dir+"/vol2")
+	}
 	return &running{mount: mount, end: g.end, group: g, filer: at(3)}, err
+}
+
+// seaweedVolumes is how many volumes with two copies a master makes at a time.
+const seaweedVolumes = 6
+
+// awaitVolumes waits until a volume server has its first volumes. A new master can pause for 15 s after the first one,
+// and large writes fail meanwhile.
+func awaitVolumes(ctx context.Context, dir string) error {
+	for end := time.Now().Add(startLimit); ; {
+		volumes, err := filepath.Glob(dir + "/*.dat")
+		if err != nil || len(volumes) >= seaweedVolumes {
+			return err
+		}
+		if time.Now().After(end) || !sleep(ctx, 100*time.Millisecond) {
+			return fmt.Errorf("weed has made only %d of %d volumes in %s", len(volumes), seaweedVolumes, dir)
+		}
+	}
 }
 
 // juice starts Redis with its log synced each second, and keeps data in a directory.

@@ -14,6 +14,7 @@ type Row struct {
 	Key    string    `json:"key,omitempty"` // what targets and ratios name it by
 	Part   string    `json:"part"`
 	What   string    `json:"what"`
+	Column string    `json:"column,omitempty"` // set in all rows of a part that is printed as a matrix
 	Unit   string    `json:"unit"`
 	Values []float64 `json:"values"` // one a trial
 	Worst  bool      `json:"-"`      // the worst value counts, not the median
@@ -169,6 +170,13 @@ func (r *Report) markdown(w io.Writer) {
 	}
 	part := ""
 	for _, row := range r.Rows {
+		if row.Column != "" {
+			if row.Part != part {
+				part = row.Part
+				r.matrix(w, part)
+			}
+			continue
+		}
 		if row.Part != part {
 			part = row.Part
 			fmt.Fprintf(w, "\n## %s\n\n| | measured | with | target | |\n|---|---|---|---|---|\n", part)

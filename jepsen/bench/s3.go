@@ -141,18 +141,10 @@ func (e *env) eggsS3(ctx context.Context) (*gateway, error) {
 	}
 	end := func() { g.end(); c.close() }
 	program := filepath.Join(e.bin, "eggss3")
-	secret := filepath.Join(g.dir, "secret")
-	where := []string{"--cluster", strings.Join(c.Addrs(), ","), "--key-file", c.Key()}
-	if err = os.WriteFile(secret, []byte(s3Secret), 0o600); err == nil {
-		add := append([]string{"user", "add", s3Access, "--access", s3Access, "--secret-file", secret}, where...)
-		var out []byte
-		if out, err = exec.CommandContext(ctx, program, add...).CombinedOutput(); err != nil {
-			err = fmt.Errorf("eggss3 user add: %w: %s", err, last(string(out), 300))
-		}
-	}
+	err = e.addS3User(ctx, c)
 	var s *gateway
 	if err == nil {
-		s, err = g.s3(program, func(addr string) []string { return append(where, "--listen", addr) })
+		s, err = g.s3(program, func(addr string) []string { return append(c.ClientFlags(), "--listen", addr) })
 	}
 	if err != nil {
 		end()
@@ -161,6 +153,20 @@ func (e *env) eggsS3(ctx context.Context) (*gateway, error) {
 	gatewayPIDs := s.pids()
 	s.pids, s.end = func() []int { return append(c.pids(), gatewayPIDs...) }, end
 	return s, nil
+}
+
+// addS3User makes the account of the measurements.
+func (e *env) addS3User(ctx context.Context, c *rig, flags ...string) error {
+	secret := filepath.Join(c.dir, "secret")
+	if err := os.WriteFile(secret, []byte(s3Secret), 0o600); err != nil {
+		return err
+	}
+	add := []string{"user", "add", s3Access, "--access", s3Access, "--secret-file", secret}
+	cmd := exec.CommandContext(ctx, filepath.Join(e.bin, "eggss3"), slices.Concat(add, flags, c.ClientFlags())...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("eggss3 user add: %w: %s", err, last(string(out), 300))
+	}
+	return nil
 }
 
 // versityS3 starts versitygw over a directory.

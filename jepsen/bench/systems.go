@@ -114,7 +114,7 @@ type daemon struct {
 }
 
 // daemon starts a program; its output goes to a file. env are variables besides those of this process.
-func (e *env) daemon(name string, env []string, program string, args ...string) (*daemon, error) {
+func (e *env) daemon(at place, name string, env []string, program string, args ...string) (*daemon, error) {
 	d := &daemon{exec.Command(program, args...), filepath.Join(e.dir, name+".log"), make(chan struct{})}
 	d.Env = append(os.Environ(), env...)
 	log, err := os.Create(d.log)
@@ -123,7 +123,7 @@ func (e *env) daemon(name string, env []string, program string, args ...string) 
 	}
 	defer log.Close()
 	d.Stdout, d.Stderr = log, log
-	if err := d.Start(); err != nil {
+	if err := at.within(d.Start); err != nil {
 		return nil, err
 	}
 	go func() { _ = d.Wait(); close(d.done) }()
@@ -146,7 +146,7 @@ func (d *daemon) end() {
 func (e *env) fuse(
 	dir, name string, env []string, program string, args ...string,
 ) (d *daemon, unmount func(), err error) {
-	if d, err = e.daemon(name, env, program, args...); err != nil {
+	if d, err = e.daemon(e.clients, name, env, program, args...); err != nil {
 		return nil, nil, err
 	}
 	unmount = func() {

@@ -123,3 +123,27 @@ func peers(key string, times float64, what string) Target {
 func asked(key, op string, times float64, what string) Target {
 	return Target{Key: key, Op: op, Times: times, Of: "loopback0." + what, Label: "loopback with time-outs 0"}
 }
+
+// networkTargets are the targets of the suite networks. Headers and parity limit the share of a link to 0.95 for reads,
+// and to 0.64 for writes.
+func networkTargets() []Target {
+	all := []Target{{Key: "mount.50mbit.column:wire", Op: "≤", Limit: 1.5}}
+	for _, link := range []string{"mount.50mbit.", "mount.10mbit."} {
+		all = append(all,
+			Target{Key: link + "write:share", Op: "≥", Limit: 0.55},
+			Target{Key: link + "write:wire", Op: "≤", Limit: 1.65},
+			Target{Key: link + "read:share", Op: "≥", Limit: 0.85},
+			Target{Key: link + "read:wire", Op: "≤", Limit: 1.12})
+	}
+	for _, kind := range []string{"mounts", "gateways"} {
+		for _, streams := range overloadStreams {
+			all = append(all, Target{Key: overloadKey(kind, "write", streams, "weak"), Op: "≤", Limit: 0})
+			for _, verb := range []string{"write", "read"} {
+				all = append(all,
+					Target{Key: overloadKey(kind, verb, streams, "peak"), Op: "≥", Limit: 0.85},
+					Target{Key: overloadKey(kind, verb, streams, "failed"), Op: "≤", Limit: 0})
+			}
+		}
+	}
+	return all
+}
