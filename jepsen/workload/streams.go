@@ -23,6 +23,8 @@ const (
 	largeStream = 12 << 20
 	smallStream = 110_000 // bytes: such a file uses leased blocks, or write-behind
 	maxUnread   = 64      // files that wait for a reader; further ones are only read in the end
+	// streamRate limits a stream's mean bytes per second, so that links without a fault don't use up the processors.
+	streamRate = 3 << 20
 )
 
 // streamRoles are the streams of the library, and of each mount.
@@ -97,6 +99,8 @@ func (w *streams) Run(ctx context.Context, e *Env) {
 	context.AfterFunc(ctx, func() { time.AfterFunc(opLimit, cancel) })
 	e.workers(ctx, len(w.all), func(p int, _ *client.Client, _ *rand.Rand) {
 		s := w.all[p]
+		paced, stop := context.WithTimeout(ctx, time.Duration(s.size)*time.Second/streamRate)
+		defer func() { <-paced.Done(); stop() }()
 		if s.op == "write" {
 			w.writeNext(calls, e, s)
 			return
