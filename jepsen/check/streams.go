@@ -8,7 +8,7 @@ import (
 )
 
 // ProgressLimit is the time from the start of a fault in which each stream must transfer a whole file. The slowest link
-// needs about 30 s for the files that are under way and the next ones.
+// needs about 50 s for the files that are under way and the next ones.
 const ProgressLimit = 90 * time.Second
 
 // Streams checks that limited links make work slower, and nothing else. It has the events of Files, and:

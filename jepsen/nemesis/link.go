@@ -17,6 +17,9 @@ var linkKinds = []Kind{
 	{"slow-link", "one node or mount has such a link, with a round trip of 10 to 80 ms", Network, "cable", slowLink},
 }
 
+// drainTime lies between two of these faults, so that the second does not have to wait for the transfers of the first.
+const drainTime = 3 * time.Second
+
 // Overloads reports whether a fault only limits links.
 func Overloads(kind string) bool {
 	return slices.ContainsFunc(linkKinds, func(k Kind) bool { return k.Name == kind })
@@ -44,12 +47,14 @@ func slowLink(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, err
 // shape shapes the links of endpoints. Healing waits for t.AwaitProgress, so it cannot rescue a stuck transfer.
 func (t *Target) shape(ctx context.Context, who string, shape netns.Shape, endpoints ...int) (*activeFault, error) {
 	called := time.Now()
+	sleep(ctx, time.Until(t.linksRestored.Add(drainTime)))
 	var links []*netns.Link
 	var failed error
 	restore := func() error {
 		for _, l := range links {
 			failed = errors.Join(failed, l.Close())
 		}
+		t.linksRestored = time.Now()
 		return failed
 	}
 	for _, endpoint := range endpoints {

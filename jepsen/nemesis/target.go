@@ -37,6 +37,8 @@ type Target struct {
 	temporary   map[int]bool // nodes that joined for a while, by index
 	repairing   sync.Mutex
 
+	linksRestored time.Time // when the last of linkKinds was healed; they run one at a time
+
 	// Of operator mistakes, which run one at a time.
 	spare       *cluster.Node // the machine of clones
 	cloneServed bool
