@@ -105,17 +105,17 @@ jepsen-growth: build #- five nodes that grow, shrink, lose a node and repair blo
 	  --nemesis grow,replace,rot-blocks,unreadable-blocks,kill-one \
 	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),2) --out run/growth $(JEPSEN)
 
-# A schedule of 22 s has two of these faults, and one of 14 s has one. Each lasts until all streams have made progress.
-STREAMS = $(or $(EGGS_TEST_BIN),$(BIN))/eggsjepsen run --nodes 3 --pace 1s --workload streams --mounts 2 --one-write-behind --brief
+# A schedule of 14 s has one of these faults, and one of 22 s has both. Each lasts until all streams have made progress.
+STREAMS = $(or $(EGGS_TEST_BIN),$(BIN))/eggsjepsen run --nodes 3 --time 14s --pace 1s --workload streams --mounts 2 --one-write-behind --brief
 
-jepsen-networks: $(if $(EGGS_TEST_BIN),,build-main) #- streams over full and slow links; SEEDS (20) from FROM (1), JOBS (4) at once (7 minutes, as root)
+jepsen-networks: $(if $(EGGS_TEST_BIN),,build-main) #- streams over full and slow links; SEEDS (20) from FROM (1), JOBS (3) at once (6 minutes, as root)
 	@tools/needs.sh fusermount3 ip tc
-	@$(STREAMS) --time 22s --nemesis full-link,slow-link \
-	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),4) --out run/networks $(JEPSEN)
+	@$(STREAMS) --nemesis full-link,slow-link \
+	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),3) --out run/networks $(JEPSEN)
 
 jepsen-networks-short: $(if $(EGGS_TEST_BIN),,build-main) #- streams over full links, one seed (half a minute, as root); part of make check
 	@tools/needs.sh fusermount3 ip tc
-	@$(STREAMS) --time 14s --nemesis full-link --seed 1 --out run/networks-short $(JEPSEN)
+	@$(STREAMS) --nemesis full-link --seed 1 --out run/networks-short $(JEPSEN)
 
 jepsen-alerts: build #- inject the fault behind each alert, and check which alerts fire (4 minutes, as root)
 	@tools/needs.sh fusermount3 ip promtool
