@@ -49,6 +49,10 @@ func (n *Network) Impair(node int, w Impairment, seed uint64) (*Cable, error) {
 	}
 	c.wg.Go(func() { c.carry(w, seed, c.fromNode, c.toBridge) })
 	c.wg.Go(func() { c.carry(w, seed+1, c.fromBridge, c.toNode) })
+	if err := n.replacePort(n.portOfNode(node), c.name()); err != nil {
+		c.Close()
+		return nil, err
+	}
 	return c, nil
 }
 
@@ -71,22 +75,28 @@ func (c *Cable) open() error {
 	if c.port, err = packetSocket(outer); err != nil {
 		return err
 	}
-	return batch("link set "+outer+" nomaster", "link set "+c.name()+" master "+c.n.bridge(),
-		"link set "+c.name()+" up")
+	// Outside the bridge, these devices would answer ARP requests for its address.
+	return batch("link set "+outer+" arp off", "link set "+c.name()+" arp off up")
+}
+
+// replacePort exchanges two devices at the bridge. Both must be working: opening or closing a cable can take a second,
+// after which a silent node is declared down.
+func (n *Network) replacePort(from, to string) error {
+	return batch("link set "+from+" nomaster", "link set "+to+" master "+n.bridge())
 }
 
 // Close removes the cable and connects the node's port to the bridge again.
 func (c *Cable) Close() {
 	c.closed.Do(func() {
-		close(c.stop)
 		if c.tap != nil {
+			_ = c.n.replacePort(c.name(), c.n.portOfNode(c.node))
 			_ = c.tap.Close()
 		}
+		close(c.stop)
 		c.wg.Wait()
 		if c.port >= 0 {
 			_ = unix.Close(c.port)
 		}
-		_, _ = run("", "ip", "link", "set", c.n.portOfNode(c.node), "master", c.n.bridge())
 		_ = within(c.n.namespace(c.node), func() error { return offload("eth0", 1) })
 	})
 }
