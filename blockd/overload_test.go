@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 )
 
@@ -147,5 +148,35 @@ func TestConnectionTimeouts(t *testing.T) {
 		if after := known.closedAfter(); after != DefaultIdle {
 			t.Errorf("an idle client was disconnected after %v", after)
 		}
+	})
+}
+
+// A peer on a slow link was disconnected when one write took Config.Stall, and the slot that it held made its disk
+// count as hung.
+func TestSlowLinkIsNoStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newPipeRig(t, 2, func(c *Config) { c.MaxRequests = 2 })
+		d, data := r.disk(0).id, pattern(1, 3<<20)
+		require.NoError(t, r.pipe().put(d, 1, data))
+		network := memnet.New(1)
+		network.SetRate("10.0.0.2", 10_000)
+		l, err := network.Host("10.0.0.1").Listen("10.0.0.1:1")
+		require.NoError(t, err)
+		here, err := network.Host("10.0.0.2").Dial(t.Context(), "10.0.0.1:1")
+		require.NoError(t, err)
+		defer here.Close()
+		there, err := l.Accept()
+		require.NoError(t, err)
+		go r.server.ServeConn(there)
+
+		read := make(chan error, 1)
+		go func() {
+			_, _, err := (&peer{t, here, r.keys}).get(d, 1, uint32(len(data)), 0, uint32(len(data)))
+			read <- err
+		}()
+		time.Sleep(2 * hungAfter)
+		here.SetDeadline(time.Time{})
+		wantKind(t, r.pipe().probeDisk(d), eggs.Busy)
+		require.NoError(t, <-read)
 	})
 }

@@ -125,25 +125,15 @@ func (p *blockPuts) ended(i int, written bool) {
 	}
 }
 
-// stalled cancels the remaining writes if their disks are silent, so that the span is relocated. It waits instead if
-// there are too few other disks, if the timer itself fired late, or if the budget is used up and no recall can be
-// waiting.
+// stalled cancels the remaining writes if the span should be relocated. Otherwise it looks again later, as it does if
+// the timer itself fired late.
 func (p *blockPuts) stalled() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.left) == 0 {
 		return
 	}
-	b := p.u.file.c.blocks
-	avoid, silent := b.Unwritable(), true
-	for i := range p.left {
-		d := diskOf(p.certs[i])
-		avoid = append(avoid, d)
-		silent = silent && b.WritesSilent(d, time.Since(p.started), p.u.stallAfter()/2)
-	}
-	late := time.Since(p.due) > minStall/4
-	tooFew := p.u.usableDisks(avoid) < len(p.certs) && !p.u.narrowsAround(avoid)
-	if !silent || late || tooFew || p.u.pending == nil && !b.MayRelocate(len(p.certs), p.certs[0].Size) {
+	if late := time.Since(p.due) > minStall/4; late || !p.shouldRelocate() {
 		p.due = time.Now().Add(p.u.stallAfter() / 4)
 		p.timer.Reset(time.Until(p.due))
 		return
@@ -151,6 +141,32 @@ func (p *blockPuts) stalled() {
 	for _, end := range p.left {
 		end(errStalled)
 	}
+}
+
+// shouldRelocate reports whether the disks of the remaining writes are silent, and others can replace them within the
+// budget. A recall can't wait until they count as failed, so for it a narrower span will do. mu is held.
+func (p *blockPuts) shouldRelocate() bool {
+	b, waited := p.u.file.c.blocks, time.Since(p.started)
+	var silent []eggs.DiskID
+	for i := range p.left {
+		d := diskOf(p.certs[i])
+		if !b.WritesSilent(d, waited, p.u.stallAfter()/2) {
+			return false
+		}
+		silent = append(silent, d)
+	}
+	unwritable := b.Unwritable()
+	avoid := slices.Concat(unwritable, silent)
+	enough := p.u.usableDisks(avoid) >= len(p.certs)
+	if p.u.recalled() {
+		return enough || p.u.narrowsAround(avoid)
+	}
+	if !enough || waited < b.StallDelay(minStall) && !p.u.canSpare(silent...) {
+		return false
+	}
+	// The first span that leaves a disk pays. The disk then counts as failed.
+	failed := !slices.ContainsFunc(silent, func(d eggs.DiskID) bool { return !slices.Contains(unwritable, d) })
+	return failed || b.MayRelocate(len(p.certs), p.certs[0].Size)
 }
 
 // canSpare reports whether spans like this one can avoid some disks without more blocks in any failure domain.

@@ -59,6 +59,7 @@ type writeBehind struct {
 	leaseRequests lru.Cache[eggs.InodeID, time.Time] // time of the last one; zero: the directory is new
 
 	acknowledged, failed atomic.Uint64
+	recalls              atomic.Int32 // that wait for pending operations
 }
 
 // pendingOp is a change that is acknowledged but not committed.
@@ -327,8 +328,13 @@ func (b *writeBehind) recalled(h *holder, r *wire.Recall) []*pendingOp {
 	return b.filter(func(op *pendingOp) bool { return op.dir.Shard() == in || op.file != 0 && op.file.Shard() == in })
 }
 
-func (b *writeBehind) isDirty(h *holder, r *wire.Recall) bool  { return len(b.recalled(h, r)) > 0 }
-func (b *writeBehind) flushRecalled(h *holder, r *wire.Recall) { b.flush(b.recalled(h, r)) }
+func (b *writeBehind) isDirty(h *holder, r *wire.Recall) bool { return len(b.recalled(h, r)) > 0 }
+
+func (b *writeBehind) flushRecalled(h *holder, r *wire.Recall) {
+	b.recalls.Add(1)
+	defer b.recalls.Add(-1)
+	b.flush(b.recalled(h, r))
+}
 
 func (b *writeBehind) awaitHolder(h *holder) {
 	for _, op := range b.filter(func(op *pendingOp) bool { return op.local.holder == h }) {

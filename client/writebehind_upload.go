@@ -141,6 +141,11 @@ func (u *spanUpload) narrowsAround(avoid []eggs.DiskID) (ok bool) {
 	return ok
 }
 
+// recalled reports whether another client may be waiting for the span.
+func (u *spanUpload) recalled() bool {
+	return u.pending != nil && u.file.c.writeBehind.recalls.Load() > 0
+}
+
 // hard reports whether the upload waits for the end of an outage. A pending one has no caller who could retry.
 func (u *spanUpload) hard() bool { return u.pending != nil || u.file.c.rpc.Hard() }
 

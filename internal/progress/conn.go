@@ -2,7 +2,6 @@ package progress
 
 import (
 	"net"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -55,41 +54,13 @@ func tcpInfo(c *net.TCPConn) (info *unix.TCPInfo) {
 // Watch calls moved after each interval in which bytes of the connection have moved. The first interval includes the
 // connection's past, so that a short transfer needs no system call. No call follows the return of stop.
 func Watch(conn net.Conn, interval time.Duration, moved func()) (stop func()) {
-	w := &watcher{conn: conn, interval: interval, moved: moved}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.timer = time.AfterFunc(interval, w.check)
-	return w.stop
-}
-
-type watcher struct {
-	conn     net.Conn
-	interval time.Duration
-	moved    func()
-
-	mu      sync.Mutex
-	timer   *time.Timer
-	count   uint64
-	stopped bool
-}
-
-func (w *watcher) check() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s, ok := StatsOf(w.conn)
-	if w.stopped || !ok {
-		return
-	}
-	if s.Moved() != w.count {
-		w.count = s.Moved()
-		w.moved()
-	}
-	w.timer.Reset(w.interval)
-}
-
-func (w *watcher) stop() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.stopped = true
-	w.timer.Stop()
+	var count uint64
+	return repeat(interval, func() bool {
+		s, ok := StatsOf(conn)
+		if ok && s.Moved() != count {
+			count = s.Moved()
+			moved()
+		}
+		return ok
+	})
 }

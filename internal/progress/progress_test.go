@@ -21,7 +21,9 @@ import (
 func TestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var meter progress.Meter
-		waiter, cancel := meter.WithTimeout(t.Context(), 3*time.Second)
+		caller, cancel := progress.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		waiter, cancel := meter.WithTimeout(caller, 3*time.Second)
 		defer cancel()
 		outer, cancel := progress.WithTimeout(meter.Observe(t.Context()), 2*time.Second)
 		defer cancel()

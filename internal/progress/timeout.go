@@ -68,9 +68,33 @@ func WithTimeout(parent context.Context, limit time.Duration) (context.Context, 
 	return newTimeout(parent, limit, nil)
 }
 
-// WithTimeout is the function WithTimeout for a caller that waits for other work, whose progress m records.
+// WithTimeout is the function WithTimeout for a caller that waits for other work, whose progress m records. That
+// also counts for parent.
 func (m *Meter) WithTimeout(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	return newTimeout(parent, limit, m)
+	ctx, cancel := newTimeout(parent, limit, m)
+	stop := m.Relay(parent)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// relayEvery is how often Relay passes progress on. Timeouts are seconds.
+const relayEvery = 250 * time.Millisecond
+
+// Relay counts the progress that m records as that of ctx, until stop is called.
+func (m *Meter) Relay(ctx context.Context) (stop func()) {
+	if observersOf(ctx) == nil {
+		return func() {}
+	}
+	seen := m.last.Load()
+	return repeat(relayEvery, func() bool {
+		if last := m.last.Load(); last != seen {
+			seen = last
+			Mark(ctx)
+		}
+		return ctx.Err() == nil
+	})
 }
 
 // timeout is the context of WithTimeout. Value hides the inner context, so that derived contexts take their error from

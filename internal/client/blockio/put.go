@@ -65,17 +65,15 @@ func (c *Client) putQueued(p *blockPut) (_ *wire.Proof, err error) {
 			err = &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(p.ctx.Err(), busy)}
 		}
 	}()
-	disk := diskOf(p.cert)
-	wrap := func(kind eggs.Kind, err error) error {
-		return &eggs.Error{Op: "client.PutBlock", Kind: kind, Disks: []eggs.DiskID{disk}, Err: err}
-	}
+	defer c.puts.relay(p)()
+	wrap := diskRequest{op: "PutBlock", disk: diskOf(p.cert)}.wrap
 	for {
 		r := c.puts.await(p)
 		if r == nil {
 			return nil, wrap(eggs.Canceled, p.ctx.Err())
 		}
 		// A request that backs off after Busy holds up no other: waiting puts would look stalled, not busy.
-		release := sync.OnceFunc(func() { c.puts.release(disk) })
+		release := sync.OnceFunc(func() { c.puts.release(p.key()) })
 		switch {
 		case len(r.puts) == 1:
 			defer r.cancel()
@@ -133,7 +131,7 @@ func (c *Client) sendJoined(r *putRequest, release func()) {
 	})
 	r.canceled = r.ctx.Err() != nil
 	if eggs.KindOf(r.err) == eggs.Unsupported {
-		c.puts.stopJoining(disk)
+		c.puts.stopJoining(r.puts[0].key())
 	}
 }
 

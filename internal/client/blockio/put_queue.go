@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/flow"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
 // Limits of the queues.
 const (
-	// maxJoinedRequests is how many requests with small blocks are in flight to one disk. One is sent while the disk
-	// syncs the other.
+	// maxJoinedRequests is how many requests with small blocks a user has in flight to one disk. One is sent while
+	// the disk syncs the other.
 	maxJoinedRequests = 2
 	// maxSingleRequests replaces it for a disk that cannot join puts, for singleTime.
 	maxSingleRequests = 16
@@ -50,13 +52,22 @@ type putRequest struct {
 // putQueues has the puts of small blocks that wait for a request to their disk.
 type putQueues struct {
 	mu    sync.Mutex
-	disks map[eggs.DiskID]*putQueue
+	disks map[queueKey]*putQueue
 }
+
+// queueKey gives each user a queue of its own, so that users meet only in flow control, where they take turns.
+type queueKey struct {
+	disk eggs.DiskID
+	user any
+}
+
+func (p *blockPut) key() queueKey { return queueKey{diskOf(p.cert), flow.UserOf(p.ctx)} }
 
 type putQueue struct {
 	waiting     []*blockPut
 	inFlight    int
 	singleUntil time.Time
+	sending     progress.Meter // of the requests in flight
 }
 
 // gathering holds puts back until all that were announced have arrived. It is guarded by putQueues.mu.
@@ -97,7 +108,7 @@ func (qs *putQueues) await(p *blockPut) *putRequest {
 	p.turn, p.request = make(chan struct{}), nil
 	g, _ := p.ctx.Value(gatheringKey{}).(*gathering)
 	qs.mu.Lock()
-	q := qs.of(diskOf(p.cert))
+	q := qs.of(p.key())
 	if g == nil || g.missing <= 0 {
 		q.waiting = append(q.waiting, p)
 		q.dispatch()
@@ -119,10 +130,17 @@ func (qs *putQueues) await(p *blockPut) *putRequest {
 	return p.request
 }
 
-// of returns the queue of a disk. mu is held.
-func (qs *putQueues) of(d eggs.DiskID) *putQueue {
+// relay counts the progress of a put's queue as its own, until stop is called.
+func (qs *putQueues) relay(p *blockPut) (stop func()) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	return qs.of(p.key()).sending.Relay(p.ctx)
+}
+
+// of returns a queue. mu is held.
+func (qs *putQueues) of(d queueKey) *putQueue {
 	if qs.disks == nil {
-		qs.disks = map[eggs.DiskID]*putQueue{}
+		qs.disks = map[queueKey]*putQueue{}
 	}
 	if qs.disks[d] == nil {
 		qs.disks[d] = &putQueue{}
@@ -131,7 +149,7 @@ func (qs *putQueues) of(d eggs.DiskID) *putQueue {
 }
 
 // release makes way for the next request to a disk.
-func (qs *putQueues) release(d eggs.DiskID) {
+func (qs *putQueues) release(d queueKey) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
 	q := qs.of(d)
@@ -140,7 +158,7 @@ func (qs *putQueues) release(d eggs.DiskID) {
 }
 
 // stopJoining gives each block of a disk a request of its own for a while.
-func (qs *putQueues) stopJoining(d eggs.DiskID) {
+func (qs *putQueues) stopJoining(d queueKey) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
 	q := qs.of(d)
@@ -160,7 +178,7 @@ func (q *putQueue) dispatch() {
 			n = joinable(q.waiting)
 		}
 		r := &putRequest{puts: slices.Clone(q.waiting[:n]), done: make(chan struct{})}
-		r.ctx, r.cancel = context.WithCancel(r.puts[0].ctx)
+		r.ctx, r.cancel = context.WithCancel(q.sending.Observe(r.puts[0].ctx))
 		q.waiting = slices.Delete(q.waiting, 0, n)
 		for _, p := range r.puts {
 			p.request = r

@@ -17,15 +17,16 @@ import (
 
 // Node is one server.
 type Node struct {
-	ID     eggs.NodeID
-	Addr   string
-	w      *World
-	index  int
-	mu     sync.Mutex
-	listen *wire.Listener
-	server *wire.Server
-	dead   bool // according to the cluster map
-	blocks map[net.Conn]struct{}
+	ID      eggs.NodeID
+	Addr    string
+	network wire.Network
+	w       *World
+	index   int
+	mu      sync.Mutex
+	listen  *wire.Listener
+	server  *wire.Server
+	dead    bool // according to the cluster map
+	blocks  map[net.Conn]struct{}
 
 	starting bool // closes connections that ask for blocks
 
@@ -64,8 +65,8 @@ func (n *Node) start() {
 // openPort listens at the node's address. On the machine's network, port 0 stands for a reserved port, which no other
 // test takes while the node is stopped.
 func (n *Node) openPort(cfg *tls.Config) (l *wire.Listener, err error) {
-	if n.w.Network != wire.Machine {
-		return wire.Listen(n.w.Network, n.Addr, cfg, true, nil)
+	if n.network != wire.Machine {
+		return wire.Listen(n.network, n.Addr, cfg, true, nil)
 	}
 	if n.Addr == "127.0.0.1:0" {
 		var release func()

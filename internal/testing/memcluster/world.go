@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/lease"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
@@ -26,6 +27,7 @@ type Config struct {
 	Nodes, Disks int // disks of each node
 	// Network carries all connections of nodes and clients; nil means loopback TCP. A test in a bubble needs memnet.
 	Network wire.Network
+	Hosts   []*memnet.Host // if set, each node has its own, so that their links can differ
 	Key     *auth.Key      // nil: a new one
 	Cluster eggs.ClusterID // 0: the same in all tests
 	Keys    *KeyCount      // counts the keys that the groups read and write; nil: nothing does
@@ -96,7 +98,10 @@ func New(tb testing.TB, cfg Config) *World {
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for i := range cfg.Nodes {
-		n := &Node{ID: eggs.NodeID(0x100 + i), w: w, index: i, Addr: "127.0.0.1:0"}
+		n := &Node{ID: eggs.NodeID(0x100 + i), w: w, index: i, Addr: "127.0.0.1:0", network: cfg.Network}
+		if cfg.Hosts != nil {
+			n.Addr, n.network = cfg.Hosts[i].IP+":0", cfg.Hosts[i]
+		}
 		w.Nodes = append(w.Nodes, n)
 		for d := range cfg.Disks {
 			disk := &Disk{
