@@ -161,7 +161,8 @@ func (p *blockPuts) shouldRelocate() bool {
 	if p.u.recalled() {
 		return enough || p.u.narrowsAround(avoid)
 	}
-	if !enough || waited < b.StallDelay(minStall) && !p.u.canSpare(silent...) {
+	mayBeSlow := waited < b.StallDelay(minStall) || b.Congested()
+	if !enough || mayBeSlow && !p.u.canSpare(silent...) {
 		return false
 	}
 	// The first span that leaves a disk pays. The disk then counts as failed.

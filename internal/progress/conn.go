@@ -31,9 +31,11 @@ func StatsOf(conn net.Conn) (s Stats, ok bool) {
 	case *net.TCPConn:
 		if info := tcpInfo(c); info != nil {
 			return Stats{
-				Acked: info.Bytes_acked, Received: info.Bytes_received, InFlight: info.Unacked > 0,
-				RTT:    time.Duration(info.Rtt) * time.Microsecond,
-				MinRTT: time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond,
+				Acked: info.Bytes_acked, Received: info.Bytes_received,
+				// What the full queue of this machine has dropped counts as not sent, although the peer has space for it.
+				InFlight: info.Unacked > 0 || info.Notsent_bytes > 0 && info.Snd_wnd >= info.Snd_mss,
+				RTT:      time.Duration(info.Rtt) * time.Microsecond,
+				MinRTT:   time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond,
 			}, true
 		}
 	}

@@ -55,6 +55,7 @@ func (c *Client) NodeChanged(m *rpc.Map, n *wire.RouteNode) {
 		c.avoid.nodeUp(m, eggs.NodeID(n.Id))
 	} else {
 		c.conns.drop(n.Address)
+		c.flow.AbortDials(n.Address)
 	}
 }
 
@@ -81,3 +82,6 @@ func (c *Client) Stats() Stats {
 		BlocksPut: n.blocksPut.Load(), BytesPut: n.bytesPut.Load(), BytesGot: n.bytesGot.Load(),
 	}
 }
+
+// Congested reports whether a link has recently limited the transfers.
+func (c *Client) Congested() bool { return c.flow.Congested() }

@@ -144,15 +144,22 @@ func (b *blockConn) stop() {
 	b.SetDeadline(time.Unix(1, 0))
 }
 
-// dialBlocks makes a connection to a block service.
+// dialBlocks makes a connection to a block service. Kind Busy if an overloaded link has prevented that.
 func (c *Client) dialBlocks(t *flow.Transfer, secure bool) (*blockConn, error) {
+	limit := readStall
+	if !c.rpc.Map().Reachable(t.Disk) {
+		limit = rpc.DialTimeout
+	}
 	alpn := ""
 	if secure {
 		alpn = wire.ALPNBlock
 	}
-	conn, err := t.Dial(rpc.DialTimeout, func(ctx context.Context) (net.Conn, error) {
+	conn, overloaded, err := t.Dial(limit, func(ctx context.Context) (net.Conn, error) {
 		return c.cfg.Dial(ctx, t.Node, alpn)
 	})
+	if overloaded && c.rpc.Map().Reachable(t.Disk) {
+		return nil, overloadError(err)
+	}
 	if err != nil {
 		return nil, err
 	}

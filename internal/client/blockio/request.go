@@ -91,7 +91,9 @@ func (c *Client) tryConns(ctx context.Context, r diskRequest, t *flow.Transfer,
 	for {
 		b := c.conns.take(t.Node, secure)
 		if b == nil {
-			if b, err = c.dialBlocks(t, secure); err != nil {
+			if b, err = c.dialBlocks(t, secure); IsBusy(err) {
+				return r.wrap(eggs.Busy, err)
+			} else if err != nil {
 				if ctx.Err() == nil {
 					c.avoidNode(t.Node)
 				}
@@ -113,7 +115,7 @@ func (c *Client) tryConns(ctx context.Context, r diskRequest, t *flow.Transfer,
 		case ctx.Err() != nil:
 			return r.wrap(eggs.Canceled, ctx.Err())
 		case overloaded && c.rpc.Map().Reachable(r.disk):
-			return r.wrap(eggs.Busy, fmt.Errorf("the disk or its link is overloaded: %w", err))
+			return r.wrap(eggs.Busy, overloadError(err))
 		case !reused || stalled(err) || !c.rpc.Map().Reachable(r.disk):
 			if !reused && !stalled(err) {
 				c.avoidNode(t.Node) // a node that has just started closes connections until its disks are open
@@ -121,6 +123,10 @@ func (c *Client) tryConns(ctx context.Context, r diskRequest, t *flow.Transfer,
 			return r.wrap(eggs.Unavailable, err)
 		}
 	}
+}
+
+func overloadError(cause error) error {
+	return &eggs.Error{Kind: eggs.Busy, Err: fmt.Errorf("the disk or its link is overloaded: %w", cause)}
 }
 
 // stalled reports whether err is a timeout of the connection.

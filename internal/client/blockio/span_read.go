@@ -70,6 +70,16 @@ func (sr *SpanRead) ReportSuspects() {
 	sr.ReportLost()
 }
 
+// TimedOut reports whether a disk of a live node has failed only by its silence, which says nothing against its block.
+func (sr *SpanRead) TimedOut() bool {
+	for block, err := range sr.bad {
+		if stalled(err) && sr.c.rpc.Map().Reachable(diskOf(sr.span.Certs[block])) {
+			return true
+		}
+	}
+	return false
+}
+
 // AllowPadding lets Read overwrite the capacity of dst up to the end of a page, which saves a copy.
 func (sr *SpanRead) AllowPadding() { sr.padded = true }
 

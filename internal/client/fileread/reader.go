@@ -224,7 +224,7 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 		}
 		sr.ReportLost()
 		final := &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
-		if eggs.KindOf(err) == eggs.Busy {
+		if eggs.KindOf(err) == eggs.Busy || sr.TimedOut() {
 			unreachable, final.Kind = time.Now(), eggs.Timeout
 		} else if eggs.KindOf(err) != eggs.Unavailable {
 			return err

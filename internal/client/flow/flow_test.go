@@ -2,8 +2,10 @@ package flow
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -152,4 +154,35 @@ func TestSilence(t *testing.T) {
 			}
 		})
 	}
+}
+
+// With 64 clients on one link, all connections of one were silent for seconds, and its healthy disks counted as failed.
+// A pause that has ended shows that packets are being lost. It extends the limits, for a while.
+func TestPausesExtendLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Controller
+		dial := func(takes time.Duration) error {
+			transfer, err := c.Begin(t.Context(), largeRead)
+			require.NoError(t, err)
+			defer transfer.End(io.EOF, false)
+			_, _, err = transfer.Dial(2*time.Second, func(ctx context.Context) (net.Conn, error) {
+				select {
+				case <-time.After(takes):
+					return &fakeConn{}, nil
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				}
+			})
+			return err
+		}
+		require.NoError(t, dial(time.Second))
+		require.NoError(t, dial(10*time.Second))
+		if c.Silent(1, Read, 5*time.Second, time.Second) {
+			t.Error("a read would be hedged on a link that loses packets")
+		}
+		time.Sleep(2 * pauseLasts)
+		if err := dial(3 * time.Second); !errors.Is(err, os.ErrDeadlineExceeded) || !c.Silent(1, Read, time.Second, time.Second) {
+			t.Errorf("the limits are still extended: %v", err)
+		}
+	})
 }

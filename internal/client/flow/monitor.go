@@ -14,8 +14,8 @@ const (
 	// lengthyChecks is in how many checks a transfer must have moved to count as lengthy. A response that merely comes
 	// late moves in one.
 	lengthyChecks = 2
-	// congestedFor is how long the network counts as congested after two disks have had lengthy transfers.
-	congestedFor = 5 * time.Second
+	// minPayload bytes tell payload from the frames by which a disk says that a request is still queued.
+	minPayload = 512
 	// maxSilence ends a transfer whose silence is explained by overload. A node gives up after 30 s.
 	maxSilence = 20 * time.Second
 
@@ -49,7 +49,7 @@ func (t *Transfer) Attach(conn net.Conn, abort func()) {
 func (t *Transfer) Detach(timedOut bool) (overloaded bool) {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
-	t.conn = nil
+	t.conn, t.abort = nil, nil
 	return t.overloaded || !timedOut && t.moves >= lengthyChecks
 }
 
@@ -74,10 +74,12 @@ func (c *Controller) check() {
 	for _, t := range c.active {
 		if t.conn != nil {
 			t.poll(now)
+		} else if t.abort != nil {
+			t.heard, t.stats.InFlight = now.Add(-t.handshake.Idle()), true
 		}
 	}
 	for _, t := range c.active {
-		if t.conn != nil {
+		if t.abort != nil {
 			t.abortIfStalled(now)
 		}
 		if w := t.window; w.moved.After(w.reported) {
@@ -98,6 +100,9 @@ func (t *Transfer) poll(now time.Time) {
 	first, stepped := !t.checked, steps != t.seenSteps
 	t.stats, t.seenSteps, t.checked = stats, steps, true
 	moved := stats.Moved() > before.Moved() || stepped && !known
+	if !first && moved && (before.InFlight || t.Kind == Read && t.c.congestion.present()) {
+		t.c.congestion.observePause(now.Sub(t.heard)-stats.RTT, now)
+	}
 	if first || stepped || moved {
 		t.heard = now
 	}
@@ -110,6 +115,9 @@ func (t *Transfer) poll(now time.Time) {
 		t.node.observeRTT(stats.MinRTT)
 		t.c.rates.received(t, t.counted+int64(stats.Received-before.Received))
 	}
+	if t.Kind == Unlimited && stats.Moved()-before.Moved() < minPayload {
+		return
+	}
 	if t.moves++; t.moves >= lengthyChecks {
 		t.node.carrying.Mark()
 		t.c.congestion.observe(t.Disk, now)
@@ -119,38 +127,26 @@ func (t *Transfer) poll(now time.Time) {
 // abortIfStalled applies the limit on silence. Two kinds of overload extend it to maxSilence.
 func (t *Transfer) abortIfStalled(now time.Time) {
 	silence, limit := now.Sub(t.heard), time.Duration(t.limit.Load())+silentTrips*t.stats.RTT
-	if silence < limit || t.seenSteps == 0 {
+	if silence < limit || t.steps.Load() == 0 {
 		return
 	}
 	// The disk has the request, and completes others.
 	queued := !t.stats.InFlight && now.Sub(t.window.completed) < limit/2
 	// Other connections to the node fill the link. A reader can't see whether the node has sent anything.
-	starved := (t.stats.InFlight || t.Kind != Write) && t.node.carrying.Idle() < limit/2
-	if t.overloaded = queued || starved; !t.overloaded || silence >= maxSilence {
+	patience := t.c.congestion.patience()
+	starved := (t.stats.InFlight || t.Kind != Write) && t.node.carrying.Idle() < limit/2+2*patience
+	overloaded := queued || starved
+	if silence >= maxSilence || !overloaded && silence >= limit+patience {
+		t.overloaded = overloaded
 		t.abort()
 	}
 }
-
-// congestion records the last two disks with lengthy transfers. One alone may just be a slow disk.
-type congestion struct {
-	disk         eggs.DiskID
-	last, second time.Time // of that disk, and of any other
-}
-
-func (g *congestion) observe(disk eggs.DiskID, now time.Time) {
-	if disk != g.disk {
-		g.disk, g.second = disk, g.last
-	}
-	g.last = now
-}
-
-func (g *congestion) present() bool { return time.Since(g.second) < congestedFor }
 
 // Congested reports whether a link limits the transfers, so that an extra request would delay the others.
 func (c *Controller) Congested() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.congestion.present()
+	return c.congestion.present() || c.congestion.patience() > 0
 }
 
 // Silent reports whether a disk has made no progress with reads, or with writes, for longer than the limit and what the
@@ -160,16 +156,21 @@ func (c *Controller) Silent(disk eggs.DiskID, kind Kind, waited, limit time.Dura
 	defer c.mu.Unlock()
 	w := c.windowOf(disk, kind)
 	var rtt time.Duration
-	onNetwork := false
+	onNetwork, othersLate := false, false
 	for _, t := range c.active {
 		if t.window == w {
 			rtt = max(rtt, t.stats.RTT, t.node.minRTT)
 			onNetwork = onNetwork || t.conn == nil || t.stats.InFlight
+		} else if t.Kind == kind && t.node != w.node && time.Since(t.admitted) >= max(limit/2, minPause) {
+			othersLate = true
 		}
 	}
+	limit += c.congestion.patience()
 	switch congested := c.congestion.present(); {
 	case congested && onNetwork:
 		return false // abortIfStalled decides
+	case othersLate && kind == Read:
+		limit += 3 * retransmitTime
 	case congested || onNetwork && kind == Write:
 		limit += retransmitTime
 	}

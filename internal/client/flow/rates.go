@@ -110,7 +110,7 @@ func (c *Controller) Slow(address string, need int, others func() []string) bool
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.rates.of(address)
-	if n.busy < minMeasured || n.carrying.Idle() > rateLasts {
+	if n.busy < minMeasured+c.congestion.patience()/4 || n.carrying.Idle() > rateLasts {
 		return false
 	}
 	own, all := n.rate()

@@ -2,7 +2,9 @@ package flow
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,8 +51,9 @@ type Transfer struct {
 	node   *node
 	turn   chan error // if it has to wait: nil once it is admitted, or the failure of the disk
 
-	limit atomic.Int64  // nanoseconds of silence after which the present step has stalled
-	steps atomic.Uint32 // calls of Expect
+	limit     atomic.Int64   // nanoseconds of silence after which the present step has stalled
+	steps     atomic.Uint32  // calls of Expect
+	handshake progress.Meter // of Dial
 
 	// Guarded by c.mu.
 	index    int // in c.active; -1 before its admission
@@ -133,20 +136,39 @@ func (t *Transfer) End(err error, unresponsive bool) {
 	c.remove(t)
 }
 
-// Dial connects to the transfer's node. It gives up after the limit, unless the handshake or other transfers of that
-// node make progress: a full link loses the packets of new connections too.
-func (t *Transfer) Dial(limit time.Duration, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(progress.Isolate(t.ctx), maxSilence)
-	defer cancel()
-	ctx, cancel = t.node.carrying.WithTimeout(ctx, limit)
-	defer cancel()
-	conn, err := dial(ctx)
-	if err != nil {
-		return nil, err
+// Dial connects to the transfer's node. A full link loses the packets of new connections too, so the limit on silence
+// is applied as for any other step. overloaded is as for Detach.
+func (t *Transfer) Dial(limit time.Duration, dial func(context.Context) (net.Conn, error)) (
+	conn net.Conn, overloaded bool, err error,
+) {
+	ctx, abort := context.WithCancelCause(t.handshake.Observe(progress.Isolate(t.ctx)))
+	defer abort(nil)
+	began := time.Now()
+	t.handshake.Mark()
+	t.Expect(limit)
+	t.Attach(nil, func() { abort(os.ErrDeadlineExceeded) })
+	conn, err = dial(ctx)
+	if overloaded = t.Detach(true); err != nil {
+		if context.Cause(ctx) == os.ErrDeadlineExceeded {
+			err = fmt.Errorf("connect to %s: %w", t.Node, os.ErrDeadlineExceeded)
+		}
+		return nil, overloaded, err
 	}
 	stats, _ := progress.StatsOf(conn)
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
 	t.node.observeRTT(stats.MinRTT)
-	return conn, nil
+	t.c.congestion.observePause(time.Since(began)-silentTrips*stats.RTT, time.Now())
+	return conn, false, nil
+}
+
+// AbortDials ends the attempts to connect to a node that has gone down.
+func (c *Controller) AbortDials(address string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range c.active {
+		if t.Node == address && t.conn == nil && t.abort != nil {
+			t.abort()
+		}
+	}
 }

@@ -32,6 +32,7 @@ type windowKey struct {
 // window bounds the bytes in flight to or from one disk. It is guarded by Controller.mu.
 type window struct {
 	kind     Kind
+	node     *node // of the last transfer
 	size     int64
 	inFlight int64
 	shares   []*share // those with a transfer
@@ -74,7 +75,7 @@ func (w *window) enqueue(t *Transfer, key shareKey) {
 	if i < 0 {
 		i, w.shares = len(w.shares), append(w.shares, &share{key: key})
 	}
-	t.share = w.shares[i]
+	t.share, w.node = w.shares[i], t.node
 	t.share.waiting = append(t.share.waiting, t)
 }
 
