@@ -54,7 +54,7 @@ deps: ## install the programs that make check needs; starts no service (as root,
 	@$(GIVE_BACK) GO='$(GO)' tools/deps.sh $(TOOLS) $(PROGRAMS)
 
 # What the tests run, beside promtool and helm.
-PROGRAMS := fusermount3 rsync git tar curl python3 sqlite3 setfattr setfacl ip nft systemd-analyze \
+PROGRAMS := fusermount3 rsync git tar curl python3 sqlite3 setfattr setfacl ip tc nft systemd-analyze \
   /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic
 needs:
 	@tools/needs.sh $(PROGRAMS)
@@ -90,6 +90,7 @@ check-upgrade:
 	@$(call gate,upgrade,-tags upgrade -run UpgradeFromRelease ./jepsen)
 
 check-faults: jepsen-short
+	+@$(SUBMAKE) -o build jepsen-networks-short
 
 check-lint: lint
 
