@@ -68,7 +68,13 @@ func (w *appendWindow) admit(size int, canceled <-chan struct{}) bool {
 	case <-a.admitted:
 		return true
 	case <-canceled:
-		w.update(func() { w.waiting = slices.DeleteFunc(w.waiting, func(x *waitingAppend) bool { return x == a }) })
+		w.update(func() {
+			if i := slices.Index(w.waiting, a); i >= 0 {
+				w.waiting = slices.Delete(w.waiting, i, i+1)
+			} else { // it was admitted meanwhile, and will never arrive
+				w.admitted -= uint64(size)
+			}
+		})
 		return false
 	}
 }
