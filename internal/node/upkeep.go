@@ -108,7 +108,7 @@ func (n *Node) sendReplacement(
 }
 
 // serveReplacement handles a leader's request for new blocks. The work does not end with the leader's connection: that
-// would waste it, and leave a scratch file. Only leaders of earlier releases set a deadline.
+// would waste it, and leave a scratch file.
 func (n *Node) serveReplacement(request context.Context, r *wire.ReplaceBlocks) (wire.Message, error) {
 	deadline, ok := request.Deadline()
 	if !ok {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -107,7 +108,7 @@ func (l *volumeLimits) entry(volume eggs.InodeID) *cachedLimits {
 
 // refresh runs the query of an entry. It does not depend on the request that started it, which others share.
 func (l *volumeLimits) refresh(volume eggs.InodeID, e *cachedLimits, begun time.Time) {
-	ctx, cancel := context.WithTimeout(l.ctx, limitsTimeout)
+	ctx, cancel := progress.WithTimeout(l.ctx, limitsTimeout)
 	defer cancel()
 	v, err := l.stat(ctx, volume)
 	l.mu.Lock()

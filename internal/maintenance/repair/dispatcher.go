@@ -28,8 +28,12 @@ const (
 	failedLongest = 2 * time.Minute        // the pause doubles up to this
 )
 
+// requestLimit is far longer than any span takes. Without a deadline, a worker of release 0.3 would end its work with
+// the leader's connection, and leave a scratch file.
+const requestLimit = 6 * time.Hour
+
 // SendFunc delivers a request to Worker.Serve of a storage node, which may be this node. It must fail when the node
-// stops responding: a request has no deadline, since only the worker sees whether it makes progress.
+// stops responding, since only the worker sees whether a request makes progress.
 type SendFunc func(context.Context, eggs.NodeID, *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error)
 
 // Dispatcher is the Executor of a node. It chooses a storage node for each span and sends it the work, so that no block
@@ -109,7 +113,9 @@ func (d *Dispatcher) execute(ctx context.Context, s *client.BlockSpan, r replace
 		if err != nil {
 			return outcome{err: err}
 		}
-		reply, err := d.send(ctx, a.node, a.request(s))
+		limited, cancel := context.WithTimeout(ctx, requestLimit)
+		reply, err := d.send(limited, a.node, a.request(s))
+		cancel()
 		out := outcome{err: err, unreadable: reply.GetUnreadable(), bad: convert[int](reply.GetBad())}
 		if err == nil {
 			out.err = reply.GetError().AsError()
