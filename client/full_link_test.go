@@ -166,3 +166,28 @@ func TestWriteBehindWaitsForSlowDisk(t *testing.T) {
 		x.wantFullWidth(id)
 	})
 }
+
+// TestLaterUploadsAreNoProgress: a Sync that waits for a shard without a leader times out, although the client keeps
+// storing files in another shard.
+func TestLaterUploadsAreNoProgress(t *testing.T) {
+	withUploads(t, 5*time.Second, func(x *writeBehindTest) {
+		elsewhere := x.dir
+		for i := 0; elsewhere.Shard() == x.dir.Shard(); i++ {
+			elsewhere = mkdir(x.T, x.other, eggs.Root, fmt.Sprint("elsewhere", i))
+		}
+		time.Sleep(time.Minute)
+		put(x.T, x.wb, x.dir, "stuck", []byte("inline"))
+		g := x.dir.Shard().Group()
+		defer x.w.Lead(g, x.w.Leader(g))
+		x.w.Lead(g, memcluster.Nobody)
+		synced := make(chan error, 1)
+		go func() { synced <- x.wb.Sync(bg) }()
+		for i := range 10 {
+			time.Sleep(time.Second)
+			put(x.T, x.wb, elsewhere, fmt.Sprint(i), blockFile)
+		}
+		if len(synced) == 0 || <-synced == nil {
+			x.Error("Sync has not failed")
+		}
+	})
+}

@@ -16,6 +16,10 @@ import (
 // disk has answered with an error.
 const maxRelocations = 8
 
+// maxWastedAttempts is how often a span may be written to some disks and fail on others, and still count as progress.
+// Otherwise hung disks would keep a caller waiting for ever.
+const maxWastedAttempts = 3
+
 // spanUpload is the upload of one span.
 type spanUpload struct {
 	file      *transientFile
@@ -122,7 +126,7 @@ func (u *spanUpload) awaitTurn(prev *spanUpload) error {
 
 // transfer initiates the span and writes its blocks. When disks fail it retries on others.
 func (u *spanUpload) transfer(ctx context.Context) error {
-	relocations := 0
+	relocations, wasted := 0, 0
 	u.outage = u.file.c.blocks.NewOutage()
 	defer u.outage.End()
 	var failed, busy []eggs.DiskID
@@ -148,8 +152,10 @@ func (u *spanUpload) transfer(ctx context.Context) error {
 		if relocations > maxRelocations || try >= maxRelocations && !u.outage.Pause(ctx, failures.err) {
 			return failures.final("client.Write")
 		}
-		if try == 1 { // the blocks that succeed in each attempt must not keep a caller waiting
-			ctx = progress.Isolate(ctx)
+		if len(failures.bad) > 0 && len(failures.bad) < len(certs) {
+			if wasted++; wasted == maxWastedAttempts {
+				ctx = progress.Isolate(ctx)
+			}
 		}
 		u.file.c.replaced.Add(1)
 		if try < maxRelocations {

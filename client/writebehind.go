@@ -228,9 +228,7 @@ func (b *writeBehind) mayRequestLease(dir eggs.InodeID) bool {
 // admit waits until another operation may become pending. It returns false if that will not happen soon, or if g is not
 // committing. The caller must then commit its change synchronously.
 func (b *writeBehind) admit(ctx context.Context, g eggs.GroupID) (ok bool, err error) {
-	ctx, cancel := b.limit(ctx)
-	defer cancel()
-	for {
+	for first := true; ; first = false {
 		b.mu.Lock()
 		full := len(b.all) >= maxPendingOps || b.bytes >= maxPendingBytes && len(b.all) > 0
 		overdue := 0
@@ -242,6 +240,11 @@ func (b *writeBehind) admit(ctx context.Context, g eggs.GroupID) (ok bool, err e
 		b.mu.Unlock()
 		if stuck || !full {
 			return !stuck, nil
+		}
+		if first {
+			var cancel context.CancelFunc
+			ctx, cancel = b.limit(ctx)
+			defer cancel()
 		}
 		select {
 		case <-finished:
@@ -474,7 +477,7 @@ func (b *writeBehind) takeLost(dir eggs.InodeID) error {
 
 // close commits the pending operations, and reports those that it could not commit.
 func (b *writeBehind) close() error {
-	ctx, cancel := b.stored.WithTimeout(context.Background(), b.c.finiteTimeout())
+	ctx, cancel := progress.WithTimeout(context.Background(), b.c.finiteTimeout())
 	defer cancel()
 	err := b.sync(ctx)
 	if left := len(b.affecting(nil)); left > 0 {

@@ -39,11 +39,6 @@ func (b *writeBehind) admitUpload(ctx context.Context, l erasure.Layout) *backlo
 	return b.uploads.Admit(ctx, backlog.Cost(l.Parity.Blocks(), int64(l.BlockSize())), b.hurry)
 }
 
-// limit is Client.limit for a call that waits for pending operations. It lasts while their content is being stored.
-func (b *writeBehind) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	return b.stored.WithTimeout(ctx, b.c.o.Timeout)
-}
-
 // startUploads starts all pending uploads, also those of later batches, since a removal may be waiting for them.
 func (b *writeBehind) startUploads() {
 	b.mu.Lock()

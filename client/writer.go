@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -224,7 +225,7 @@ func (w *writer) Rename(name string) {
 
 // keepAlive sends a small request, so that the file and its session do not expire.
 func (w *writer) keepAlive() {
-	ctx, cancel := context.WithTimeout(w.ctx, w.c.o.Timeout)
+	ctx, cancel := w.c.limit(progress.Isolate(w.ctx))
 	defer cancel()
 	if w.wmu.TryLock() { // otherwise it is being written
 		if u := w.spans.last; u != nil && u.finished() {

@@ -28,7 +28,7 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 	if PriorityOf(ctx) == wire.BlockRequest_CLIENT && c.JoinsPuts(cert.Size) {
 		proof, err = c.putQueued(p)
 	} else {
-		proof, err = c.putAlone(p, func() {})
+		proof, err = c.putAlone(ctx, p, func() {})
 	}
 	if err == nil {
 		c.budget.earn(cert.Size)
@@ -39,9 +39,9 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 }
 
 // putAlone sends a block in a request of its own. It calls tried after each try that has had a connection.
-func (c *Client) putAlone(p *blockPut, tried func()) (proof *wire.Proof, err error) {
+func (c *Client) putAlone(ctx context.Context, p *blockPut, tried func()) (proof *wire.Proof, err error) {
 	r := diskRequest{op: "PutBlock", disk: diskOf(p.cert), kind: flow.Write, bytes: p.cert.Size}
-	err = c.onDisk(p.ctx, r, func(b *blockConn) (bool, error) {
+	err = c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		defer tried()
 		head, err := b.beginPut(p.cert, c.priority(p.ctx))
 		if err != nil {
@@ -78,7 +78,7 @@ func (c *Client) putQueued(p *blockPut) (_ *wire.Proof, err error) {
 		case len(r.puts) == 1:
 			defer r.cancel()
 			defer release()
-			return c.putAlone(p, release)
+			return c.putAlone(r.ctx, p, release)
 		case r.puts[0] == p:
 			c.sendJoined(r, release)
 		default:

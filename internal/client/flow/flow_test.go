@@ -112,7 +112,7 @@ type fakeConn struct {
 
 func (c *fakeConn) ProgressStats() progress.Stats {
 	if c.moving {
-		c.received++
+		c.received += minPayload
 	}
 	return progress.Stats{Received: c.received, InFlight: c.inFlight}
 }
@@ -121,18 +121,22 @@ func (c *fakeConn) ProgressStats() progress.Stats {
 func TestSilence(t *testing.T) {
 	const limit = 4 * time.Second
 	for name, c := range map[string]struct {
-		kind                 Kind
-		movingNode           string
-		inFlight, overloaded bool
+		kind                        Kind
+		movingNode                  string
+		inFlight, lossy, overloaded bool
 	}{
 		"a read from a silent node":             {kind: Read, movingNode: "b"},
 		"a write that a silent node loses":      {kind: Write, movingNode: "b", inFlight: true},
 		"a write that a busy node has":          {kind: Write, movingNode: "a"},
-		"a read from a node with a full link":   {kind: Read, movingNode: "a", overloaded: true},
+		"a read from a busy node":               {kind: Read, movingNode: "a"},
+		"a read from a node with a full link":   {kind: Read, movingNode: "a", lossy: true, overloaded: true},
 		"a write that a node's full link loses": {kind: Write, movingNode: "a", inFlight: true, overloaded: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var flow Controller
+			if c.lossy {
+				flow.congestion.observePause(minPause, time.Now())
+			}
 			start := func(r Request, conn net.Conn, abort func()) *Transfer {
 				transfer, err := flow.Begin(t.Context(), r)
 				require.NoError(t, err)

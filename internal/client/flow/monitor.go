@@ -132,9 +132,10 @@ func (t *Transfer) abortIfStalled(now time.Time) {
 	}
 	// The disk has the request, and completes others.
 	queued := !t.stats.InFlight && now.Sub(t.window.completed) < limit/2
-	// Other connections to the node fill the link. A reader can't see whether the node has sent anything.
+	// Other connections to the node fill the link. A reader can't see whether the node has sent anything, so it
+	// assumes that only where packets are being lost.
 	patience := t.c.congestion.patience()
-	starved := (t.stats.InFlight || t.Kind != Write) && t.node.carrying.Idle() < limit/2+2*patience
+	starved := (t.stats.InFlight || t.Kind != Write && patience > 0) && t.node.carrying.Idle() < limit/2+2*patience
 	overloaded := queued || starved
 	if silence >= maxSilence || !overloaded && silence >= limit+patience {
 		t.overloaded = overloaded
@@ -165,7 +166,9 @@ func (c *Controller) Silent(disk eggs.DiskID, kind Kind, waited, limit time.Dura
 			othersLate = true
 		}
 	}
-	limit += c.congestion.patience()
+	if onNetwork || kind == Read { // a disk that has received a write is silent for its own reasons
+		limit += c.congestion.patience()
+	}
 	switch congested := c.congestion.present(); {
 	case congested && onNetwork:
 		return false // abortIfStalled decides

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -158,7 +159,9 @@ func (t *Transfer) Dial(limit time.Duration, dial func(context.Context) (net.Con
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
 	t.node.observeRTT(stats.MinRTT)
-	t.c.congestion.observePause(time.Since(began)-silentTrips*stats.RTT, time.Now())
+	if at, err := netip.ParseAddrPort(t.Node); err != nil || !at.Addr().IsLoopback() { // loopback loses nothing
+		t.c.congestion.observePause(time.Since(began)-silentTrips*stats.RTT, time.Now())
+	}
 	return conn, false, nil
 }
 
