@@ -32,7 +32,7 @@ func StatsOf(conn net.Conn) (s Stats, ok bool) {
 		if info := tcpInfo(c); info != nil {
 			return Stats{
 				Acked: info.Bytes_acked, Received: info.Bytes_received,
-				// What the full queue of this machine has dropped counts as not sent, although the peer has space for it.
+				// What this machine's full queue has dropped counts as not sent, although the peer has space.
 				InFlight: info.Unacked > 0 || info.Notsent_bytes > 0 && info.Snd_wnd >= info.Snd_mss,
 				RTT:      time.Duration(info.Rtt) * time.Microsecond,
 				MinRTT:   time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond,

@@ -33,6 +33,9 @@ func (c *Client) onDisk(ctx context.Context, r diskRequest, do func(b *blockConn
 		err := c.tryDisk(ctx, r, do)
 		switch {
 		case IsBusy(err):
+			if busy == nil && r.kind == flow.Write { // giving up after one long attempt would repeat the whole span
+				begin = time.Now()
+			}
 			busy = err
 		case err != nil && busy != nil && ctx.Err() != nil:
 			return &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(ctx.Err(), busy)}
@@ -105,7 +108,7 @@ func (c *Client) tryConns(ctx context.Context, r diskRequest, t *flow.Transfer,
 		stop := context.AfterFunc(ctx, b.stop)
 		good, err := do(b)
 		good = stop() && good // otherwise b.stop runs, and may end when another request has the connection
-		overloaded, reused := t.Detach(err != nil && stalled(err)), b.reused
+		overloaded, reused := t.Detach(err), b.reused
 		c.conns.release(b, good)
 		switch {
 		case err == nil:

@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -153,7 +154,7 @@ func TestSilence(t *testing.T) {
 			if c.overloaded {
 				want = maxSilence
 			}
-			if overloaded := silent.Detach(true); overloaded != c.overloaded || time.Since(begin) != want+checkEvery {
+			if overloaded := silent.Detach(os.ErrDeadlineExceeded); overloaded != c.overloaded || time.Since(begin) != want+checkEvery {
 				t.Errorf("%s is aborted after %v, overloaded: %v", name, time.Since(begin), overloaded)
 			}
 		})
@@ -187,6 +188,26 @@ func TestPausesExtendLimits(t *testing.T) {
 		time.Sleep(2 * pauseLasts)
 		if err := dial(3 * time.Second); !errors.Is(err, os.ErrDeadlineExceeded) || !c.Silent(1, Read, time.Second, time.Second) {
 			t.Errorf("the limits are still extended: %v", err)
+		}
+	})
+}
+
+// On a full link the kernel and the node end starved connections. That counted as a failed disk, and narrowed spans.
+func TestBrokenConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Controller
+		for _, full := range []bool{false, true} {
+			if full {
+				c.rates.of("a").carrying.Mark()
+			}
+			for cause, want := range map[error]bool{syscall.ETIMEDOUT: full, io.EOF: full, syscall.ECONNREFUSED: false} {
+				transfer, err := c.Begin(t.Context(), largeRead)
+				require.NoError(t, err)
+				_, got, _ := transfer.Dial(time.Second, func(context.Context) (net.Conn, error) { return nil, cause })
+				if transfer.End(cause, false); got != want {
+					t.Errorf("%v, full link %v: overloaded is %v", cause, full, got)
+				}
+			}
 		}
 	})
 }

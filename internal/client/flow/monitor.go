@@ -1,7 +1,10 @@
 package flow
 
 import (
+	"errors"
 	"net"
+	"os"
+	"syscall"
 	"time"
 
 	"eggsfs/eggs"
@@ -44,13 +47,21 @@ func (t *Transfer) Attach(conn net.Conn, abort func()) {
 	t.watch = watch{conn: conn, abort: abort}
 }
 
-// Detach undoes Attach. It reports whether overload explains a failure of the connection, which then says nothing
-// against the disk. A released node, for one, hangs up on a transfer that is too slow.
-func (t *Transfer) Detach(timedOut bool) (overloaded bool) {
+// Detach undoes Attach. It reports whether overload explains err, a failure of the connection, which then says nothing
+// against the disk. A node hangs up on a starved connection, and so does the kernel when its own queue stays full.
+func (t *Transfer) Detach(err error) (overloaded bool) {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
 	t.conn, t.abort = nil, nil
-	return t.overloaded || !timedOut && t.moves >= lengthyChecks
+	switch {
+	case err == nil, errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.EHOSTUNREACH):
+		return false
+	case errors.Is(err, os.ErrDeadlineExceeded): // the monitor has aborted it
+		return t.overloaded
+	case errors.Is(err, syscall.ETIMEDOUT) && t.c.congestion.present():
+		return true
+	}
+	return t.moves >= lengthyChecks || t.node.carrying.Idle() < retransmitTime+t.c.congestion.patience()
 }
 
 // Expect starts a step of the transfer, such as sending the payload, which has stalled when it is silent for the limit.

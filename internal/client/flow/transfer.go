@@ -2,6 +2,7 @@ package flow
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -149,10 +150,10 @@ func (t *Transfer) Dial(limit time.Duration, dial func(context.Context) (net.Con
 	t.Expect(limit)
 	t.Attach(nil, func() { abort(os.ErrDeadlineExceeded) })
 	conn, err = dial(ctx)
-	if overloaded = t.Detach(true); err != nil {
-		if context.Cause(ctx) == os.ErrDeadlineExceeded {
-			err = fmt.Errorf("connect to %s: %w", t.Node, os.ErrDeadlineExceeded)
-		}
+	if err != nil && context.Cause(ctx) == os.ErrDeadlineExceeded {
+		err = fmt.Errorf("connect to %s: %w", t.Node, os.ErrDeadlineExceeded)
+	}
+	if overloaded = t.Detach(err) && t.ctx.Err() == nil && !errors.Is(err, eggs.Permission); err != nil {
 		return nil, overloaded, err
 	}
 	stats, _ := progress.StatsOf(conn)
