@@ -191,3 +191,19 @@ func TestLaterUploadsAreNoProgress(t *testing.T) {
 		}
 	})
 }
+
+// TestInlineFilesOnSlowLink: another client sees all closed files. Their content used to delay the renewals of the
+// lease, so that nobody waited for them.
+func TestInlineFilesOnSlowLink(t *testing.T) {
+	withShapedCluster(t, client.Options{WriteBehind: true}, func(x *shapedCluster) {
+		other := x.w.ClientWith(client.Options{Network: x.net.Host("10.0.0.101")})
+		x.net.SetRate(clientHost, 600_000)
+		dir := mkdir(x.T, x.c, eggs.Root, "d")
+		for i := range 200 {
+			put(x.T, x.c, dir, fmt.Sprint(i), content(12_000))
+		}
+		if list, _, _, err := other.ReadDir(bg, dir, 0, 1000, true); len(list) != 200 {
+			x.Errorf("%d of 200 files are listed: %v", len(list), err)
+		}
+	})
+}

@@ -53,6 +53,7 @@ type writeBehind struct {
 	running       bool
 	renewing      bool
 	bytes         int
+	inline        backlog.Inline
 	overdue       map[eggs.GroupID]int               // operations that were not committed in time
 	finished      chan struct{}                      // closed and replaced when an operation ends
 	waiting       chan struct{}                      // holds a token when a caller waits for next; filled under mu
@@ -91,6 +92,8 @@ type pendingOp struct {
 	claimed atomic.Bool // a request has taken over local
 	logged  atomic.Bool // as still pending after a Sync
 }
+
+func (op *pendingOp) carriesContent() bool { return op.upload == nil && op.bytes > 0 }
 
 func (op *pendingOp) isUnlink() bool { return op.unlink != nil }
 
@@ -298,6 +301,9 @@ func (b *writeBehind) add(op *pendingOp, touched ...lease.Touch) {
 	}
 	b.all[op] = struct{}{}
 	b.bytes += op.bytes
+	if op.carriesContent() {
+		b.inline.Add(op.bytes)
+	}
 	b.next = append(b.next, op)
 	if !b.running {
 		b.running = b.c.spawn(b.batchLoop)

@@ -114,11 +114,12 @@ func (b *writeBehind) send(batch []*pendingOp) {
 			b.mu.Lock()
 			op.sent, op.after = true, nil
 			b.mu.Unlock()
+			sent := time.Now()
 			err := op.run(b.c.ctx, op)
 			if err != nil && b.wasApplied(b.c.ctx, op) {
 				err = nil
 			}
-			b.finish(op, err)
+			b.finish(op, time.Since(sent), err)
 		})
 	}
 	all.Wait()
@@ -143,7 +144,7 @@ func (b *writeBehind) wasApplied(ctx context.Context, op *pendingOp) bool {
 }
 
 // finish records the outcome of an operation.
-func (b *writeBehind) finish(op *pendingOp, err error) {
+func (b *writeBehind) finish(op *pendingOp, took time.Duration, err error) {
 	if !op.claimed.Load() { // it failed before it was sent
 		op.local.end(0, nil, err)
 	}
@@ -171,6 +172,9 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	}
 	delete(b.all, op)
 	b.bytes -= op.bytes
+	if op.carriesContent() {
+		b.inline.Done(op.bytes, took)
+	}
 	for _, t := range op.local.Touched() {
 		if b.last[t] == op {
 			delete(b.last, t)

@@ -38,3 +38,14 @@ func (b *writeBehind) follow(ctx context.Context, ops []*pendingOp) {
 		}
 	}
 }
+
+// inlineIsFull reports whether the pending inline content is as much as the link carries in time. If so, it is sent.
+func (b *writeBehind) inlineIsFull() bool {
+	b.mu.Lock()
+	full := b.inline.Full()
+	b.mu.Unlock()
+	if full {
+		b.hurry()
+	}
+	return full
+}

@@ -111,6 +111,9 @@ func (b *writeBehind) tryLink(ctx context.Context, o linkOffer, handOver func() 
 	if err := b.takeLost(o.dir); err != nil {
 		return nil, err
 	}
+	if o.upload.admitted == nil && b.inlineIsFull() {
+		return nil, nil
+	}
 	var p *pendingFile
 	var barrier backlog.Barrier
 	_, err := b.applyLocally(ctx, o.dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {

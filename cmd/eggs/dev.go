@@ -29,7 +29,7 @@ const (
 	devFirstWeb  = 5000
 	devMountWait = 30 * time.Second
 	devMountPoll = 10 * time.Millisecond // between two reads of the log of a mount that is starting
-	devMountStop = 70 * time.Second      // eggsfuse exits within 60 s of SIGTERM
+	devMountStop = 70 * time.Second      // eggsfuse exits within 60 s of its last upload
 )
 
 type devCluster struct {

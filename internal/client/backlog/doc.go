@@ -3,6 +3,8 @@
 // Uploads admits the files whose upload follows their close. A recall waits for all of them, so their total is limited
 // to what the cluster has recently stored in a quarter of lease.MaxFlush.
 //
+// Inline bounds the content of small files, which shares a connection with the renewals of their leases.
+//
 // Links orders removals after the links of earlier files: a program that copies a file and removes the original must
 // not lose both.
 //

@@ -83,7 +83,7 @@ spec:
       {{- include "eggsfs.podSpec" (list . $driver true) | nindent 6 }}
       hostPID: true # a mount daemon must see that a writer was killed
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 90
+      terminationGracePeriodSeconds: 900 # a daemon saves its files for as long as their uploads make progress
       containers:
         - name: mounter
           {{- include "eggsfs.image" . | nindent 10 }}
