@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -78,7 +77,7 @@ func TestSnapshotRemovedWhileEpochStays(t *testing.T) {
 				_, err := c.MakeSnapshot(bg, root, fmt.Sprint("s", i), client.SnapshotOptions{})
 				return err
 			})
-			synctest.Wait()
+			time.Sleep(20 * time.Millisecond) // it has arrived, and an attempt takes 256 commits
 		}
 		must(t, makers.Wait())
 		all, err := c.NamedSnapshots(bg)
