@@ -207,3 +207,24 @@ func TestInlineFilesOnSlowLink(t *testing.T) {
 		}
 	})
 }
+
+// TestWideSpanKeepsSlowDisks: small files can spare two of a node's three disks, and found them slow. Spans of 4+2 then
+// avoided both too, and had three blocks on another node.
+func TestWideSpanKeepsSlowDisks(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, c := newCluster(t, memcluster.Config{Disks: 3, Network: inMemory(t)})
+		slow := w.Disks()[:3]
+		for _, d := range slow {
+			d.SlowPuts(time.Second)
+		}
+		for i := range 6 {
+			put(t, c, eggs.Root, fmt.Sprint(i), blockFile)
+		}
+		blocks := func() int { return slow[0].Len() + slow[1].Len() + slow[2].Len() }
+		before := blocks()
+		put(t, c, eggs.Root, "wide", content(1<<20))
+		if got := blocks() - before; before < 2 || got != 2 {
+			t.Errorf("the slow node has %d blocks of six small files, and %d of a span of 4+2", before, got)
+		}
+	})
+}

@@ -64,9 +64,9 @@ func (w *writer) sendLeased(ctx context.Context, l erasure.Layout, commit func()
 	if w.charge(w.ctx, size, false) != nil {
 		return false, nil
 	}
-	u := &spanUpload{file: &w.transientFile, size: size, class: s.class(size)}
+	u := &spanUpload{file: &w.transientFile, size: size, class: s.class(size), enc: &erasure.Encoded{Layout: l}}
 	kind := blocklease.Kind{Shard: w.shard, Parity: l.Parity, Class: u.class.Class, ByDefault: s.byDefault}
-	slot := w.c.blockLeases.Take(kind, l.BlockSize(), w.c.blocks.Unwritable())
+	slot := w.c.blockLeases.Take(kind, l.BlockSize(), u.avoided())
 	if slot == nil {
 		return false, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -29,6 +30,7 @@ type blockPuts struct {
 	u       *spanUpload
 	certs   []*wire.Certificate
 	started time.Time
+	spared  atomic.Bool // the span is as safe without its stalled disks, which need not count as failed
 
 	mu    sync.Mutex
 	left  map[int]context.CancelCauseFunc // cancels each write in flight, by block
@@ -94,7 +96,11 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 			mu.Lock()
 			defer mu.Unlock()
 			failures.add(diskOf(cert), perr)
-			if ctx.Err() == nil && !blockio.IsBusy(perr) && !(cert.Open && refusesSlot(perr)) {
+			switch {
+			case ctx.Err() != nil, blockio.IsBusy(perr), cert.Open && refusesSlot(perr):
+			case errors.Is(perr, errStalled) && p.spared.Load():
+				u.file.c.blocks.AvoidSlowWrites(diskOf(cert))
+			default:
 				u.file.c.blocks.AvoidWrites(diskOf(cert), perr)
 			}
 		})
@@ -155,39 +161,18 @@ func (p *blockPuts) shouldRelocate() bool {
 		}
 		silent = append(silent, d)
 	}
-	unwritable := b.Unwritable()
-	avoid := slices.Concat(unwritable, silent)
+	p.spared.Store(p.u.canSpare(slices.Concat(silent, p.u.left)...))
+	avoid := append(b.Unwritable(), silent...)
 	enough := p.u.usableDisks(avoid) >= len(p.certs)
 	if p.u.recalled() {
 		return enough || p.u.narrowsAround(avoid)
 	}
 	mayBeSlow := waited < b.StallDelay(minStall) || b.Congested()
-	if !enough || mayBeSlow && !p.u.canSpare(silent...) {
+	if !enough || mayBeSlow && !p.spared.Load() {
 		return false
 	}
-	// The first span that leaves a disk pays. The disk then counts as failed.
-	failed := !slices.ContainsFunc(silent, func(d eggs.DiskID) bool { return !slices.Contains(unwritable, d) })
-	return failed || b.MayRelocate(len(p.certs), p.certs[0].Size)
-}
-
-// canSpare reports whether spans like this one can avoid some disks without more blocks in any failure domain.
-func (u *spanUpload) canSpare(disks ...eggs.DiskID) bool {
-	cluster := u.file.c.rpc.Map()
-	avoid := append(u.file.c.blocks.Unwritable(), disks...)
-	left := make(map[string]int)
-	for _, x := range cluster.Routes.Disks {
-		id := eggs.DiskID(x.Id)
-		if !cluster.Reachable(id) || !u.fits(x) {
-			continue
-		}
-		left[x.Domain] += 0
-		if !slices.Contains(avoid, id) {
-			left[x.Domain]++
-		}
-	}
-	blocks, places := u.enc.Layout.Parity.Blocks(), 0
-	for _, n := range left {
-		places += min(n, (blocks+len(left)-1)/len(left))
-	}
-	return places >= blocks
+	// Only the first span that leaves a disk pays.
+	left := append(b.Unwritable(), b.SlowToWrite()...)
+	known := !slices.ContainsFunc(silent, func(d eggs.DiskID) bool { return !slices.Contains(left, d) })
+	return known || b.MayRelocate(len(p.certs), p.certs[0].Size)
 }

@@ -36,6 +36,7 @@ type spanUpload struct {
 	granted []*wire.Certificate // see takeGranted
 
 	outage  blockio.Outage
+	left    []eggs.DiskID // it has failed or stalled on them
 	refused []eggs.DiskID // they answered a block of it with an error
 
 	// Where the span is stored until it is attached. Guarded by file.mu.
@@ -163,7 +164,7 @@ func (u *spanUpload) transfer(ctx context.Context) error {
 				"offset", u.off, "disks", failures.bad, "busy", failures.busy, "err", failures.err)
 		}
 		failed = slices.Compact(slices.Sorted(slices.Values(append(failed, failures.bad...))))
-		busy, u.refused = failures.busy, append(u.refused, failures.refused...)
+		busy, u.left, u.refused = failures.busy, failed, append(u.refused, failures.refused...)
 	}
 }
 
@@ -182,9 +183,7 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 		all := c.blocks.Unwritable()
 		own := slices.DeleteFunc(slices.Clone(failed), func(d eggs.DiskID) bool { return !slices.Contains(all, d) })
 		hurried := try < 2 && len(busy) == 0 && u.narrowsAround(all)
-		if len(busy) > 0 && u.canSpare(busy...) {
-			all = append(all, busy...)
-		}
+		all = u.avoided(slices.Concat(failed, busy)...)
 		avoid := own
 		if try%2 == 0 || hurried { // disks on which other spans failed are avoided, too, unless that leaves too few
 			avoid = all

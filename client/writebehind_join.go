@@ -45,9 +45,8 @@ func (b *writeBehind) initiateJoined(ops []*pendingOp) {
 		return
 	}
 	var verbs []*wire.Verb
-	avoid := b.c.blocks.Unwritable()
 	for _, op := range ops {
-		verbs = append(verbs, op.created.initiateVerbs(avoid)...)
+		verbs = append(verbs, op.created.initiateVerbs(op.created.span.avoided())...)
 	}
 	p := ops[0].created
 	reply, err := b.c.commit(b.c.ctx, shardChange{shard: p.shard, session: p.session(), pending: ops[0]}, verbs...)

@@ -118,7 +118,7 @@ func (u *spanUpload) takeGranted() (certs []*wire.Certificate, replace bool) {
 	if certs == nil {
 		return nil, false
 	}
-	avoid := u.file.c.blocks.Unwritable()
+	avoid := u.avoided()
 	failed := func(c *wire.Certificate) bool { return slices.Contains(avoid, diskOf(c)) }
 	if slices.ContainsFunc(certs, failed) && (u.usableDisks(avoid) >= len(certs) || u.narrowsAround(avoid)) {
 		return nil, true

@@ -1,6 +1,8 @@
 package blockio
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,6 +32,7 @@ const (
 type avoidList struct {
 	mu    sync.Mutex
 	write map[eggs.DiskID]time.Time
+	slow  map[eggs.DiskID]time.Time // for writes
 	read  map[eggs.DiskID]*readMark
 	marks atomic.Int32 // len(read), for a check without the lock
 }
@@ -79,11 +82,14 @@ func (c *Client) AvoidWrites(d eggs.DiskID, err error) {
 	b.mu.Unlock()
 }
 
-// AvoidSlowWrites adds a disk to Unwritable that is much slower than the others.
+// AvoidSlowWrites adds a disk to SlowToWrite that is much slower than the others.
 func (c *Client) AvoidSlowWrites(d eggs.DiskID) {
 	b := &c.avoid
 	b.mu.Lock()
-	b.markWrite(d, time.Now().Add(avoidStalled))
+	if b.slow == nil {
+		b.slow = make(map[eggs.DiskID]time.Time)
+	}
+	b.slow[d] = time.Now().Add(avoidStalled)
 	b.mu.Unlock()
 }
 
@@ -95,6 +101,7 @@ func (b *avoidList) nodeUp(m *rpc.Map, node eggs.NodeID) {
 		id := eggs.DiskID(d.Id)
 		if eggs.NodeID(d.Node) == node {
 			delete(b.write, id)
+			delete(b.slow, id)
 			b.unmarkRead(id)
 		}
 	}
@@ -151,20 +158,17 @@ func (c *Client) lostHedge(d eggs.DiskID) {
 	c.cfg.Logger.Info("a disk is slow, reads avoid it", "disk", d, "for", period)
 }
 
-// Unwritable lists the disks that new blocks should avoid.
-func (c *Client) Unwritable() []eggs.DiskID {
-	b := &c.avoid
+// Unwritable lists the disks that new blocks should avoid, since they have failed.
+func (c *Client) Unwritable() []eggs.DiskID { return c.avoid.unexpired(&c.avoid.write) }
+
+// SlowToWrite lists the disks that a new span should avoid if it is as safe without them.
+func (c *Client) SlowToWrite() []eggs.DiskID { return c.avoid.unexpired(&c.avoid.slow) }
+
+func (b *avoidList) unexpired(marks *map[eggs.DiskID]time.Time) []eggs.DiskID {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var out []eggs.DiskID
-	for d, t := range b.write {
-		if time.Now().After(t) {
-			delete(b.write, d)
-			continue
-		}
-		out = append(out, d)
-	}
-	return out
+	maps.DeleteFunc(*marks, func(_ eggs.DiskID, until time.Time) bool { return time.Now().After(until) })
+	return slices.Sorted(maps.Keys(*marks))
 }
 
 // unreadable reports whether reads avoid a disk. An expired mark still counts for avoidReading, so that a single read
