@@ -20,7 +20,7 @@ type prefetched struct {
 	err     error
 }
 
-// prefetch opens and reads a file in the background. It reports false if there is no room.
+// prefetch opens and reads a file in the background. It reports false if a limit prevents that.
 func (c *Client) prefetch(user any, id eggs.InodeID, by *scan) bool {
 	if c.inline.contents.Contains(id) {
 		return true
