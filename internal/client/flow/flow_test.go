@@ -211,3 +211,28 @@ func TestBrokenConnection(t *testing.T) {
 		}
 	})
 }
+
+// The socket of a hung disk accepts the first bytes of every attempt. They used to restart the caller's timeout.
+func TestBufferedBytesAreNoProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Controller
+		counts := func(moving time.Duration, result error) bool {
+			var caller progress.Meter
+			transfer, err := c.Begin(caller.Observe(t.Context()), Request{Node: "a", Disk: 1, Kind: Write})
+			require.NoError(t, err)
+			defer transfer.End(result, result != nil)
+			transfer.Attach(&fakeConn{moving: true}, func() {})
+			time.Sleep(moving)
+			return caller.Idle() < moving
+		}
+		if !counts(time.Second, os.ErrDeadlineExceeded) {
+			t.Error("the first attempt makes no progress")
+		}
+		if counts(time.Second, os.ErrDeadlineExceeded) {
+			t.Error("an attempt that fills the buffer again makes progress")
+		}
+		if !counts(5*time.Second, nil) || !counts(time.Second, nil) {
+			t.Error("a disk that has recovered makes no progress")
+		}
+	})
+}

@@ -17,6 +17,9 @@ const (
 	// lengthyChecks is in how many checks a transfer must have moved to count as lengthy. A response that merely comes
 	// late moves in one.
 	lengthyChecks = 2
+	// bufferChecks is in how many checks a write to an unresponsive disk must have moved to count as progress. Until
+	// then it may only be filling the socket's buffer, as every further attempt would.
+	bufferChecks = 30
 	// minPayload bytes tell payload from the frames by which a disk says that a request is still queued.
 	minPayload = 512
 	// maxSilence ends a transfer whose silence is explained by overload. A node gives up after 30 s.
@@ -93,8 +96,8 @@ func (c *Controller) check() {
 		if t.abort != nil {
 			t.abortIfStalled(now)
 		}
-		if w := t.window; w.moved.After(w.reported) {
-			w.reported = w.moved
+		if w := t.window; w.progressed {
+			w.progressed = false
 			for _, waiter := range w.waiters() {
 				progress.Mark(waiter.ctx)
 			}
@@ -120,7 +123,10 @@ func (t *Transfer) poll(now time.Time) {
 	if first || !moved {
 		return
 	}
-	progress.Mark(t.ctx)
+	if t.Kind != Write || !t.window.unresponsive || t.moves >= bufferChecks {
+		progress.Mark(t.ctx)
+		t.window.progressed = true
+	}
 	t.window.moved = now
 	if known {
 		t.node.observeRTT(stats.MinRTT)

@@ -127,9 +127,11 @@ func (t *Transfer) End(err error, unresponsive bool) {
 	switch {
 	case err == nil:
 		w.moved, w.completed = now, now
+		w.progressed, w.unresponsive = true, false
 		w.adjust(t, now.Sub(t.admitted))
 		c.rates.received(t, t.Bytes)
 	case unresponsive:
+		w.unresponsive = true
 		for _, waiter := range w.waiters() {
 			w.withdraw(waiter)
 			waiter.turn <- err

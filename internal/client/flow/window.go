@@ -39,7 +39,9 @@ type window struct {
 
 	moved     time.Time // when a transfer last made progress
 	completed time.Time // when one last succeeded
-	reported  time.Time // the value of moved that the waiting transfers know
+
+	progressed   bool // since the waiting transfers were last told
+	unresponsive bool // a transfer has stalled, and none has succeeded since
 }
 
 type shareKey struct {
