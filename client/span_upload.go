@@ -180,6 +180,9 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 	}
 	c := u.file.c
 	for try := 0; ; try++ {
+		if try == 1 || try == 0 && replace { // asking again brings the span no further
+			ctx = progress.Isolate(ctx)
+		}
 		all := c.blocks.Unwritable()
 		own := slices.DeleteFunc(slices.Clone(failed), func(d eggs.DiskID) bool { return !slices.Contains(all, d) })
 		hurried := try < 2 && len(busy) == 0 && u.narrowsAround(all)

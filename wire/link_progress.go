@@ -80,7 +80,8 @@ func (c *Conn) markCalls() {
 	for _, k := range c.calls {
 		arriving := t.received > 0 && k.id == c.arriving.Load()
 		behindReplies := queued && c.answered <= k.tick+overtaken
-		if t.carries(k.end) || arriving || behindReplies {
+		leaving := t.ticks > k.tick+1 && t.carries(k.end) // a tick finds some short calls under way on any link
+		if leaving || arriving || behindReplies {
 			progress.Mark(k.ctx)
 		}
 	}

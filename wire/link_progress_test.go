@@ -123,3 +123,19 @@ func TestHandlerProgressReachesCaller(t *testing.T) {
 		require.NoError(t, callWithLimit(c, MethodShard, &Ping{}, &Pong{}))
 	})
 }
+
+// TestPollingTimesOut: a short call that a tick happened to find under way counted as progress, so a loop that polled
+// for something outlived its timeout.
+func TestPollingTimesOut(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c, network := dialSlowLink(t, neverAnswer)
+		setRoundTrip(network, 10*time.Millisecond)
+		ctx, cancel := progress.WithTimeout(t.Context(), callLimit)
+		defer cancel()
+		for begin := time.Now(); c.Call(ctx, MethodPing, &Ping{}, &Pong{}) == nil; {
+			if time.Since(begin) > callLimit {
+				t.Fatal("the calls extend their timeout")
+			}
+		}
+	})
+}
