@@ -17,7 +17,7 @@ const queuedEvery = time.Second
 func (s *Server) setRepairRates() {
 	bytes := diskqueue.RepairRate(s.config.RepairRate, len(s.byID))
 	for _, d := range s.byID {
-		d.queue.SetRate(diskqueue.Repair, diskqueue.Rate{Bytes: bytes, Spinning: d.config.Class == eggs.ClassHDD})
+		d.queue.SetRate(diskqueue.Repair, diskqueue.Rate{Bytes: bytes, Spinning: d.spinning()})
 	}
 }
 

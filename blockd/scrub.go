@@ -146,7 +146,7 @@ func (d scrubbed) Usage() scrub.Usage {
 			Bytes: int64(share.Capacity - min(share.Free, share.Capacity)),
 			Seeks: 2*s.blocks.Load() + s.segments.Blocks(),
 		},
-		Spinning: s.config.Class == eggs.ClassHDD, Disks: len(d.server.byID),
+		Spinning: s.spinning(), Disks: len(d.server.byID),
 	}
 }
 

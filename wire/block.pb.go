@@ -87,8 +87,11 @@ type BlockRequest struct {
 	//	*BlockRequest_List
 	//	*BlockRequest_Zeros
 	//	*BlockRequest_Puts
-	Op            isBlockRequest_Op     `protobuf_oneof:"op"`
-	Priority      BlockRequest_Priority `protobuf:"varint,7,opt,name=priority,proto3,enum=eggs.wire.BlockRequest_Priority" json:"priority,omitempty"`
+	Op       isBlockRequest_Op     `protobuf_oneof:"op"`
+	Priority BlockRequest_Priority `protobuf:"varint,7,opt,name=priority,proto3,enum=eggs.wire.BlockRequest_Priority" json:"priority,omitempty"`
+	// The sender accepts frames with queued before the response. It gets one every second while the request waits for a
+	// disk that completes other work. An older service sends none.
+	AcceptsQueued bool `protobuf:"varint,9,opt,name=accepts_queued,json=acceptsQueued,proto3" json:"accepts_queued,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -198,6 +201,13 @@ func (x *BlockRequest) GetPriority() BlockRequest_Priority {
 		return x.Priority
 	}
 	return BlockRequest_CLIENT
+}
+
+func (x *BlockRequest) GetAcceptsQueued() bool {
+	if x != nil {
+		return x.AcceptsQueued
+	}
+	return false
 }
 
 type isBlockRequest_Op interface {
@@ -390,6 +400,7 @@ type GetBlock struct {
 	Certificate   *Certificate           `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	Offset        uint32                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Length        uint32                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
+	Stream        bool                   `protobuf:"varint,4,opt,name=stream,proto3" json:"stream,omitempty"` // a hint that the rest of the block will be read soon
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -443,6 +454,13 @@ func (x *GetBlock) GetLength() uint32 {
 		return x.Length
 	}
 	return 0
+}
+
+func (x *GetBlock) GetStream() bool {
+	if x != nil {
+		return x.Stream
+	}
+	return false
 }
 
 type EraseBlock struct {
@@ -793,7 +811,7 @@ var File_wire_block_proto protoreflect.FileDescriptor
 
 const file_wire_block_proto_rawDesc = "" +
 	"\n" +
-	"\x10wire/block.proto\x12\teggs.wire\x1a\x11wire/common.proto\"\xb7\x03\n" +
+	"\x10wire/block.proto\x12\teggs.wire\x1a\x11wire/common.proto\"\xde\x03\n" +
 	"\fBlockRequest\x12'\n" +
 	"\x03put\x18\x01 \x01(\v2\x13.eggs.wire.PutBlockH\x00R\x03put\x12'\n" +
 	"\x03get\x18\x02 \x01(\v2\x13.eggs.wire.GetBlockH\x00R\x03get\x12-\n" +
@@ -802,7 +820,8 @@ const file_wire_block_proto_rawDesc = "" +
 	"\x04list\x18\x05 \x01(\v2\x15.eggs.wire.ListBlocksH\x00R\x04list\x12+\n" +
 	"\x05zeros\x18\x06 \x01(\v2\x13.eggs.wire.PutZerosH\x00R\x05zeros\x12*\n" +
 	"\x04puts\x18\b \x01(\v2\x14.eggs.wire.PutBlocksH\x00R\x04puts\x12<\n" +
-	"\bpriority\x18\a \x01(\x0e2 .eggs.wire.BlockRequest.PriorityR\bpriority\"-\n" +
+	"\bpriority\x18\a \x01(\x0e2 .eggs.wire.BlockRequest.PriorityR\bpriority\x12%\n" +
+	"\x0eaccepts_queued\x18\t \x01(\bR\racceptsQueued\"-\n" +
 	"\bPriority\x12\n" +
 	"\n" +
 	"\x06CLIENT\x10\x00\x12\n" +
@@ -815,11 +834,12 @@ const file_wire_block_proto_rawDesc = "" +
 	"\tPutBlocks\x12:\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"D\n" +
 	"\bPutZeros\x128\n" +
-	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\"t\n" +
+	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\"\x8c\x01\n" +
 	"\bGetBlock\x128\n" +
 	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\rR\x06length\"F\n" +
+	"\x06length\x18\x03 \x01(\rR\x06length\x12\x16\n" +
+	"\x06stream\x18\x04 \x01(\bR\x06stream\"F\n" +
 	"\n" +
 	"EraseBlock\x128\n" +
 	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\"F\n" +

@@ -598,6 +598,7 @@ type RouteDisk struct {
 	Free          uint64                 `protobuf:"varint,5,opt,name=free,proto3" json:"free,omitempty"`         // bytes, less the reserve
 	Writable      bool                   `protobuf:"varint,6,opt,name=writable,proto3" json:"writable,omitempty"`
 	Domain        string                 `protobuf:"bytes,7,opt,name=domain,proto3" json:"domain,omitempty"`
+	Seeks         bool                   `protobuf:"varint,8,opt,name=seeks,proto3" json:"seeks,omitempty"` // as in DiskStatus
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -679,6 +680,13 @@ func (x *RouteDisk) GetDomain() string {
 		return x.Domain
 	}
 	return ""
+}
+
+func (x *RouteDisk) GetSeeks() bool {
+	if x != nil {
+		return x.Seeks
+	}
+	return false
 }
 
 // NodeStatus is a node's report about itself.
@@ -1937,8 +1945,11 @@ type DiskStatus struct {
 	NoInodes bool         `protobuf:"varint,13,opt,name=no_inodes,json=noInodes,proto3" json:"no_inodes,omitempty"` // its file system has no free inodes, so free is 0
 	Scrub    *ScrubStatus `protobuf:"bytes,14,opt,name=scrub,proto3" json:"scrub,omitempty"`                        // absent while the disk does not scrub itself. Since version 10
 	// Since version 13.
-	ReadOnly      string `protobuf:"bytes,15,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`        // why a disk that is served can neither write nor erase blocks
-	LostBlocks    bool   `protobuf:"varint,16,opt,name=lost_blocks,json=lostBlocks,proto3" json:"lost_blocks,omitempty"` // it has lost blocks, and has not yet told the shards which
+	ReadOnly   string `protobuf:"bytes,15,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`        // why a disk that is served can neither write nor erase blocks
+	LostBlocks bool   `protobuf:"varint,16,opt,name=lost_blocks,json=lostBlocks,proto3" json:"lost_blocks,omitempty"` // it has lost blocks, and has not yet told the shards which
+	// Older nodes omit the following.
+	Seeks         bool  `protobuf:"varint,17,opt,name=seeks,proto3" json:"seeks,omitempty"`                 // it has no class, and its measured access times are those of a hard disk
+	HungNs        int64 `protobuf:"varint,18,opt,name=hung_ns,json=hungNs,proto3" json:"hung_ns,omitempty"` // for how long it has completed none of its calls; 0 unless that counts as hanging
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2083,6 +2094,20 @@ func (x *DiskStatus) GetLostBlocks() bool {
 		return x.LostBlocks
 	}
 	return false
+}
+
+func (x *DiskStatus) GetSeeks() bool {
+	if x != nil {
+		return x.Seeks
+	}
+	return false
+}
+
+func (x *DiskStatus) GetHungNs() int64 {
+	if x != nil {
+		return x.HungNs
+	}
+	return 0
 }
 
 // ScrubStatus is how far a disk is with verifying its blocks.
@@ -3752,7 +3777,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05alive\x18\x03 \x01(\bR\x05alive\x12\x16\n" +
-	"\x06domain\x18\x04 \x01(\tR\x06domain\"\xa9\x01\n" +
+	"\x06domain\x18\x04 \x01(\tR\x06domain\"\xbf\x01\n" +
 	"\tRouteDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x06R\x04node\x12\x14\n" +
@@ -3760,7 +3785,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bcapacity\x18\x04 \x01(\x04R\bcapacity\x12\x12\n" +
 	"\x04free\x18\x05 \x01(\x04R\x04free\x12\x1a\n" +
 	"\bwritable\x18\x06 \x01(\bR\bwritable\x12\x16\n" +
-	"\x06domain\x18\a \x01(\tR\x06domain\"u\n" +
+	"\x06domain\x18\a \x01(\tR\x06domain\x12\x14\n" +
+	"\x05seeks\x18\b \x01(\bR\x05seeks\"u\n" +
 	"\rGetNodeStatus\x12\x1f\n" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
@@ -3887,7 +3913,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06voters\x18\a \x03(\x06R\x06voters\x12\x1a\n" +
 	"\blearners\x18\b \x03(\x06R\blearners\x12\x18\n" +
-	"\achanged\x18\t \x01(\x04R\achanged\"\xb6\x03\n" +
+	"\achanged\x18\t \x01(\x04R\achanged\"\xe5\x03\n" +
 	"\n" +
 	"DiskStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -3907,7 +3933,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05scrub\x18\x0e \x01(\v2\x16.eggs.wire.ScrubStatusR\x05scrub\x12\x1b\n" +
 	"\tread_only\x18\x0f \x01(\tR\breadOnly\x12\x1f\n" +
 	"\vlost_blocks\x18\x10 \x01(\bR\n" +
-	"lostBlocks\"Z\n" +
+	"lostBlocks\x12\x14\n" +
+	"\x05seeks\x18\x11 \x01(\bR\x05seeks\x12\x17\n" +
+	"\ahung_ns\x18\x12 \x01(\x03R\x06hungNs\"Z\n" +
 	"\vScrubStatus\x12\x1b\n" +
 	"\toldest_ns\x18\x01 \x01(\x03R\boldestNs\x12\x18\n" +
 	"\aoverdue\x18\x02 \x01(\bR\aoverdue\x12\x14\n" +

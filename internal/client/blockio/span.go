@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 
@@ -30,11 +31,11 @@ type Span struct {
 // End returns the offset of the first byte after the span.
 func (s *Span) End() int64 { return s.Offset + s.Size }
 
-// Spinning reports whether one of a span's data blocks is on a disk of class hdd.
+// Spinning reports whether one of a span's data blocks is on a hard disk.
 func (c *Client) Spinning(s *Span) bool {
 	cluster := c.rpc.Map()
 	for _, cert := range s.Certs[:s.Layout.Parity.D] {
-		if cluster.Disk(diskOf(cert)).GetClass() == uint32(eggs.ClassHDD) {
+		if placement.Spinning(cluster.Disk(diskOf(cert))) {
 			return true
 		}
 	}
