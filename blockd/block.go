@@ -94,7 +94,7 @@ func openBlock(
 		return nil, header{}, err
 	}
 	if n := int64(end-first) * pageSize; ahead && n >= aheadBytes { // while the header is read and checked
-		disk.Ahead(file, int64(first)*pageSize, n)
+		f.Ahead(file, int64(first)*pageSize, n)
 	}
 	h, err := readHeader(f, file, id, size, first, end, table)
 	if err != nil {

@@ -38,6 +38,13 @@
 // gets a frame every second meanwhile, so that it does not take the disk for dead, and one when the request is
 // admitted. Only then does it send the payload of a put.
 //
+// # Reads from hard disks
+//
+// A get or check of a block file asks a hard disk for the pages and their checksums together, in the order of the file
+// (sweep.go). The answer begins when the disk has read the pages. A get with the flag stream also starts to read the
+// rest of the block, up to the next multiple of 16 MiB. Large ranges leave the page cache after their first use
+// (sweep_cache.go).
+//
 // # Segments and files
 //
 // If Config.Segments allows it and the file system can punch holes and is not copy-on-write, a block below 512 KiB is

@@ -13,6 +13,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/blockstore/diskqueue"
+	"eggsfs/internal/blockstore/segment"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
@@ -50,12 +52,22 @@ func (c *conn) get(req *wire.GetBlock) error {
 	defer c.end(s)
 	first := req.Offset / pageSize
 	end := (req.Offset + req.Length + pageSize - 1) / pageSize
-	direct := s.directBuffer(cert.Block, first, end)
+	spinning := s.spinning()
+	var direct []byte
+	if !spinning || cert.Size <= segment.MaxBlock {
+		direct = s.directBuffer(cert.Block, first, end)
+	}
 	if direct != nil {
 		defer readPages.give(direct)
 	}
 	if done, err := c.getRecord(s, cert, first, end, direct); done {
 		return err
+	}
+	if spinning {
+		return c.getSwept(&sweep{
+			server: c.server, s: s, cert: cert, priority: c.priority, first: first, end: end,
+			stream: req.Stream, counts: c.priority == diskqueue.Client,
+		})
 	}
 	sums := table(int(end-first) * crcBytes)
 	defer tables.Put(sums)
@@ -64,38 +76,48 @@ func (c *conn) get(req *wire.GetBlock) error {
 		return c.fail(s.readError(cert.Block, err), 0)
 	}
 	defer file.Close()
-	size := (end - first) * pageSize
+	read := direct != nil && s.readDirect(file, direct[:(end-first)*pageSize], int64(first)*pageSize)
+	return c.sendPages(s, cert.Block, file, first, *sums, func(off, n int64) error {
+		if !read {
+			return c.send(s, cert.Block, file, off, n)
+		}
+		if _, err := c.nc.Write(direct[:n]); err != nil {
+			return errHangUp
+		}
+		return nil
+	})
+}
+
+// sendPages answers a get with the checksums in sums and with their pages, from page first on. If the pages are too
+// many to go out with the checksums, it calls send with their range in the file.
+func (c *conn) sendPages(
+	s *service, id eggs.BlockID, file *os.File, first uint32, sums []byte, send func(off, n int64) error,
+) (err error) {
+	size := uint32(len(sums)) / crcBytes * pageSize
 	head := table(0)
 	defer tables.Put(head)
 	*head, err = wire.AppendBlockFrame(*head, &wire.BlockReply{FirstPage: first, Bytes: size})
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	*head = append(*head, *sums...)
+	*head = append(*head, sums...)
 	off := int64(first) * pageSize
 	if size <= copyBytes {
 		at := len(*head)
 		*head = slices.Grow(*head, int(size))[:at+int(size)]
 		if err := readAt(s.diskDir, file, (*head)[at:], off); err != nil {
-			return c.fail(s.readError(cert.Block, blockError(s.id, cert.Block, err)), 0)
+			return c.fail(s.readError(id, blockError(s.id, id, err)), 0)
 		}
-		size = 0
 	}
-	read := direct != nil && s.readDirect(file, direct[:size], off)
 	c.progress()
-	if err := c.writeHead(*head, size > 0); err != nil {
+	if err := c.writeHead(*head, size > copyBytes); err != nil {
 		return errHangUp
 	}
-	s.stats.out.Add(uint64(end-first) * pageSize)
-	if read {
-		if _, err := c.nc.Write(direct[:size]); err != nil {
-			return errHangUp
-		}
-	}
-	if read || size == 0 {
+	s.stats.out.Add(uint64(size))
+	if size <= copyBytes {
 		return nil
 	}
-	return c.send(s, cert.Block, file, off, int64(size))
+	return send(off, int64(size))
 }
 
 // writeHead writes the beginning of an answer. If more follows, the kernel holds it back to go out with that, which
@@ -152,6 +174,9 @@ func (c *conn) send(s *service, id eggs.BlockID, file *os.File, off, n int64) er
 
 // readError returns the error for a client whose block could not be read.
 func (s *service) readError(id eggs.BlockID, err error) error {
+	if err == errStopping {
+		return err
+	}
 	switch eggs.KindOf(err) {
 	case eggs.NotExist:
 		// The block may be missing, or the whole disk.
@@ -184,7 +209,7 @@ func (c *conn) check(wc *wire.Certificate) error {
 		return c.fail(err, 0)
 	}
 	defer c.end(s)
-	if err := s.verify(cert, c.progress); err != nil {
+	if err := c.server.verifyBlock(s, cert, c.priority, c.progress); err != nil {
 		return c.fail(s.readError(cert.Block, err), 0)
 	}
 	return c.reply(&wire.BlockReply{})
@@ -202,13 +227,18 @@ func (s *service) verify(cert auth.BlockCert, progress func()) error {
 		return err
 	}
 	defer file.Close()
-	s.diskDir.Uncache(file)                  // otherwise the page cache would answer, not the disk
-	disk.Ahead(file, 0, fileSize(cert.Size)) // in one piece, which waits behind other requests only once
+	s.diskDir.Uncache(file)                       // otherwise the page cache would answer, not the disk
+	s.diskDir.Ahead(file, 0, fileSize(cert.Size)) // in one piece, which waits behind other requests only once
 	h, err := readHeader(s.diskDir, file, cert.Block, cert.Size, 0, cert.Size/pageSize, *sums)
 	if err != nil {
 		return err
 	}
-	if found := crc32.Checksum(*sums, castagnoli); found != h.table {
+	return s.verifyFile(file, cert, h, *sums, progress)
+}
+
+// verifyFile compares a block's header, checksums and pages with each other and with its certificate.
+func (s *service) verifyFile(file *os.File, cert auth.BlockCert, h header, sums []byte, progress func()) error {
+	if found := crc32.Checksum(sums, castagnoli); found != h.table {
 		return badPage(s.id, cert.Block, int64(cert.Size)+headerBytes, h.table, found)
 	}
 	if cert.CRC != 0 && cert.CRC != h.crc {
@@ -223,12 +253,12 @@ func (s *service) verify(cert auth.BlockCert, progress func()) error {
 		if err := readAt(s.diskDir, file, pages, off); err != nil {
 			return blockError(s.id, cert.Block, err)
 		}
-		bad, want, found := checkPages((*sums)[off/pageSize*crcBytes:], pages)
+		bad, want, found := checkPages(sums[off/pageSize*crcBytes:], pages)
 		if bad >= 0 {
 			return badPage(s.id, cert.Block, off+int64(bad)*pageSize, want, found)
 		}
 	}
-	if found := combine(*sums); found != h.crc {
+	if found := combine(sums); found != h.crc {
 		return badPage(s.id, cert.Block, 0, h.crc, found)
 	}
 	return nil

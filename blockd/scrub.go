@@ -69,8 +69,8 @@ type scrubbed struct {
 // to no file. If it does, the shard's leader has it checked.
 func (d scrubbed) classify(err error) error {
 	s, kind := d.s, eggs.KindOf(err)
-	if err == nil {
-		return nil
+	if err == nil || err == errStopping {
+		return err
 	}
 	if unchecked := s.checkPresent(); eggs.KindOf(unchecked) == eggs.Busy {
 		return eggs.E("blockd.Scrub", eggs.Unavailable, unchecked.Error())
@@ -128,7 +128,8 @@ func (d scrubbed) Stat(id eggs.BlockID) (uint32, diskqueue.Cost, error) {
 }
 
 func (d scrubbed) Verify(id eggs.BlockID, size uint32) error {
-	err := d.s.verify(auth.BlockCert{Disk: d.s.id, Block: id, Size: size}, func() {})
+	cert := auth.BlockCert{Disk: d.s.id, Block: id, Size: size}
+	err := d.server.verifyBlock(d.s, cert, diskqueue.Scrub, func() {})
 	if disk.Unreadable(err) { // a lost sector counts against the disk, whether or not a file has the block
 		err = d.s.unreadable(id, err)
 	}

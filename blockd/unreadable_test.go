@@ -112,7 +112,7 @@ func TestCheckAsksTheDisk(t *testing.T) {
 	require.NoError(t, p.check(d, 1, pageSize, 0))
 	mu.Lock()
 	defer mu.Unlock()
-	if got := strings.Join(ops, " "); got != byLayout("open uncache direct read", "open uncache read read") {
+	if got := strings.Join(ops, " "); got != byLayout("open uncache direct read", "open uncache ahead read read") {
 		t.Fatal(got)
 	}
 }

@@ -43,13 +43,6 @@ func (f *Dir) ReadAt(file *os.File, b []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Ahead makes the kernel begin to read a part of a file, in pieces as large as the disk takes, and does not
-// wait for it. Without it, the kernel treats a read in the middle of a file as the first of few: it reads a
-// little, waits, and reads a little more.
-func Ahead(file *os.File, off, n int64) {
-	_ = unix.Fadvise(int(file.Fd()), off, n, unix.FADV_WILLNEED)
-}
-
 // Uncache drops a file from the page cache, so that the next read asks the disk.
 func (f *Dir) Uncache(file *os.File) { f.UncacheRange(file, 0, 0) }
 

@@ -9,5 +9,7 @@
 // Rates are in bytes per second. On a spinning disk a seek counts as the bytes that the disk could have transferred
 // meanwhile, so a rate is a share of the disk's time whatever the size of the blocks.
 //
+// A spinning disk does not interrupt the read of a block. So repair and scrub each read one block at a time (Sweep).
+//
 // The package does no I/O, and runs on the fake clock of testing/synctest.
 package diskqueue

@@ -40,6 +40,7 @@ type class struct {
 	yielding atomic.Bool  // the first of them waits only for higher classes
 	rate     atomic.Pointer[Rate]
 	wake     chan struct{} // for the first waiting request
+	sweeping chan struct{} // holds a token of the request whose turn it is: see Sweep
 
 	first chan struct{} // holds a token of the first waiting request, and guards paid
 	paid  time.Time     // until when admitted requests have used up the rate
@@ -51,6 +52,7 @@ func New() *Queue {
 	for i := range q.classes {
 		c := &q.classes[i]
 		c.first, c.wake = make(chan struct{}, 1), make(chan struct{}, 1)
+		c.sweeping = make(chan struct{}, 1)
 		c.rate.Store(&Rate{})
 	}
 	return q
@@ -123,6 +125,21 @@ func (q *Queue) Wait(ctx context.Context, p Priority, cost Cost) error {
 			timer.Stop()
 			return &eggs.Error{Op: op, Kind: eggs.Canceled, Err: ctx.Err()}
 		}
+	}
+}
+
+// Sweep waits for the turn to give a hard disk a long read, which lasts until release is called. Repair and Scrub have
+// one turn each, and clients need none. Kind: Canceled.
+func (q *Queue) Sweep(ctx context.Context, p Priority) (release func(), err error) {
+	if p == Client {
+		return func() {}, nil
+	}
+	turn := q.classes[p].sweeping
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, &eggs.Error{Op: "diskqueue.Sweep", Kind: eggs.Canceled, Err: ctx.Err()}
 	}
 }
 
