@@ -89,6 +89,7 @@ type target struct {
 	copy   func(at uint32, pages []byte)
 
 	verified func(at uint32, sums []byte) // gets the checksums of the pages that have arrived; may be nil
+	stream   bool                         // the rest of the block will be read soon
 }
 
 // intoBuffer returns a target that fills buf, which starts at offset from of the block.
@@ -105,7 +106,7 @@ func (c *Client) get(ctx context.Context, cert *wire.Certificate, offset, length
 	from, to := erasure.PageRange(offset, length)
 	return c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Get{Get: &wire.GetBlock{
-			Certificate: cert, Offset: offset, Length: length,
+			Certificate: cert, Offset: offset, Length: length, Stream: t.stream,
 		}}, Priority: c.priority(ctx)}, readStall)
 		if err != nil {
 			return false, err

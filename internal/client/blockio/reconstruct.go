@@ -16,6 +16,7 @@ type reconstruction struct {
 	from   uint32   // in each block
 	blocks [][]byte // by position; includes the wanted blocks
 	bufs   []*erasure.Buffer
+	stream bool // the rest of the wanted blocks will be reconstructed soon
 }
 
 // release frees the buffers. The blocks must not be used afterwards.
@@ -31,12 +32,18 @@ func (m *reconstruction) release() {
 func (sr *SpanRead) reconstruct(ctx context.Context, want []int, from, to uint32, order []int) (
 	*reconstruction, error,
 ) {
-	from, to = erasure.PageRange(from, to-from)
-	result := &reconstruction{want: want, from: from, blocks: make([][]byte, len(sr.span.Certs))}
+	result := &reconstruction{want: want}
+	return result, sr.compute(ctx, result, from, to, order)
+}
+
+// compute fills a new reconstruction with [from, to) of its wanted blocks.
+func (sr *SpanRead) compute(ctx context.Context, result *reconstruction, from, to uint32, order []int) error {
+	result.from, to = erasure.PageRange(from, to-from)
+	result.blocks = make([][]byte, len(sr.span.Certs))
 	if err := sr.collect(ctx, result, to, order); err != nil {
-		return result, err
+		return err
 	}
-	return result, erasure.Rebuild(sr.span.Layout, result.blocks, want)
+	return erasure.Rebuild(sr.span.Layout, result.blocks, result.want)
 }
 
 // blockResult is the result of reading one block.
@@ -52,13 +59,15 @@ func (sr *SpanRead) collect(ctx context.Context, result *reconstruction, to uint
 	get, stop := context.WithCancelCause(ctx)
 	results := make(chan blockResult, len(order))
 	var asked []int // reads in progress
-	ask := func() {
+	ask := func(stream bool) {
 		b := order[0]
 		order, asked = order[1:], append(asked, b)
 		buf := erasure.NewBuffer(int(to - result.from))
 		result.bufs = append(result.bufs, buf)
+		t := intoBuffer(buf.Bytes, result.from)
+		t.stream = stream
 		go func() {
-			err := sr.get(get, piece{b, result.from, to}, intoBuffer(buf.Bytes, result.from))
+			err := sr.fetch(get, piece{b, result.from, to}, t)
 			results <- blockResult{b, buf.Bytes, err}
 		}()
 	}
@@ -74,7 +83,7 @@ func (sr *SpanRead) collect(ctx context.Context, result *reconstruction, to uint
 	defer w.remove()
 	for need := int(sr.span.Layout.Parity.D); need > 0; {
 		for len(asked) < need && len(order) > 0 {
-			ask()
+			ask(result.stream)
 		}
 		if len(asked) == 0 {
 			return sr.tooFewBlocks(need)
@@ -97,7 +106,7 @@ func (sr *SpanRead) collect(ctx context.Context, result *reconstruction, to uint
 				wait = sr.hedgeWait(piece{asked[0], result.from, to}, started, 1)
 			}
 			if wait == 0 {
-				ask()
+				ask(false) // a hedge
 				wait = minHedgeDelay
 			}
 			w.reschedule(wait)

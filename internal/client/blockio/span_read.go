@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,7 @@ type SpanRead struct {
 	suspect []int
 
 	padded bool // see AllowPadding
+	stream bool // see Stream
 	// pageSums collects the checksums of the pages in the order of the span. It is nil unless all of that is read.
 	pageSums []byte
 	rebuilt  atomic.Bool // some of dst is reconstructed
@@ -82,6 +84,9 @@ func (sr *SpanRead) TimedOut() bool {
 
 // AllowPadding lets Read overwrite the capacity of dst up to the end of a page, which saves a copy.
 func (sr *SpanRead) AllowPadding() { sr.padded = true }
+
+// Stream says that the rest of the span will be read soon, so that hard disks read their blocks ahead.
+func (sr *SpanRead) Stream() { sr.stream = true }
 
 // piece is a range of one block. It is read by whole pages.
 type piece struct {
@@ -234,8 +239,14 @@ func (sr *SpanRead) behindSlowLink(cluster *rpc.Map, block int) bool {
 	})
 }
 
-// get reads one piece, and records its latency or the reason for its failure.
+// get reads a piece that the caller of Read wants.
 func (sr *SpanRead) get(ctx context.Context, q piece, t target) error {
+	t.stream = sr.stream
+	return sr.fetch(ctx, q, t)
+}
+
+// fetch reads one piece, and records its latency or the reason for its failure.
+func (sr *SpanRead) fetch(ctx context.Context, q piece, t target) error {
 	c, cert := sr.c, sr.span.Certs[q.block]
 	started := time.Now()
 	err := c.get(ctx, cert, q.from, q.to-q.from, t)
@@ -332,7 +343,10 @@ func (sr *SpanRead) reconstructMissing(ctx context.Context, missing []piece) err
 		want = append(want, q.block)
 	}
 	good, others := sr.order(want)
-	result, err := sr.reconstruct(ctx, want, from, to, append(good, others...))
+	// The stream's next read goes to a busy disk again, but around a failed one.
+	lasting := slices.ContainsFunc(want, func(b int) bool { return !IsBusy(sr.bad[b]) })
+	result := &reconstruction{want: want, stream: sr.stream && lasting}
+	err := sr.compute(ctx, result, from, to, append(good, others...))
 	defer result.release()
 	if err == nil {
 		sr.place(result)

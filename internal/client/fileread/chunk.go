@@ -15,6 +15,7 @@ const chunkSize = 1 << 20
 // chunk is a range of the file in memory, fetched or being fetched.
 type chunk struct {
 	from, to int64
+	stream   bool // see readMode
 	buf      *erasure.Buffer
 	moved    progress.Meter // of its fetch
 	ready    chan struct{}  // closed when buf is filled, or err is set
@@ -51,7 +52,7 @@ func (a *readAhead) find(from, to int64) (*chunk, int64) {
 func (a *readAhead) fill(c *chunk) {
 	ctx, cancel := a.r.limit(c.moved.Observe(a.r.ctx))
 	defer cancel()
-	_, err := a.r.readUncached(ctx, c.buf.Bytes, c.from, true)
+	_, err := a.r.readUncached(ctx, c.buf.Bytes, c.from, readMode{padded: true, stream: c.stream})
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.finish(c, err)

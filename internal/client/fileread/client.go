@@ -53,6 +53,7 @@ type Client struct {
 
 	wholeReads   atomic.Int32   // consecutive files of up to wholeFile bytes that were read from start to end
 	wholeStreams atomic.Int32   // the same for larger files
+	stopsEarly   atomic.Bool    // the last large file of which earlyRun bytes were read was not read whole
 	inOrder      [2]atomic.Bool // the last directory was read in order: by hash, by name
 	walking      atomic.Bool    // a treeWalk is running
 

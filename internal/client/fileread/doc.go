@@ -16,7 +16,8 @@
 // reader that waits for a transfer is never idle, and only the transfer has a deadline.
 //
 // All readers share a budget of 96 MiB, which is divided among their users (budget.go). It holds two batches; further
-// streams get single chunks.
+// streams get single chunks. A stream's requests also ask hard disks to read the rest of each block ahead, in their
+// nodes (stream_hint.go).
 //
 // # The span cache
 //

@@ -31,9 +31,10 @@ type readAhead struct {
 
 // piece is a part of a read.
 type piece struct {
-	p     []byte
-	off   int64
-	chunk *chunk // has its bytes, and is referenced; nil: they are read from the disks
+	p      []byte
+	off    int64
+	chunk  *chunk // has its bytes, and is referenced; nil: they are read from the disks
+	stream bool   // see readMode
 }
 
 // read reads len(p) bytes from off on, chunkSize at a time, so that consumed chunks are freed early. It copies them to
@@ -84,6 +85,9 @@ func (a *readAhead) beginStep(p []byte, off, readEnd int64) (pieces []piece, unf
 	if off+n == readEnd {
 		r.reads++
 	}
+	for i := range pieces {
+		pieces[i].stream = a.readsOn(r)
+	}
 	a.drop(func(c *chunk) bool { return !a.runs.need(c.from, c.to) })
 	a.prefetch(r, max(r.horizon(n), min(readEnd, (off+maxWindow)/chunkSize*chunkSize)))
 	return pieces, nil
@@ -104,7 +108,7 @@ func (a *readAhead) split(p []byte, off int64) (pieces []piece) {
 		if c != nil {
 			c.refs++
 		}
-		pieces = append(pieces, piece{p[:end-off], off, c})
+		pieces = append(pieces, piece{p: p[:end-off], off: off, chunk: c})
 		p, off = p[end-off:], end
 	}
 	return pieces
@@ -148,7 +152,7 @@ func (a *readAhead) readPiece(q *piece, view *View) (int, error) {
 	}
 	ctx, cancel := a.r.limit(ctx)
 	defer cancel()
-	n, err := a.r.readUncached(ctx, q.p, q.off, false)
+	n, err := a.r.readUncached(ctx, q.p, q.off, readMode{stream: q.stream})
 	view.own(q.p[:n])
 	return n, err
 }
@@ -184,6 +188,7 @@ func (a *readAhead) prefetch(r *run, horizon int64) {
 			return
 		}
 		r.fetched = c.to
+		c.stream = a.readsOn(r)
 		a.startFill(c)
 	}
 }
@@ -216,6 +221,9 @@ func (a *readAhead) clear() {
 			whole.Store(min(whole.Load()+1, wholeAfter))
 		} else {
 			whole.Store(0)
+		}
+		if a.start && a.runs.total >= earlyRun && a.r.size > wholeFile {
+			a.r.c.stopsEarly.Store(a.runs.total < a.r.size)
 		}
 	}
 	a.closed = true

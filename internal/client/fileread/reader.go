@@ -165,9 +165,14 @@ func WithoutEOF(err error) error {
 	return &eggs.Error{Kind: eggs.KindOf(err), Err: errors.New(err.Error())}
 }
 
-// readUncached fills p from off on, without read-ahead. All bytes that it returns are verified. With padded it
-// may overwrite the capacity of p.
-func (r *Reader) readUncached(ctx context.Context, p []byte, off int64, padded bool) (int, error) {
+// readMode holds the options of a read from the disks.
+type readMode struct {
+	padded bool // it may overwrite the capacity of its buffer
+	stream bool // the rest of the file will probably be read
+}
+
+// readUncached fills p from off on, without read-ahead. All bytes that it returns are verified.
+func (r *Reader) readUncached(ctx context.Context, p []byte, off int64, mode readMode) (int, error) {
 	n := 0
 	for n < len(p) {
 		s, err := r.span(ctx, off+int64(n))
@@ -178,7 +183,7 @@ func (r *Reader) readUncached(ctx context.Context, p []byte, off int64, padded b
 		part := p[n:min(int64(len(p)), int64(n)+s.Size-in)]
 		if s.Inline != nil {
 			copy(part, s.Inline[in:])
-		} else if err := r.readSpan(ctx, s, in, part, padded); err != nil {
+		} else if err := r.readSpan(ctx, s, in, part, mode); err != nil {
 			return n, err
 		}
 		n += len(part)
@@ -189,7 +194,7 @@ func (r *Reader) readUncached(ctx context.Context, p []byte, off int64, padded b
 // readSpan fills p from offset in of a span, and follows blocks that have moved. It waits for unreachable disks: until
 // ctx is done while a node is down, since they may return with it, and otherwise for GoneAfter. It waits for busy disks
 // until ctx is done. With NoTimeout it waits for all disks that are not known to be lost.
-func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte, padded bool) error {
+func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte, mode readMode) error {
 	pause := 20 * time.Millisecond
 	moved := 0
 	var failing, unreachable time.Time // since when; the first attempt may have waited long for its turn
@@ -197,7 +202,10 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 	defer outage.End()
 	for {
 		sr := r.c.blocks.NewSpanRead(r.id, s, (*spanOwner)(r))
-		if padded {
+		if mode.stream && r.ahead.covers(s) {
+			sr.Stream()
+		}
+		if mode.padded {
 			sr.AllowPadding()
 		}
 		err := sr.Read(ctx, p, in)

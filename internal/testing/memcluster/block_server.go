@@ -104,6 +104,11 @@ func (n *Node) request(conn net.Conn, r *bufio.Reader) error {
 		data := make([]byte, c.Size)
 		return d.put(conn, bytes.NewReader(append(erasure.PageCRCs(nil, data), data...)), cert)
 	case *wire.BlockRequest_Get:
+		if op.Get.Stream {
+			d.mu.Lock()
+			d.streams++
+			d.mu.Unlock()
+		}
 		return d.get(conn, c, cert.Mac, op.Get.Offset, op.Get.Length)
 	case *wire.BlockRequest_Erase:
 		return d.erase(conn, c, cert.Mac)

@@ -27,6 +27,7 @@ type Disk struct {
 	old     bool                  // a disk of the first release
 	discard bool                  // acknowledges blocks without storing them
 	gets    int
+	streams int
 	syncs   int
 
 	queue      time.Duration // before a background request is admitted
@@ -64,6 +65,13 @@ func (d *Disk) Syncs() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.syncs
+}
+
+// StreamGets returns how many of Gets asked the disk to read ahead.
+func (d *Disk) StreamGets() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.streams
 }
 
 // Gets returns how many reads the disk was asked for, without those that stalled.
