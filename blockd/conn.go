@@ -49,6 +49,7 @@ type conn struct {
 
 	priority diskqueue.Priority // of the present request
 	unwatch  func()             // see begin
+	queued   queuedSender
 }
 
 // errHangUp ends a connection on which the error was sent already, or can't be sent.
@@ -57,7 +58,8 @@ var errHangUp = errors.New("hang up")
 // ServeConn serves requests until the peer hangs up, sends something that is no request, is too slow, or is evicted
 // (see connTable). It closes the connection.
 func (s *Server) ServeConn(nc net.Conn) {
-	c := &conn{server: s, nc: nc, in: bufio.NewReaderSize(nc, requestBuffer), wake: wire.Wake{Conn: nc}}
+	c := &conn{server: s, nc: nc, wake: wire.Wake{Conn: nc}, queued: queuedSender{nc: nc}}
+	c.in = bufio.NewReaderSize(&c.queued, requestBuffer)
 	_, c.secure = nc.(*tls.Conn)
 	nc.SetDeadline(time.Now().Add(s.config.Stall))
 	if err := s.conns.add(c); err != nil {
@@ -90,7 +92,7 @@ func (s *Server) ServeConn(nc net.Conn) {
 			}
 			return
 		}
-		c.began, c.failed = time.Now(), false
+		c.began, c.failed, c.queued.accepted = time.Now(), false, req.AcceptsQueued
 		err = c.serve(&req)
 		s.count(methodOf(&req), time.Since(c.began), c.failed)
 		if err != nil {
@@ -147,9 +149,15 @@ func (c *conn) progress() {
 	}
 }
 
+// beginReply is called before the first byte of an answer is written.
+func (c *conn) beginReply() {
+	c.queued.stop()
+	c.progress()
+}
+
 // reply sends an answer that nothing follows.
 func (c *conn) reply(r *wire.BlockReply) error {
-	c.progress()
+	c.beginReply()
 	if err := wire.WriteBlockFrame(c.nc, r); err != nil {
 		return errHangUp
 	}

@@ -3,7 +3,6 @@ package blockd
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,6 +32,8 @@ type service struct {
 	queue   *diskqueue.Queue
 	stats   counters
 	probe   probe
+	hang    hangState
+	seeks   atomic.Bool // see Server.measure
 	opened  time.Time
 
 	unopened bool // opening has failed, and Attach may try again
@@ -268,9 +269,13 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		st.Id = 0
 	}
 	var space disk.Space
-	var silent time.Duration
+	var silent, readsHung, hung time.Duration
 	if s.serving(false) == nil {
 		space, silent = s.probeDisk(probeTimeout)
+		activity := s.diskDir.Activity()
+		silent = min(silent, activity.Silence) // otherwise the probe only waits its turn
+		readsHung, hung = hangTimes(activity)
+		st.HungNs, st.Seeks = int64(hung), s.seeks.Load()
 		st.LostBlocks = s.segments.Losses.Pending()
 	}
 	s.mu.Lock()
@@ -291,11 +296,11 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		}
 	}
 	s.mu.Unlock()
-	if err == nil && silent > stall {
-		err = fmt.Errorf("the disk has not answered for %s", silent.Truncate(time.Second))
+	if err == nil && (silent > stall || readsHung > lostAfter) {
+		err = errors.New(hangCause(max(silent, readsHung)))
 	}
 	// A disk that is slow to answer can still be read; new blocks go elsewhere long before it is given up.
-	st.Writable = err == nil && st.ReadOnly == "" && silent < maxSilence && !loading
+	st.Writable = err == nil && st.ReadOnly == "" && silent < maxSilence && hung == 0 && !loading
 	if err != nil {
 		st.Error = err.Error()
 	}

@@ -123,6 +123,7 @@ func (c *conn) sendPages(
 // writeHead writes the beginning of an answer. If more follows, the kernel holds it back to go out with that, which
 // saves a packet and a wake-up of the peer.
 func (c *conn) writeHead(head []byte, more bool) error {
+	c.beginReply()
 	if tcp, ok := c.nc.(*net.TCPConn); ok && more {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			_ = raw.Write(func(fd uintptr) bool { // after an error, Write below waits or fails

@@ -299,7 +299,7 @@ func (j *journal) reopen() error {
 
 // reserve allocates space ahead of the records, if the file system has any.
 func (j *journal) reserve() {
-	if j.allocated < j.end()+journalPrealloc/2 && disk.Reserve(j.file, j.end()+journalPrealloc) == nil {
+	if j.allocated < j.end()+journalPrealloc/2 && j.diskDir.Reserve(j.file, j.end()+journalPrealloc) == nil {
 		j.allocated = j.end() + journalPrealloc
 	}
 }

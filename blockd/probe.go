@@ -12,6 +12,40 @@ import (
 // needs microseconds.
 const probeTimeout = 200 * time.Millisecond
 
+// looksPerProbe is how often a disk's calls and counters are looked at in each ProbeInterval. That needs no I/O.
+const looksPerProbe = 5
+
+// probeLoop checks periodically that the disks are still there, and finds those that hang or seek.
+func (s *Server) probeLoop() {
+	tick := time.NewTicker(s.config.ProbeInterval / looksPerProbe)
+	defer tick.Stop()
+	for n := 1; ; n++ {
+		select {
+		case <-s.stop:
+			return
+		case <-tick.C:
+		}
+		for _, d := range s.all() {
+			if d.serving(false) != nil {
+				continue
+			}
+			if hang, seeks := d.checkHang(), s.measure(d); hang || seeks {
+				select {
+				case s.changed <- struct{}{}:
+				default:
+				}
+			}
+			if n%looksPerProbe == 0 {
+				d.probeDisk(0)
+				d.pingIfDue()
+			}
+		}
+	}
+}
+
+// Changed receives a value when a disk has begun or ceased to hang, or to behave like a hard disk.
+func (s *Server) Changed() <-chan struct{} { return s.changed }
+
 // probe checks a disk in a goroutine of its own, since a disk may hang forever, and every system call on it, too.
 type probe struct {
 	mu    sync.Mutex

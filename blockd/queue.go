@@ -10,9 +10,6 @@ import (
 	"eggsfs/wire"
 )
 
-// queuedEvery is how often the sender of a waiting request is told that it is still queued.
-const queuedEvery = time.Second
-
 // setRepairRates divides the repair traffic among the disks. s.mu is held.
 func (s *Server) setRepairRates() {
 	bytes := diskqueue.RepairRate(s.config.RepairRate, len(s.byID))
@@ -70,6 +67,9 @@ func (c *conn) enqueue(req *wire.BlockRequest) (admitted bool, err error) {
 			err = c.reply(&wire.BlockReply{Admitted: true})
 			return err == nil, err
 		case <-tick.C:
+			if err := s.refuseIfHung(req.GetPut() != nil); err != nil {
+				return false, c.fail(err, 0)
+			}
 			if err := c.reply(&wire.BlockReply{Queued: true}); err != nil {
 				return false, err
 			}
@@ -83,6 +83,7 @@ func (c *conn) begin(disk uint64, write bool) (*service, error) {
 	s, err := c.server.begin(disk, write)
 	if err == nil {
 		s.queue.Begin(c.priority)
+		c.queued.start(s)
 		stall := c.server.config.Stall
 		c.unwatch = progress.Watch(c.nc, min(stall, hungAfter)/4, func() {
 			c.nc.SetDeadline(time.Now().Add(stall))
@@ -94,6 +95,7 @@ func (c *conn) begin(disk uint64, write bool) (*service, error) {
 }
 
 func (c *conn) end(s *service) {
+	c.queued.stop()
 	c.unwatch()
 	s.queue.End(c.priority)
 	c.server.end(s)

@@ -94,6 +94,7 @@ type Server struct {
 	conns connTable
 
 	openPuts openPuts
+	changed  chan struct{} // see Changed
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -119,7 +120,7 @@ func Open(c Config) (*Server, error) {
 		config: c, log: c.Logger, services: make([]*service, len(c.Disks)),
 		byID: map[eggs.DiskID]*service{}, volumes: map[uint64]*volume{},
 		slots: newSlots(c.MaxRequests), conns: connTable{limit: c.MaxConns, open: map[*conn]*list.Element{}},
-		cache: segment.NewCache(),
+		cache: segment.NewCache(), changed: make(chan struct{}, 1),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.stop = s.ctx.Done()
@@ -160,24 +161,6 @@ func (s *Server) report(level, text string) {
 	}
 }
 
-// probeLoop checks periodically that the disks are still there.
-func (s *Server) probeLoop() {
-	tick := time.NewTicker(s.config.ProbeInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-s.stop:
-			return
-		case <-tick.C:
-		}
-		for _, d := range s.all() {
-			if d.serving(false) == nil {
-				d.probeDisk(0)
-			}
-		}
-	}
-}
-
 // Disks returns the state of each disk, in the order of the configuration.
 func (s *Server) Disks() []*wire.DiskStatus {
 	services := s.all()
@@ -188,7 +171,7 @@ func (s *Server) Disks() []*wire.DiskStatus {
 	return out
 }
 
-// serving finds the disk of a request. It fails with Kind BadDisk.
+// serving finds the disk of a request. Kinds: BadDisk, Unavailable.
 func (s *Server) serving(id uint64, write bool) (*service, error) {
 	d := s.find(eggs.DiskID(id))
 	if d == nil {
@@ -197,7 +180,10 @@ func (s *Server) serving(id uint64, write bool) (*service, error) {
 			Err: errors.New("this node does not serve it"),
 		}
 	}
-	return d, d.serving(write)
+	if err := d.serving(write); err != nil {
+		return d, err
+	}
+	return d, d.refuseIfHung(write)
 }
 
 // begin finds the disk of a request and takes a slot of the disk and one of the node. Kinds: BadDisk, Busy,

@@ -8,14 +8,9 @@ import (
 	"eggsfs/internal/progress"
 )
 
-const (
-	// queueTime is how long a request waits for a slot before it is answered with Busy. A client gives up a read
-	// after 4 s without an answer, and the disk needs the rest of that time.
-	queueTime = 2 * time.Second
-	// hungAfter is how long all slots may stay with silent requests before their disk counts as hung. Clients wait
-	// no longer for any answer.
-	hungAfter = 10 * time.Second
-)
+// queueTime is how long a request waits for a slot before it is answered with Busy. A client gives up a read after 4 s
+// without an answer, and the disk needs the rest of that time.
+const queueTime = 2 * time.Second
 
 // slots limits the requests in progress, of one disk or of the node. Waiting requests are served in order of arrival.
 type slots struct {

@@ -92,7 +92,7 @@ func (c *conn) getRecord(s *service, cert auth.BlockCert, first, end uint32, dir
 	// At least the header's page precedes the data in buf.
 	reply := buf[int(segment.HeaderBytes+first*pageSize)-len(*head):][:len(*head)+len(b.Data)]
 	copy(reply, *head)
-	c.progress()
+	c.beginReply()
 	if _, err := c.nc.Write(reply); err != nil {
 		return true, errHangUp
 	}

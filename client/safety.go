@@ -68,13 +68,14 @@ func (c *Client) countShard(ctx context.Context, shard uint32, q *wire.CountSafe
 	}
 }
 
-// MissingDisks returns the disks that no node serves now: those that may come back, and those that are retired.
+// MissingDisks returns the disks that no node serves now: those that may come back, and those that are retired. A disk
+// that hangs is not served.
 func MissingDisks(st *ClusterStatus) (down, gone []eggs.DiskID) {
 	served := &wire.Routes{}
 	for _, n := range st.Nodes {
 		served.Nodes = append(served.Nodes, &wire.RouteNode{Id: n.Id, Alive: true})
 		for _, d := range n.Disks {
-			if d.Error == "" {
+			if d.Error == "" && d.HungNs == 0 {
 				served.Disks = append(served.Disks, &wire.RouteDisk{Id: d.Id, Node: n.Id})
 			}
 		}

@@ -167,7 +167,7 @@ func (p *blockPuts) shouldRelocate() bool {
 	if p.u.recalled() {
 		return enough || p.u.narrowsAround(avoid)
 	}
-	mayBeSlow := waited < b.StallDelay(minStall) || b.Congested()
+	mayBeSlow := waited < b.StallDelay(minStall) || b.Congested() || slices.ContainsFunc(silent, b.WritesQueued)
 	if !enough || mayBeSlow && !p.spared.Load() {
 		return false
 	}

@@ -139,6 +139,7 @@ func TestRecords(t *testing.T) {
 	r := record{node: 1, version: 2, clock: 3, chunks: 1}
 	for i := range 100 {
 		r.disks = append(r.disks, DiskInfo{ID: eggs.DiskID(i + 1), Class: 2, Capacity: 1 << 44, Free: 1 << 40, Writable: true, Load: 9})
+		r.disks[i].Hung, r.disks[i].Seeks = i%2 == 0, i%3 == 0
 	}
 	whole, err := decodeRecord(r.encode())
 	if err != nil || !reflect.DeepEqual(whole, r) {

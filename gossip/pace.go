@@ -188,7 +188,7 @@ func (g *Gossip) recordDue(old, now []DiskInfo) bool {
 
 func sameDisk(a, b DiskInfo) bool {
 	return a.ID == b.ID && a.Class == b.Class && a.Writable == b.Writable && a.ReadOnly == b.ReadOnly &&
-		a.Volume == b.Volume
+		a.Volume == b.Volume && a.Hung == b.Hung && a.Seeks == b.Seeks
 }
 
 // By how much a disk's use must have changed to be broadcast at once.

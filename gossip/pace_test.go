@@ -125,6 +125,8 @@ func TestLargeClusterLearnsWhatMatters(t *testing.T) {
 			{Free: 60, Writable: true},
 			{Free: 0, Writable: true},
 			{Free: 0},
+			{Hung: true},
+			{Hung: true, Seeks: true},
 		} {
 			d.ID, d.Capacity = 7, 10_000
 			a.setDisks(d)

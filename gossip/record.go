@@ -153,7 +153,9 @@ func appendDisk(b []byte, d *DiskInfo) []byte {
 	b = appendUint(b, 5, boolInt(d.Writable))
 	b = appendUint(b, 6, uint64(d.Load))
 	b = appendUint(b, 7, boolInt(d.ReadOnly))
-	return appendUint(b, 8, d.Volume)
+	b = appendUint(b, 8, d.Volume)
+	b = appendUint(b, 9, boolInt(d.Hung))
+	return appendUint(b, 10, boolInt(d.Seeks))
 }
 
 func decodeDisk(b []byte) (DiskInfo, error) {
@@ -176,6 +178,10 @@ func decodeDisk(b []byte) (DiskInfo, error) {
 			d.ReadOnly = v != 0
 		case 8:
 			d.Volume = v
+		case 9:
+			d.Hung = v != 0
+		case 10:
+			d.Seeks = v != 0
 		}
 		return nil
 	})

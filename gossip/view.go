@@ -34,6 +34,8 @@ type DiskInfo struct {
 	Writable bool
 	Load     uint32 // requests under way
 	ReadOnly bool   // it has failed, and can only be read
+	Hung     bool   // it is not writable because it hangs
+	Seeks    bool   // see wire.DiskStatus
 	Volume   uint64 // equal for disks that share the space of a file system; 0: unknown, or it has no space
 }
 

@@ -108,7 +108,7 @@ var (
 	DiskCapacity = ofNode.gauge("disk_capacity_bytes", "size of the disk", "disk")
 	DiskFree     = ofNode.gauge("disk_free_bytes", "free space for blocks, excluding the reserve", "disk")
 	DiskBlocks   = ofNode.gauge("disk_blocks", "blocks on the disk", "disk")
-	DiskFailed   = ofNode.gauge("disk_failed", "1 when the disk is out of service or read-only", "disk")
+	DiskFailed   = ofNode.gauge("disk_failed", "1 when the disk is out of service, read-only or hung", "disk")
 
 	ScrubAge = ofNode.gauge("disk_scrub_age_seconds",
 		"age of the oldest check of a block on the disk", "disk")

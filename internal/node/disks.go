@@ -108,6 +108,8 @@ func (s *diskSet) watch(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-s.blocks.Changed():
+			s.gossip.Update()
 		case <-tick.C:
 		}
 		if err := s.openLate(ctx); err != nil {

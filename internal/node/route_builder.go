@@ -119,7 +119,11 @@ func (b *routeBuilder) buildNodes(in routeSources) {
 func (b *routeBuilder) buildDisks(view *gossip.View, newFacts bool) {
 	byNode := make(map[eggs.NodeID]nodeDisks, len(view.Nodes))
 	disks := make([]*wire.RouteDisk, 0, len(b.disks))
-	writable := func(d gossip.DiskInfo) bool { return d.Writable && !b.closed[uint64(d.ID)] }
+	awaited := awaitedClasses(view, b.closed)
+	writable := func(d gossip.DiskInfo) bool {
+		return (d.Writable || d.Hung && awaited[d.Class]) && !b.closed[uint64(d.ID)]
+	}
+	hung := func(d gossip.DiskInfo) bool { return d.Hung }
 	for i := range view.Nodes {
 		nv := &view.Nodes[i]
 		if b.gone[uint64(nv.ID)] {
@@ -127,7 +131,7 @@ func (b *routeBuilder) buildDisks(view *gossip.View, newFacts bool) {
 		}
 		x, domain := b.byNode[nv.ID], domainInView(nv)
 		same := x.domain == domain && slices.Equal(x.infos, nv.Disks)
-		if same && newFacts {
+		if same && (newFacts || slices.ContainsFunc(x.infos, hung)) {
 			same = slices.EqualFunc(x.infos, x.entries, func(d gossip.DiskInfo, e *wire.RouteDisk) bool {
 				return e.Writable == writable(d)
 			})
@@ -137,7 +141,7 @@ func (b *routeBuilder) buildDisks(view *gossip.View, newFacts bool) {
 			for _, d := range nv.Disks {
 				x.entries = append(x.entries, &wire.RouteDisk{
 					Id: uint64(d.ID), Node: uint64(nv.ID), Class: uint32(d.Class), Capacity: d.Capacity, Free: d.Free,
-					Writable: writable(d), Domain: domain,
+					Writable: writable(d), Domain: domain, Seeks: d.Seeks,
 				})
 			}
 		}

@@ -163,6 +163,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	}
 	all = append(all, safetyProblems(me, st.Safety)...)
 	all = append(all, readOnlyProblems(me, st)...)
+	all = append(all, hangProblems(me, st)...)
 	all = append(all, lossProblems(me, st)...)
 	all = append(all, inodeProblems(me, st.Disks)...)
 	all = append(all, scrubProblems(me, st, n.cfg.ScrubRate)...)

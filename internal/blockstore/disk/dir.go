@@ -34,7 +34,7 @@ type Options struct {
 	Ancestor eggs.ClusterID
 
 	// Fault is for tests. It is called with an operation (sync, write, open, read, send, uncache, rename, remove,
-	// check, direct, overwrite, punch) and a name, and returns the error that the system call should seem to return.
+	// check, direct, overwrite, punch, ping) and a name, and returns the error that the call should seem to return.
 	Fault func(op, name string) error
 }
 
@@ -51,7 +51,8 @@ type Dir struct {
 
 	writeErr error // see WriteError
 
-	reads, writes timed
+	reads, writes callTracker
+	counters      deviceCounters
 
 	syncMu sync.Mutex
 	syncs  map[string]*dirSync
@@ -98,6 +99,9 @@ func (f *Dir) open(o Options) error {
 		return wrap(op, f.path, err)
 	}
 	f.device, f.inode = st.Dev, st.Ino
+	if o.Fault == nil { // the counters would not show an injected fault
+		f.counters.open(sysfsDir(f.device), unix.Major(f.device) == loopMajor)
+	}
 	id, err := f.readIdentity()
 	switch {
 	case errors.Is(err, eggs.NotExist):

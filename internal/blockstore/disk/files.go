@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -14,6 +13,11 @@ import (
 
 // OpenFile opens a file of the directory, with the flags of package os.
 func (f *Dir) OpenFile(name string, flag int) (*os.File, error) {
+	calls := &f.reads
+	if flag&(os.O_CREATE|os.O_TRUNC) != 0 {
+		calls = &f.writes
+	}
+	defer calls.begin(otherCall).end()
 	if err := f.faulty("open", name); err != nil {
 		return nil, wrap("disk.OpenFile", f.at(name), err)
 	}
@@ -31,7 +35,7 @@ func (f *Dir) OpenFile(name string, flag int) (*os.File, error) {
 
 // ReadAt reads from a file opened with OpenFile, as io.ReaderAt: io.EOF at its end.
 func (f *Dir) ReadAt(file *os.File, b []byte, off int64) (int, error) {
-	defer f.reads.since(time.Now())
+	defer f.reads.begin(transferCall).end()
 	err := f.faulty("read", file.Name())
 	n := 0
 	if err == nil {
@@ -86,6 +90,7 @@ func (f *Dir) ReadFile(name string, limit int) ([]byte, error) {
 // Mkdir makes a directory durably, unless it exists. An existing one is synced, too: a process that was
 // killed may have made it without that.
 func (f *Dir) Mkdir(name string) error {
+	defer f.writes.begin(otherCall).end()
 	err := unix.Mkdirat(f.fd, name, 0o755)
 	if err != nil && err != unix.EEXIST {
 		return wrap("disk.Mkdir", f.at(name), err)
@@ -96,6 +101,7 @@ func (f *Dir) Mkdir(name string) error {
 // Remove unlinks a file. It fails with NotExist if there is none. The change is durable after SyncDir of its
 // directory.
 func (f *Dir) Remove(name string) error {
+	defer f.writes.begin(otherCall).end()
 	err := f.faulty("remove", name)
 	if err == nil {
 		err = unix.Unlinkat(f.fd, name, 0)
@@ -145,6 +151,7 @@ type FileInfo struct {
 
 // Stat returns a file's size and when it was written.
 func (f *Dir) Stat(name string) (FileInfo, error) {
+	defer f.reads.begin(otherCall).end()
 	var st unix.Stat_t
 	if err := unix.Fstatat(f.fd, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return FileInfo{}, wrap("disk.Stat", f.at(name), err)
@@ -184,7 +191,7 @@ func (f *Dir) WriteFile(name string, data []byte) error {
 
 // Datasync makes the data of a file opened with OpenFile durable; as Temp.Sync.
 func (f *Dir) Datasync(file *os.File) error {
-	defer f.writes.since(time.Now())
+	defer f.writes.begin(syncCall).end()
 	err := f.faulty("sync", file.Name())
 	if err == nil {
 		err = fdatasync(file)
@@ -197,7 +204,7 @@ func (f *Dir) Datasync(file *os.File) error {
 
 // WriteAt writes to a file opened with OpenFile.
 func (f *Dir) WriteAt(file *os.File, b []byte, off int64) error {
-	defer f.writes.since(time.Now())
+	defer f.writes.begin(transferCall).end()
 	err := f.faulty("write", file.Name())
 	if err == nil {
 		_, err = file.WriteAt(b, off)
@@ -210,6 +217,7 @@ func (f *Dir) WriteAt(file *os.File, b []byte, off int64) error {
 
 // Truncate sets the size of a file opened with OpenFile. Even shrinking can fail with Kind NoSpace.
 func (f *Dir) Truncate(file *os.File, size int64) error {
+	defer f.writes.begin(otherCall).end()
 	err := f.faulty("truncate", file.Name())
 	if err == nil {
 		err = file.Truncate(size)

@@ -5,7 +5,6 @@ import (
 	"io"
 	"math"
 	"os"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -25,7 +24,7 @@ func (f *Dir) Direct(file *os.File, on bool) bool {
 
 // WritevAt writes at most 1024 buffers with one call, and may change the slice.
 func (f *Dir) WritevAt(file *os.File, bufs [][]byte, off int64) error {
-	defer f.writes.since(time.Now())
+	defer f.writes.begin(transferCall).end()
 	err := f.faulty("write", file.Name())
 	for err == nil && len(bufs) > 0 {
 		var n int
@@ -53,7 +52,7 @@ func (f *Dir) WritevAt(file *os.File, bufs [][]byte, off int64) error {
 // Punch frees a range of a file, which then reads as zeros. That is durable after Datasync. If the file system can't
 // do it, the error is errors.ErrUnsupported.
 func (f *Dir) Punch(file *os.File, off, n int64) error {
-	defer f.writes.since(time.Now())
+	defer f.writes.begin(transferCall).end()
 	err := f.faulty("punch", file.Name())
 	for retry := err == nil; retry; retry = err == unix.EINTR {
 		err = unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n)

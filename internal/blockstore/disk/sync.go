@@ -3,7 +3,6 @@ package disk
 import (
 	"os"
 	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -45,7 +44,7 @@ func (f *Dir) SyncDir(name string) error {
 }
 
 func (f *Dir) syncDir(name string) error {
-	defer f.writes.since(time.Now())
+	defer f.writes.begin(syncCall).end()
 	if err := f.faulty("sync", name); err != nil {
 		return wrap("disk.SyncDir", f.at(name), err)
 	}

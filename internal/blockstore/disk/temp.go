@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"strconv"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,7 +30,8 @@ func (f *Dir) Temp() (*Temp, error) {
 
 // Reserve allocates the file's first size bytes now, without changing its length. It is no error if the file
 // system can't do that.
-func Reserve(file *os.File, size int64) error {
+func (f *Dir) Reserve(file *os.File, size int64) error {
+	defer f.writes.begin(otherCall).end()
 	for {
 		switch err := unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, size); err {
 		case nil, unix.EOPNOTSUPP, unix.ENOSYS:
@@ -50,11 +50,11 @@ func (t *Temp) Direct(on bool) bool {
 }
 
 // Reserve allocates size bytes, so that a full disk shows before the data are sent.
-func (t *Temp) Reserve(size int64) error { return Reserve(t.file, size) }
+func (t *Temp) Reserve(size int64) error { return t.folder.Reserve(t.file, size) }
 
 // Write appends.
 func (t *Temp) Write(p []byte) (int, error) {
-	defer t.folder.writes.since(time.Now())
+	defer t.folder.writes.begin(transferCall).end()
 	if err := t.folder.faulty("write", t.name); err != nil {
 		return 0, t.wrap("disk.Write", err)
 	}
@@ -74,7 +74,7 @@ func (t *Temp) Write(p []byte) (int, error) {
 // Sync returns when the data, and all that is needed to read them, are on the disk. After an error it must
 // not be called again: the kernel has dropped what it could not write, and would report success.
 func (t *Temp) Sync() error {
-	defer t.folder.writes.since(time.Now())
+	defer t.folder.writes.begin(syncCall).end()
 	if err := t.folder.faulty("sync", t.name); err != nil {
 		return t.wrap("disk.Sync", err)
 	}
@@ -87,6 +87,7 @@ func (t *Temp) Sync() error {
 // Rename gives the file its name, replacing a file that has it, and closes it. The name is durable after
 // SyncDir of its directory. replaced tells whether there was such a file.
 func (t *Temp) Rename(name string) (replaced bool, err error) {
+	defer t.folder.writes.begin(otherCall).end()
 	f := t.folder
 	if err = f.faulty("rename", name); err == nil {
 		err = unix.Renameat2(f.fd, t.name, f.fd, name, unix.RENAME_NOREPLACE)

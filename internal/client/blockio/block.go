@@ -33,6 +33,7 @@ const (
 
 // exchange sends a request without a payload and reads the reply header.
 func (b *blockConn) exchange(req *wire.BlockRequest, wait time.Duration) (*wire.BlockReply, error) {
+	req.AcceptsQueued = true
 	b.transfer.Expect(writeStall)
 	if err := wire.WriteBlockFrame(b.Conn, req); err != nil {
 		return nil, err
@@ -50,15 +51,21 @@ func (b *blockConn) reply(wait time.Duration) (*wire.BlockReply, error) {
 	return b.readReply()
 }
 
+// readReply returns the next frame that does not just say that the request is queued.
 func (b *blockConn) readReply() (*wire.BlockReply, error) {
-	reply := &wire.BlockReply{}
-	if err := wire.ReadBlockFrame(b.r, reply); err != nil {
-		if k := eggs.KindOf(err); k != eggs.Other { // a block service sends no such error
-			return nil, &eggs.Error{Op: "client.Block", Kind: eggs.Unavailable, Err: err}
+	for {
+		reply := &wire.BlockReply{}
+		if err := wire.ReadBlockFrame(b.r, reply); err != nil {
+			if k := eggs.KindOf(err); k != eggs.Other { // a block service sends no such error
+				return nil, &eggs.Error{Op: "client.Block", Kind: eggs.Unavailable, Err: err}
+			}
+			return nil, err
 		}
-		return nil, err
+		if !reply.Queued {
+			return reply, nil
+		}
+		b.transfer.Queued()
 	}
-	return reply, nil
 }
 
 // refusedBy returns the error in a reply, if any.

@@ -23,12 +23,9 @@ func PriorityOf(ctx context.Context) wire.BlockRequest_Priority {
 // awaitAdmission waits until the disk's queue has admitted the request that was sent. It returns the reply if the
 // request was refused instead.
 func (b *blockConn) awaitAdmission() (refusal *wire.BlockReply, err error) {
-	for {
-		switch reply, err := b.reply(proofStall); {
-		case err != nil || reply.Admitted:
-			return nil, err
-		case !reply.Queued:
-			return reply, nil
-		}
+	reply, err := b.reply(proofStall)
+	if err != nil || reply.Admitted {
+		return nil, err
 	}
+	return reply, nil
 }

@@ -116,7 +116,7 @@ func (c *Client) sendJoined(r *putRequest, release func()) {
 	}
 	r.err = c.onDisk(r.ctx, request, func(b *blockConn) (_ bool, err error) {
 		defer release()
-		req := &wire.BlockRequest{Op: &wire.BlockRequest_Puts{Puts: all}}
+		req := &wire.BlockRequest{Op: &wire.BlockRequest_Puts{Puts: all}, AcceptsQueued: true}
 		if b.head, err = wire.AppendBlockFrame(b.head[:0], req); err != nil {
 			return false, err
 		}
@@ -139,7 +139,7 @@ func (c *Client) sendJoined(r *putRequest, release func()) {
 // header is sent and admitted first.
 func (b *blockConn) beginPut(cert *wire.Certificate, p wire.BlockRequest_Priority) (head []byte, err error) {
 	head, err = wire.AppendBlockFrame(b.head[:0], &wire.BlockRequest{
-		Op: &wire.BlockRequest_Put{Put: &wire.PutBlock{Certificate: cert}}, Priority: p,
+		Op: &wire.BlockRequest_Put{Put: &wire.PutBlock{Certificate: cert}}, Priority: p, AcceptsQueued: true,
 	})
 	if b.head = head; err != nil || p == wire.BlockRequest_CLIENT {
 		return head, err
@@ -215,3 +215,6 @@ func (b *blockConn) writePayloads(head []byte, puts []*blockPut) error {
 func (c *Client) WritesSilent(d eggs.DiskID, waited, limit time.Duration) bool {
 	return c.flow.Silent(d, flow.Write, waited, c.StallDelay(limit))
 }
+
+// WritesQueued reports whether a disk says that writes wait behind other work.
+func (c *Client) WritesQueued(d eggs.DiskID) bool { return c.flow.Saturated(d, flow.Write) }

@@ -22,6 +22,8 @@ const (
 	bufferChecks = 30
 	// minPayload bytes tell payload from the frames by which a disk says that a request is still queued.
 	minPayload = 512
+	// saturatedFor is how long such a frame holds. A disk sends one every second.
+	saturatedFor = 2500 * time.Millisecond
 	// maxSilence ends a transfer whose silence is explained by overload. A node gives up after 30 s.
 	maxSilence = 20 * time.Second
 
@@ -40,6 +42,7 @@ type watch struct {
 	heard      time.Time // the last progress, or the start of the present step
 	moves      int       // checks that have found progress
 	counted    int64     // bytes that rates has counted
+	queued     bool      // its disk has said so
 	overloaded bool      // it was aborted after maxSilence
 }
 
@@ -71,6 +74,22 @@ func (t *Transfer) Detach(err error) (overloaded bool) {
 func (t *Transfer) Expect(limit time.Duration) {
 	t.limit.Store(int64(limit))
 	t.steps.Add(1)
+}
+
+// Queued records the disk's word that the transfer waits behind work that makes progress.
+func (t *Transfer) Queued() {
+	progress.Mark(t.ctx)
+	t.c.mu.Lock()
+	defer t.c.mu.Unlock()
+	t.queued, t.heard = true, time.Now()
+	t.window.progressed, t.window.queued = true, t.heard
+}
+
+// Saturated reports whether a disk has lately said that a transfer of a kind is queued.
+func (c *Controller) Saturated(disk eggs.DiskID, kind Kind) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.windowOf(disk, kind).queued) < saturatedFor
 }
 
 // startMonitor schedules the next check. mu is held.
@@ -114,7 +133,8 @@ func (t *Transfer) poll(now time.Time) {
 	first, stepped := !t.checked, steps != t.seenSteps
 	t.stats, t.seenSteps, t.checked = stats, steps, true
 	moved := stats.Moved() > before.Moved() || stepped && !known
-	if !first && moved && (before.InFlight || t.Kind == Read && t.c.congestion.present()) {
+	onlyFrames := stats.Moved()-before.Moved() < minPayload && (t.Kind == Unlimited || t.queued)
+	if !first && moved && !onlyFrames && (before.InFlight || t.Kind == Read && t.c.congestion.present()) {
 		t.c.congestion.observePause(now.Sub(t.heard)-stats.RTT, now)
 	}
 	if first || stepped || moved {
@@ -127,13 +147,13 @@ func (t *Transfer) poll(now time.Time) {
 		progress.Mark(t.ctx)
 		t.window.progressed = true
 	}
+	if onlyFrames {
+		return
+	}
 	t.window.moved = now
 	if known {
 		t.node.observeRTT(stats.MinRTT)
 		t.c.rates.received(t, t.counted+int64(stats.Received-before.Received))
-	}
-	if t.Kind == Unlimited && stats.Moved()-before.Moved() < minPayload {
-		return
 	}
 	if t.moves++; t.moves >= lengthyChecks {
 		t.node.carrying.Mark()

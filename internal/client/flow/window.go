@@ -39,6 +39,7 @@ type window struct {
 
 	moved     time.Time // when a transfer last made progress
 	completed time.Time // when one last succeeded
+	queued    time.Time // when the disk last said that one is queued
 
 	progressed   bool // since the waiting transfers were last told
 	unresponsive bool // a transfer has stalled, and none has succeeded since

@@ -80,6 +80,7 @@ func (e *diagnosis) run() {
 	}
 	e.nodeProblems()
 	e.fileSafety()
+	e.undeclaredHardDisks()
 	e.rebalancing()
 	e.restoreHold()
 	e.oldMounts()

@@ -52,6 +52,8 @@ func (v *View) DiskState(ctx context.Context, f *wire.DiskFact) string {
 		return "retired"
 	case status == nil:
 		return "not served"
+	case status.HungNs > 0:
+		return "hung"
 	case f.Draining && (status.Blocks == 0 || v.HasOnlyGarbage(ctx, eggs.DiskID(f.Id))):
 		return "drained"
 	case f.Draining:

@@ -229,6 +229,8 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 		}
 	case d.Error != "":
 		row.State, row.Why, row.Bad, row.rank = "failed", client.PlainCause(d.Error), true, rankFailed
+	case d.HungNs > 0:
+		row.State, row.Why, row.Bad, row.rank = "hung", "it does not answer", true, rankFailed
 	case d.ReadOnly != "":
 		row.State, row.Why, row.Bad, row.rank = "read-only", client.PlainCause(d.ReadOnly), true, rankFailed
 	case leaves:

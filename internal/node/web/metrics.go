@@ -85,7 +85,7 @@ func measureStatus(to metrics.Sink, st *wire.NodeStatus) {
 		to.Value(metrics.DiskCapacity, float64(d.Capacity), id)
 		to.Value(metrics.DiskFree, float64(d.Free), id)
 		to.Value(metrics.DiskBlocks, float64(d.Blocks), id)
-		to.Value(metrics.DiskFailed, metrics.Truth(d.Error != "" || d.ReadOnly != ""), id)
+		to.Value(metrics.DiskFailed, metrics.Truth(d.Error != "" || d.ReadOnly != "" || d.HungNs > 0), id)
 		if s := d.Scrub; s != nil {
 			to.Value(metrics.ScrubAge, time.Duration(s.OldestNs).Seconds(), id)
 			to.Value(metrics.ScrubOverdue, metrics.Truth(s.Overdue), id)

@@ -117,20 +117,26 @@ func (n *Node) request(conn net.Conn, r *bufio.Reader) error {
 	}
 }
 
-// admit keeps a background request queued for as long as Queue says.
+// admit keeps a request queued for as long as Queue or Saturate says.
 func (d *Disk) admit(conn net.Conn, req *wire.BlockRequest) error {
-	if req.Priority == wire.BlockRequest_CLIENT {
-		return nil
-	}
+	background := req.Priority != wire.BlockRequest_CLIENT
 	d.mu.Lock()
-	wait := d.queue
-	d.background++
+	wait := d.saturated
+	if background {
+		wait = d.queue
+		d.background++
+	}
 	d.mu.Unlock()
 	for ; wait > 0; wait -= time.Second {
-		time.Sleep(time.Second)
+		if time.Sleep(time.Second); !background && !req.AcceptsQueued {
+			continue
+		}
 		if err := wire.WriteBlockFrame(conn, &wire.BlockReply{Queued: true}); err != nil {
 			return err
 		}
+	}
+	if !background {
+		return nil
 	}
 	return wire.WriteBlockFrame(conn, &wire.BlockReply{Admitted: true})
 }

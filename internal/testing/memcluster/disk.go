@@ -31,7 +31,8 @@ type Disk struct {
 	syncs   int
 
 	queue      time.Duration // before a background request is admitted
-	background int           // such requests so far
+	saturated  time.Duration
+	background int // such requests so far
 }
 
 type block struct {
@@ -86,6 +87,13 @@ func (d *Disk) Queue(wait time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.queue = wait
+}
+
+// Saturate has each request of a client wait for so long, as behind those of other clients.
+func (d *Disk) Saturate(wait time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.saturated = wait
 }
 
 // Background returns how many requests of repair or scrub the disk got.

@@ -1,0 +1,55 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"eggsfs/gossip"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/wire"
+)
+
+// hangReportedAfter is how long a disk hangs before that is a problem. It was closed 5 s earlier, and gossip has
+// spread that since.
+const hangReportedAfter = 15 * time.Second
+
+// hangProblems reports the disks that hang and are not retired.
+func hangProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
+	for _, d := range st.Disks {
+		hung := time.Duration(d.HungNs)
+		if hung < hangReportedAfter || d.Error != "" || clusterfacts.Disk(st.Facts, d.Id).GetRetired() {
+			continue
+		}
+		id := display.ShortID(d.Id)
+		all = append(all, &wire.Problem{
+			What: fmt.Sprintf("disk %s (%s) of node %s hangs: it has not answered for %s",
+				d.Path, id, me, hung.Truncate(time.Second)),
+			Doing: "reads and writes go around it until it answers; see 'dmesg' on that machine, and if the disk has " +
+				"failed, run 'eggs disk retire --lost " + id + "'",
+		})
+	}
+	return all
+}
+
+// awaitedClasses returns the storage classes that have no more working disks than hung ones, as during the reset of
+// a small cluster's controller. Their hung disks stay writable in the routes. Clients then wait for them, whereas
+// they would take closed disks for a lack of space.
+func awaitedClasses(view *gossip.View, closed map[uint64]bool) (awaited [256]bool) {
+	var hung, working [len(awaited)]int
+	for i := range view.Nodes {
+		for _, d := range view.Nodes[i].Disks {
+			switch {
+			case closed[uint64(d.ID)] || view.Nodes[i].State != gossip.Alive:
+			case d.Hung:
+				hung[d.Class]++
+			case d.Writable && d.Free > 0:
+				working[d.Class]++
+			}
+		}
+	}
+	for class := range awaited {
+		awaited[class] = hung[class] > 0 && working[class] <= hung[class]
+	}
+	return awaited
+}

@@ -1,0 +1,42 @@
+package node
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/gossip"
+	"eggsfs/internal/testing/seed"
+	"eggsfs/wire"
+)
+
+// Hung disks are closed while most disks work. Otherwise clients would fail with "no space" instead of waiting.
+func TestHungDisksInRoutes(t *testing.T) {
+	in := madeUpCluster(seed.Rand(t, 1), 3)
+	var b routeBuilder
+	for node, want := range []int{40, 0, 0} {
+		in.view = &gossip.View{Nodes: slices.Clone(in.view.Nodes)}
+		disks := slices.Clone(in.view.Nodes[node].Disks)
+		for i := range disks {
+			disks[i].Writable, disks[i].Hung, disks[i].Seeks = false, true, true
+		}
+		in.view.Nodes[node].Disks = disks
+		routes := b.build(in)
+		closed := slices.DeleteFunc(slices.Clone(routes.Disks), (*wire.RouteDisk).GetWritable)
+		if len(closed) != want || !routes.Disks[0].Seeks {
+			t.Errorf("with %d hung nodes %d disks are closed, want %d: %v", node+1, len(closed), want, routes.Disks[0])
+		}
+	}
+}
+
+func TestHangProblems(t *testing.T) {
+	st := &wire.NodeStatus{Facts: &wire.Facts{Disks: []*wire.DiskFact{{Id: 3, Retired: true}}}, Disks: []*wire.DiskStatus{
+		{Id: 1, Path: "/good"},
+		{Id: 2, Path: "/hung", HungNs: int64(time.Minute)},
+		{Id: 3, Path: "/retired", HungNs: int64(time.Minute)},
+	}}
+	if all := hangProblems("n", st); len(all) != 1 || !strings.Contains(all[0].What, "/hung") {
+		t.Errorf("got %v", all)
+	}
+}
