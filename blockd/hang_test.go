@@ -101,7 +101,7 @@ func TestQueuedFrames(t *testing.T) {
 			d, p := r.disk(0), r.dial()
 			require.NoError(t, p.put(d.id, 1, pattern(1, pageSize)))
 			time.Sleep(queuedEvery)
-			delay.Store(int64(20 * time.Second))
+			delay.Store(int64(20*time.Second + queuedEvery/2))
 			cert := auth.BlockCert{Disk: d.id, Block: 1, Size: pageSize}
 			require.NoError(t, p.send(&wire.BlockRequest{AcceptsQueued: c.accepts, Op: &wire.BlockRequest_Get{
 				Get: &wire.GetBlock{Certificate: onWire(cert, p.keys.ReadMAC(cert)), Length: pageSize},

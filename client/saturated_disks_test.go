@@ -21,7 +21,7 @@ func TestSaturatedDisks(t *testing.T) {
 			x.carries(len(data)*3/2, func() { id = put(x.T, x.c, eggs.Root, "f", data) })
 			x.wantFullWidth(id)
 			wantContent(x.T, x.c, id, data)
-			if n := x.c.Counters(); disks == 6 && n.Reconstructed > 0 {
+			if n := x.c.Counters(); disks == 6 && n.Rebuilt > 0 {
 				x.Errorf("reads have left their disks: %+v", n)
 			}
 		})
