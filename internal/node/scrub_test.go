@@ -56,8 +56,8 @@ func TestDisksScrubThemselves(t *testing.T) {
 	})
 }
 
-// TestLostSegmentIsRebuilt: the blocks of a segment file that disappears, while the node runs or before a start, are
-// rebuilt without a read or a scrub pass. The node reports a problem meanwhile.
+// TestLostSegmentIsRebuilt: the blocks of a segment file that disappears, while the node runs or before a start, or
+// that is truncated, are rebuilt without a read or a scrub pass. The node reports a problem meanwhile.
 func TestLostSegmentIsRebuilt(t *testing.T) {
 	needs.Time(t)
 	n := startNode(t, Config{BlockServices: 4})
@@ -72,21 +72,32 @@ func TestLostSegmentIsRebuilt(t *testing.T) {
 		require.NoError(t, err)
 		return spans[0]
 	}
-	for i, stopped := range []bool{false, true} {
-		lost := span().Blocks[i]
+	truncate := func(segments string) error {
+		files, err := filepath.Glob(filepath.Join(segments, "*"))
+		for _, file := range files {
+			err = errors.Join(err, os.Truncate(file, 5000))
+		}
+		return err
+	}
+	for i, c := range []struct {
+		stopped bool
+		damage  func(segments string) error
+		event   string
+	}{{false, os.RemoveAll, "missing"}, {true, os.RemoveAll, "missing"}, {true, truncate, "truncated"}} {
+		lost := span().Blocks[i%2]
 		segments := filepath.Join(servedDisk(n.NodeStatus(), lost.Disk).Path, "segments")
-		if stopped {
+		if c.stopped {
 			n.Close()
 		}
-		require.NoError(t, os.RemoveAll(segments))
-		if stopped {
+		require.NoError(t, c.damage(segments))
+		if c.stopped {
 			n, err = Start(n.cfg)
 			require.NoError(t, err)
 			t.Cleanup(n.Close)
 		}
 		wait.Until(t, "the loss is an event", func() bool {
 			return slices.ContainsFunc(n.NodeStatus().Events, func(e *wire.Event) bool {
-				return e.Level == "error" && strings.Contains(e.Text, "segment files are missing")
+				return e.Level == "error" && strings.Contains(e.Text, "segment files are "+c.event)
 			})
 		})
 		wait.Until(t, "the node is ready", n.isReady.Load)

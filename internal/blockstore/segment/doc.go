@@ -6,6 +6,7 @@
 //
 //	segments/NNNNNNNN-SSSSSSSSSSSSSSSS   a segment: its number and its random salt, in hexadecimal
 //	index/manifest                       the last checkpoint
+//	index/lengths                        how long each segment should be
 //	index/run-RRRRRRRRRRRRRRRR           a sorted part of the index, with a random id
 //
 // Nothing is created before the first put. The disk's identity then becomes format 2 first, because binaries that know
@@ -72,6 +73,11 @@
 //	each run, by age    8 id   8 entries   4 pages   256 × (8 + 8) lowest and highest key of each shard
 //	4 CRC32C of all before
 //
+// The lengths are replaced before the manifest. They only save a pass over the index, and may be missing: release 0.3
+// and earlier ones remove the file when they open the disk.
+//
+//	8 magic "EGGSLEN\x01"   each segment: 4 number, 4 pages or 0xffffffff if unknown   4 CRC32C of all before
+//
 // The stores of a node share one Cache, which bounds their memtables, cached pages and open files. Beyond that a store
 // needs some tens of bytes for each segment, 4 KiB for each run, and the footer of the segment that it appends to.
 //
@@ -103,6 +109,12 @@
 // later. Its blocks are then not found, and the store goes on with the others. The manifest keeps listing the segment
 // until the caller has settled the loss (see LossDetector). A new segment is added to the manifest when the store is
 // idle or closed; if it is lost in a crash before that, only the scrub finds its blocks missing.
+//
+// The first Check after Open compares the size of each segment with its recorded length, in the background. If a file
+// is shorter, or its length unknown, one pass over the index counts the records that end beyond their files. Only those
+// are a loss. The index has only durable records, so a power failure causes none. Their blocks are not found, but stay
+// in the index and in Store.Blocks until they are erased, so they are back if the file is restored. Only the scrub
+// finds the loss of records that no checkpoint has covered, or whose index is lost too.
 //
 // # Invariants
 //

@@ -62,6 +62,9 @@ func (p place) offset() int64 { return offsetOf(int(p.page)) }
 
 func (p place) bytes() int64 { return offsetOf(int(p.pages)) }
 
+// end is the first page after the record.
+func (p place) end() uint32 { return uint32(p.page) + uint32(p.pages) }
+
 // size is that of the record's data.
 func (p place) size() uint32 { return uint32(p.bytes() - HeaderBytes) }
 

@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	// cheapReplay is the replay, in pages, that costs less than a checkpoint. Opening a segment counts as openCost.
-	cheapReplay = 1024
-	openCost    = 64
+	// openCost is what opening a segment adds to a replay, in pages.
+	openCost = 64
 	// mergeFrom is the number of runs from which they are merged.
 	mergeFrom = 4
 	// smallMerge is the size in bytes up to which a merge may use the reserve.
@@ -90,11 +89,18 @@ func (s *Store) holder(e entry) *segment {
 	return s.segments[e.segment]
 }
 
+// serves reports whether the record of an entry can be read.
+func (s *Store) serves(e entry) bool {
+	g := s.holder(e)
+	return g != nil && !g.cutOff(e.place) && !s.postponed[e.key]
+}
+
 // replace makes e the entry of its key in place of old. It reports whether old had a record, which the caller dooms.
 func (s *Store) replace(old, e entry) bool {
 	s.mem[e.key], s.dirty = e, true
 	if g := s.holder(e); g != nil {
 		g.live++
+		g.length = max(g.length, e.end())
 		s.blocks.Add(1)
 	}
 	g := s.holder(old)
@@ -256,8 +262,9 @@ func (s *Store) writeManifest(m *manifest) error {
 		m.runs = append(m.runs, r.runInfo)
 	}
 	obsolete := slices.Clone(s.obsolete)
+	lengths := encodeLengths(s.segments)
 	err := s.io(func() error {
-		if err := s.dir.SyncDir(indexDir); err != nil {
+		if err := s.dir.WriteFile(lengthsName, lengths); err != nil { // also syncs the names of the runs
 			return err
 		}
 		if err := m.write(s.dir); err != nil {

@@ -135,10 +135,12 @@ func (s *Store) listSegments() error {
 func (s *Store) readIndex() (err error) {
 	var m *manifest
 	var runs []*run
+	var ends []position
 	s.unlocked(func() {
 		if m, err = readManifest(s.dir); err != nil {
 			return
 		}
+		ends = readLengths(s.dir)
 		for _, info := range m.runs {
 			r := &run{runInfo: info, dir: s.dir}
 			if r.file, err = s.dir.OpenFile(runName(r.ID), os.O_RDONLY); err != nil {
@@ -168,6 +170,7 @@ func (s *Store) readIndex() (err error) {
 		delete(unknown, info.Number)
 		if g := s.segments[info.Number]; g != nil {
 			g.live, g.rescan = int32(info.Live), info.Rescan != 0
+			g.length = unknownLength
 			g.failures = uint8(min(max(info.Rescan, 1)-1, maxFailures))
 			s.incomplete = s.incomplete || g.rescan
 			s.blocks.Add(int64(g.live))
@@ -180,7 +183,12 @@ func (s *Store) readIndex() (err error) {
 			return eggs.E("segment.Index", eggs.Corrupt, "it lacks "+g.name())
 		}
 	}
-	return s.sweepIndex(manifestName)
+	for _, end := range ends {
+		if g := s.segments[end.Segment]; g != nil {
+			g.length = end.Page
+		}
+	}
+	return s.sweepIndex(manifestName, lengthsName)
 }
 
 // sweepIndex removes the files of the index, other than those of its runs and those to keep.

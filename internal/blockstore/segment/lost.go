@@ -25,6 +25,9 @@ type LossDetector struct {
 	hidden  int                        // counts losses of blocks that the index never had
 	settled int                        // how many of these the user has dealt with
 
+	measured  bool       // the search for truncated segments has ended
+	truncated []*segment // what it has reported, until that is settled
+
 	listed   eggs.Time // of the directory's last change, if a listing has seen that
 	nextList time.Time
 }
@@ -63,8 +66,8 @@ func (l *LossDetector) lose(g *segment) {
 	s.drop(g)
 }
 
-// Check looks for segments whose files are gone, and reports those with blocks. It must be called every few seconds,
-// but not before the erasures are replayed.
+// Check looks for segments whose files are gone or truncated, and reports those that have lost blocks. It must be
+// called every few seconds, but not before the erasures are replayed.
 func (l *LossDetector) Check() {
 	s := l.store
 	s.mu.Lock()
@@ -85,6 +88,7 @@ func (l *LossDetector) Check() {
 	}
 	if s.loading == nil { // otherwise erasures may be waiting
 		l.report()
+		l.startMeasuring()
 	}
 }
 
@@ -142,24 +146,30 @@ func (l *LossDetector) report() {
 func (l *LossDetector) Pending() bool {
 	l.store.mu.Lock()
 	defer l.store.mu.Unlock()
-	return len(l.missing) > 0 || l.hidden > l.settled
+	return len(l.missing) > 0 || len(l.truncated) > 0 || l.hidden > l.settled
 }
 
 // Reported returns nil if there is no reported loss to deal with. Otherwise the caller finds out which blocks the store
-// lacks, and then calls settle. Until then, missing segments are reported again after each Open.
+// lacks, and then calls settle. Until then, missing and truncated segments are reported again after each Open.
 func (l *LossDetector) Reported() (settle func()) {
 	s := l.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	reported, hidden := maps.Clone(l.missing), l.hidden
+	reported, truncated, hidden := maps.Clone(l.missing), l.truncated, l.hidden
 	maps.DeleteFunc(reported, func(_ uint32, m *missingSegment) bool { return !m.reported })
-	if len(reported) == 0 && hidden == l.settled {
+	if len(reported) == 0 && len(truncated) == 0 && hidden == l.settled {
 		return nil
 	}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		maps.DeleteFunc(l.missing, func(number uint32, m *missingSegment) bool { return reported[number] == m })
+		for _, g := range truncated {
+			g.length = g.filePages
+		}
+		if len(truncated) > 0 { // all are reported at once
+			l.truncated = nil
+		}
 		if l.settled = hidden; !s.closed {
 			_ = s.prepare() // the next Open would miss the directory again
 			s.dirty, s.wanted = true, true

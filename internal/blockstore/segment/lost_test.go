@@ -24,6 +24,7 @@ func (r *rig) removeSegment(i int) { require.NoError(r.t, os.Remove(r.files(segm
 func (r *rig) wantLoss(loss bool, has [3]bool) {
 	r.t.Helper()
 	r.Losses.Check()
+	r.Wait()
 	var got [3]bool
 	for i := range got {
 		_, err := r.Size(block(i + 1))

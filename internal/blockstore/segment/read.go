@@ -90,10 +90,10 @@ func (s *Store) find(key uint64) (g *segment, p place, dooms uint64, err error) 
 	if err := s.query(func() (err error) { e, err = s.locate(key); return err }); err != nil {
 		return nil, place{}, 0, err
 	}
-	if g = s.holder(e); g == nil || s.postponed[key] {
+	if !s.serves(e) {
 		return nil, place{}, 0, ErrNotFound
 	}
-	return g, e.place, s.dooms.Load(), nil
+	return s.holder(e), e.place, s.dooms.Load(), nil
 }
 
 // checkRead judges a read that has ended with err. It is called without mu.
@@ -191,17 +191,36 @@ func (s *Store) List(after eggs.BlockID, limit int) (blocks []Info, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err = s.query(func() error {
-		for {
-			generation := s.generation
-			if blocks, err = s.list(keyOf(after), limit); err == nil || generation == s.generation {
-				return err
+		blocks = nil
+		return s.walk(keyOf(after), func(e entry) bool {
+			if !s.serves(e) && e.pages > 0 { // the block may have been put again since the snapshot
+				e, _ = s.inMemory(e.key)
 			}
-		}
+			if s.serves(e) {
+				blocks = append(blocks, Info{idOf(e.key), e.size(), e.written})
+			}
+			return len(blocks) < limit
+		})
 	})
 	return blocks, err
 }
 
-func (s *Store) list(after uint64, limit int) (blocks []Info, err error) {
+// walk yields the entries with keys above after, in order and with mu held, until yield returns false.
+func (s *Store) walk(after uint64, yield func(entry) bool) error {
+	for {
+		generation := s.generation
+		err := s.walkSnapshot(after, func(e entry) bool {
+			after = e.key
+			return yield(e)
+		})
+		if err == nil || generation == s.generation {
+			return err
+		}
+	}
+}
+
+// walkSnapshot walks the index as it is now. It may fail if a run is replaced meanwhile.
+func (s *Store) walkSnapshot(after uint64, yield func(entry) bool) error {
 	runs := s.runs
 	memory := []cursor{{rest: above(s.frozen, after)}, {rest: above(s.mem, after)}}
 	s.mu.Unlock()
@@ -210,7 +229,7 @@ func (s *Store) list(after uint64, limit int) (blocks []Info, err error) {
 	for _, r := range runs {
 		leaf, at, found, err := r.seek(s.options.Cache, after)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if found {
 			at++
@@ -220,16 +239,9 @@ func (s *Store) list(after uint64, limit int) (blocks []Info, err error) {
 	for _, c := range memory {
 		cursors = append(cursors, cursor{rest: sorted(c.rest)})
 	}
-	err = mergeCursors(cursors, func(e entry) bool {
+	return mergeCursors(cursors, func(e entry) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.holder(e) == nil && e.pages > 0 { // the block may have been put again since the snapshot
-			e, _ = s.inMemory(e.key)
-		}
-		if s.holder(e) != nil && !s.postponed[e.key] {
-			blocks = append(blocks, Info{idOf(e.key), e.size(), e.written})
-		}
-		return len(blocks) < limit
+		return yield(e)
 	})
-	return blocks, err
 }

@@ -75,7 +75,7 @@ func TestScale(t *testing.T) {
 		r.idle()
 		left := r.allocated("*/*")
 		t.Logf("%d blocks left: %d KiB", r.Blocks(), left>>10)
-		if limit := []int64{full * 53 / 100, pageSize}[first]; left > limit {
+		if limit := []int64{full * 53 / 100, 2 * pageSize}[first]; left > limit { // manifest and lengths
 			t.Errorf("more than %d KiB", limit>>10)
 		}
 		checkMemory("after erasing")

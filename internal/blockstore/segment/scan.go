@@ -139,6 +139,9 @@ func (c *scanner) scan(from int, yield func(found)) (incomplete bool, err error)
 			damaged = damaged[1:]
 		}
 		e := h.entry(c.number)
+		if int(e.end()) > c.pages { // torn, even if the missing pages had only zeros
+			break
+		}
 		switch b, err = c.read(page, int(e.pages)); {
 		case err != nil && !disk.Unreadable(err):
 			return false, err

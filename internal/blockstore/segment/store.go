@@ -39,7 +39,10 @@ type segment struct {
 	rescan    bool  // it may have records that the index lacks
 	failures  uint8 // scans in a row that have met unreadable pages, up to maxFailures
 	forgotten bool  // guarded by Cache.mu
+	measured  bool  // filePages is known
 	salt      uint64
+	length    uint32 // in pages: a file this long lacks no record, except those of a settled loss
+	filePages uint32 // size of the file
 }
 
 func (g *segment) name() string { return segmentName(g.number, g.salt) }
@@ -83,6 +86,7 @@ type tasks struct {
 	maintaining bool // a lock for checkpoints, removal of segments and loading
 	tidying     bool
 	merging     bool
+	measuring   bool
 	wanted      bool // Tick wants a checkpoint
 	stalled     bool // tidying has failed since the last Tick
 }
@@ -137,8 +141,8 @@ func (s *Store) reset() {
 	})
 }
 
-// Close waits for the background tasks and closes the files. With save it makes the erasures durable, and spares the
-// next Open a long replay.
+// Close waits for the background tasks and closes the files. With save it makes the erasures durable, and lets the
+// next Open notice the loss of any record.
 func (s *Store) Close(save bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,7 +158,7 @@ func (s *Store) close(save bool) {
 	}
 	save = save && s.broken == nil
 	s.retire(save)
-	if save && (s.unsaved >= cheapReplay || len(s.obsolete) > 0 || len(s.punched) > 0 || s.next > s.saved) {
+	if save && (s.unsaved > 0 || len(s.obsolete) > 0 || len(s.punched) > 0 || s.next > s.saved) {
 		_ = s.checkpoint() // Failed has the error
 	}
 	s.unusable, s.broken = errClosed, errClosed
@@ -162,7 +166,7 @@ func (s *Store) close(save bool) {
 	s.reset()
 }
 
-func (s *Store) busy() bool { return s.loading != nil || s.tidying || s.merging }
+func (s *Store) busy() bool { return s.loading != nil || s.tidying || s.merging || s.measuring }
 
 // Wait returns when no background task is running.
 func (s *Store) Wait() {

@@ -669,7 +669,7 @@ func TestModel(t *testing.T) {
 			require.NoError(t, r.Erase(block(n)))
 		}
 	}
-	if r.idle(); len(r.files("segments/*")) > 0 || len(r.files("index/*")) != 1 || r.failed != nil {
+	if r.idle(); len(r.files("segments/*")) > 0 || len(r.files("index/*")) != 2 || r.failed != nil {
 		t.Fatal(r.files("*/*"), r.failed)
 	}
 }
