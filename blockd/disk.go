@@ -48,7 +48,8 @@ type service struct {
 	// space can be filled, and rebalancing could free none.
 	spaceless atomic.Bool
 
-	shards [eggs.Shards]shardDir
+	shards  [eggs.Shards]shardDir
+	commits groupCommit
 
 	mu        sync.Mutex
 	gone      error                 // why the disk is not served

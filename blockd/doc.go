@@ -66,6 +66,9 @@
 // was allocated at once; small ones through it. The blocks of a puts request are received into one such page, and then
 // enqueued together (put_blocks.go). If no huge page is free, they take a sync for each 512 KiB.
 //
+// A hard disk commits the files of concurrent puts in batches: it syncs all, renames all, and syncs their directories.
+// Other puts of files write nothing meanwhile (put_group.go).
+//
 // A repeated put of a block that exists rewrites it: the bytes are the same, and the proof is about bytes that
 // were just verified.
 //
@@ -144,8 +147,8 @@
 // 64th such block makes it read-only. Disks reports the reason, in Error if the disk is not served and in ReadOnly
 // otherwise; a restart checks again.
 //
-// A missing segment file costs only its blocks. The disk reports LostBlocks until its scrubber has told the shards
-// which they are.
+// A missing or truncated segment file costs only its blocks. The disk reports LostBlocks until its scrubber has told
+// the shards which they are.
 //
 // A full disk is no failure: puts are refused (Kind NoSpace) at the reserve already. If it is too full to be opened,
 // Server.Unopened lists it, and the node tries again; until then it counts as missing. The same holds while descriptors

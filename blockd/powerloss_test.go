@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/blockstore/segment"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
@@ -90,19 +91,46 @@ func (h *history) put(n uint64) {
 	require.NoError(h.t, <-sent)
 }
 
-// putThree puts the blocks from n on, in one request if the disk has segments.
-func (h *history) putThree(n uint64) {
-	j := &joined{}
-	for _, n := range []uint64{n, n + 1, n + 2} {
-		id := eggs.MakeBlockID(1, n)
-		if !inSegments {
-			h.put(n)
-		} else if j.add(h.peer.writeCert(h.disk(0).id|1, id, contentOf(id)), contentOf(id)); h.promises[id] == 0 {
+// putFiles commits block files in one batch, as a hard disk does.
+func (h *history) putFiles(ids ...eggs.BlockID) {
+	s := h.disk(0)
+	var files []*receivedFile
+	for _, id := range ids {
+		if h.promises[id] == 0 {
 			h.promise(id, undecided)
 		}
+		if s.serving(true) != nil {
+			continue
+		}
+		data := contentOf(id)
+		f, err := s.writeFile(certFor(s.id, id, data), sumsOf(data), func(t *disk.Temp) error {
+			_, err := t.Write(data)
+			return err
+		})
+		if err == nil {
+			files = append(files, f)
+		}
 	}
+	s.commitFiles(files...)
+	for _, f := range files {
+		if f.err == nil {
+			h.promise(f.block, stored)
+		}
+	}
+}
+
+// putThree puts the blocks from n on together. A batch of files also has one of them twice, and one of another shard.
+func (h *history) putThree(n uint64) {
+	ids := []eggs.BlockID{eggs.MakeBlockID(1, n), eggs.MakeBlockID(1, n+1), eggs.MakeBlockID(1, n+2)}
 	if !inSegments {
+		h.putFiles(append(ids, ids[0], eggs.MakeBlockID(2, n))...)
 		return
+	}
+	j := &joined{}
+	for _, id := range ids {
+		if j.add(h.peer.writeCert(h.disk(0).id|1, id, contentOf(id)), contentOf(id)); h.promises[id] == 0 {
+			h.promise(id, undecided)
+		}
 	}
 	sent := make(chan error, 1)
 	go func() { sent <- h.peer.send(j.request(), j.payload...) }()
@@ -152,6 +180,7 @@ func (h *history) run(between func()) {
 	step(h.put, 3, 11, 12)
 	step(h.erase, 1, 2, 3)
 	step(h.put, 13, 12)
+	h.config.Disks[0].Class = eggs.ClassHDD
 	step(restart, 1)
 	step(h.erase, 4, 5, 6, 7, 8)
 	step(h.put, 14, 15, 16, 13, 17, 18, 19)
@@ -176,6 +205,11 @@ func checkDisk(t *testing.T, path string, promises map[eggs.BlockID]promise) {
 			t.Fatal("a disk of format 1 has segments")
 		}
 		s.segments.Wait()
+		s.segments.Losses.Check()
+		s.segments.Wait()
+		if len(h.segmentFiles()) > 0 && s.segments.Losses.Pending() {
+			t.Fatalf("the disk reports lost blocks, index deleted %v", last)
+		}
 		there := int64(0)
 		for id, promised := range promises {
 			switch err := s.verify(certFor(s.id, id, contentOf(id)), func() {}); {

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"eggsfs/eggs"
@@ -75,15 +78,12 @@ func (c *conn) prove(s *service, cert auth.BlockCert) *wire.BlockReply {
 
 // putFile receives a block into a file of its own. left is as for receive.
 func (c *conn) putFile(s *service, cert auth.BlockCert, sums []byte) (left int64, err error) {
-	t, err := s.diskDir.Temp()
-	if err != nil {
-		return int64(cert.Size), s.noteError(err)
-	}
-	if left, err = c.receive(s, t, cert, sums); err != nil {
-		t.Discard()
-		return left, err
-	}
-	return 0, s.finish(t, cert, sums)
+	left = int64(cert.Size)
+	err = s.storeFile(cert, sums, func(t *disk.Temp) (err error) {
+		left, err = c.receive(s, t, cert, sums)
+		return err
+	})
+	return left, err
 }
 
 // receivePages fills buf with the block's pages from off on, and verifies them. It returns how many bytes it has read.
@@ -126,6 +126,7 @@ func (c *conn) receive(
 			return left - int64(n), err
 		}
 		left -= int64(want)
+		s.commits.yield()
 		if _, err := t.Write(buf[:want]); err != nil {
 			return left, s.noteError(err)
 		}
@@ -136,28 +137,98 @@ func (c *conn) receive(
 	return 0, nil
 }
 
-// finish makes a received block durable under its name, or discards it.
-func (s *service) finish(t *disk.Temp, cert auth.BlockCert, sums []byte) error {
+// receivedFile is a complete block file that has yet to be synced and named.
+type receivedFile struct {
+	temp  *disk.Temp
+	block eggs.BlockID
+	err   error // of its commit
+}
+
+// storeFile makes a block durable in a file of its own. writeData writes the block's verified data.
+func (s *service) storeFile(cert auth.BlockCert, sums []byte, writeData func(*disk.Temp) error) error {
+	if !s.spinning() {
+		f, err := s.writeFile(cert, sums, writeData)
+		if err != nil {
+			return err
+		}
+		s.commitFiles(f)
+		return f.err
+	}
+	s.commits.begin()
+	f, err := s.writeFile(cert, sums, writeData)
+	if err != nil {
+		s.commits.abort()
+		return err
+	}
+	s.commits.commit(f, s.commitFiles)
+	return f.err
+}
+
+// writeFile writes a block to a temporary file.
+func (s *service) writeFile(cert auth.BlockCert, sums []byte, writeData func(*disk.Temp) error) (*receivedFile, error) {
+	t, err := s.diskDir.Temp()
+	if err != nil {
+		return nil, s.noteError(err)
+	}
+	if err := writeData(t); err != nil {
+		t.Discard()
+		return nil, err
+	}
 	h := header{
 		block: cert.Block, disk: cert.Disk, written: eggs.TimeOf(time.Now()),
 		size: cert.Size, crc: cert.CRC, table: crc32.Checksum(sums, castagnoli), label: cert.Label,
 	}
 	tail := h.append(make([]byte, 0, headerBytes+len(sums)))
-	_, err := t.Write(append(tail, sums...))
-	if err == nil {
-		err = t.Sync()
+	_, err = t.Write(append(tail, sums...))
+	if err == nil && s.spinning() {
+		s.commits.yield()
+		err = t.WriteBack()
 	}
 	if err != nil {
 		t.Discard()
-		return s.noteError(err)
+		return nil, s.noteError(err)
 	}
-	if err := s.commit(t, cert.Block); err != nil {
-		return err
+	return &receivedFile{temp: t, block: cert.Block}, nil
+}
+
+// commitFiles makes each file durable under its name, or sets its error. All files take a step before any takes the
+// next, so that the syncs of a step share one write of the file system's log, and their flushes.
+func (s *service) commitFiles(files ...*receivedFile) {
+	concurrently(files, func(f *receivedFile) {
+		if err := f.temp.Sync(); err != nil {
+			f.temp.Discard()
+			f.err = s.noteError(err)
+		}
+	})
+	named := map[eggs.ShardID][]*receivedFile{}
+	for _, f := range files {
+		if f.err == nil {
+			f.err = s.commit(f.temp, f.block)
+		}
+		if shard := f.block.Shard(); f.err == nil {
+			named[shard] = append(named[shard], f)
+		}
 	}
-	if err := s.diskDir.SyncDir(dirOf(cert.Block.Shard())); err != nil {
-		return s.noteError(err)
+	concurrently(slices.Collect(maps.Keys(named)), func(shard eggs.ShardID) {
+		if err := s.diskDir.SyncDir(dirOf(shard)); err != nil {
+			for _, f := range named[shard] {
+				f.err = s.noteError(err)
+			}
+		}
+	})
+}
+
+// concurrently calls f for all items at once, and waits. A single item takes no goroutine.
+func concurrently[T any](items []T, f func(T)) {
+	if len(items) == 1 {
+		f(items[0])
+		return
 	}
-	return nil
+	var wg sync.WaitGroup
+	for _, item := range items {
+		wg.Go(func() { f(item) })
+	}
+	wg.Wait()
 }
 
 // commit gives a block its name, unless it has been erased meanwhile.

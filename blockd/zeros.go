@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/wire"
 )
 
@@ -38,15 +39,13 @@ func (c *conn) putZeros(wc *wire.Certificate) error {
 		return c.fail(s.refused(err), 0)
 	}
 	defer done()
-	t, err := s.diskDir.Temp()
+	err = s.storeFile(cert, *sums, func(t *disk.Temp) error {
+		if err := t.Skip(int64(cert.Size)); err != nil {
+			return s.noteError(err)
+		}
+		return nil
+	})
 	if err != nil {
-		return c.fail(s.noteError(err), 0)
-	}
-	if err := t.Skip(int64(cert.Size)); err != nil {
-		t.Discard()
-		return c.fail(s.noteError(err), 0)
-	}
-	if err := s.finish(t, cert, *sums); err != nil {
 		return c.fail(err, 0)
 	}
 	s.stats.puts.Add(1)

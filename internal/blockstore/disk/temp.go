@@ -71,6 +71,21 @@ func (t *Temp) Write(p []byte) (int, error) {
 	return n, nil
 }
 
+// WriteBack sends the cached data to the disk, without making them durable. The file system then knows the file's final
+// size and extents, and can commit them with those of other files. After an error the file must be discarded: Sync
+// would not report it again.
+func (t *Temp) WriteBack() error {
+	defer t.folder.writes.begin(transferCall).end()
+	err := t.folder.faulty("write", t.name)
+	for retry := err == nil; retry; retry = err == unix.EINTR {
+		err = unix.SyncFileRange(int(t.file.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
+	}
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return t.wrap("disk.WriteBack", err)
+	}
+	return nil
+}
+
 // Sync returns when the data, and all that is needed to read them, are on the disk. After an error it must
 // not be called again: the kernel has dropped what it could not write, and would report success.
 func (t *Temp) Sync() error {
