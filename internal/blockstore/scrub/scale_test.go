@@ -69,7 +69,7 @@ func (d *spindle) Stat(id eggs.BlockID) (uint32, diskqueue.Cost, error) {
 	if int64(id>>8+id)%8 < d.large {
 		size = largeBlock
 	}
-	return uint32(size), diskqueue.CostOf(size, size), nil
+	return uint32(size), diskqueue.Cost{Bytes: size, Seeks: diskqueue.CostOf(size, size).Seeks}, nil
 }
 
 func (d *spindle) Verify(_ eggs.BlockID, size uint32) error {

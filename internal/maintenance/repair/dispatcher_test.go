@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
@@ -125,7 +126,7 @@ func TestHugeFile(t *testing.T) {
 		s.retire(1)
 		s.start()
 		took := s.finish()
-		if one := 2*commitLatency + 4*seekTime; took > 250*one/2 {
+		if one := 2*commitLatency + diskqueue.TransferTime(blockSize); took > 250*one/2 {
 			t.Errorf("250 spans took %v", took)
 		}
 		for i, n := range s.nodes[2:] {
@@ -153,7 +154,7 @@ func TestFactsChange(t *testing.T) {
 		s.mu.Lock()
 		before, listed := len(s.swapped), s.listed
 		s.mu.Unlock()
-		if queued := s.leaders[0].stats().Queued; listed > before+10 || queued < 52-before || queued > 52 {
+		if queued := s.leaders[0].stats().Queued; listed > 52+before+10 || queued < 52-before || queued > 52 {
 			t.Errorf("%d listings, %d files queued", listed, queued)
 		}
 		s.retire(2)
@@ -162,7 +163,8 @@ func TestFactsChange(t *testing.T) {
 		if at := slices.IndexFunc(s.swapped, func(x *simSpan) bool { return x.dead == 2 }); at < 0 || at > before+30 {
 			t.Errorf("the endangered span was number %d, and %d were done when its disk was lost", at, before)
 		}
-		if s.listed > 52+10 {
+		// After each loss, a file is listed to find its remaining parity, and by the pass that then has work.
+		if s.listed > 4*52 {
 			t.Errorf("%d listings of 52 files", s.listed)
 		}
 	})

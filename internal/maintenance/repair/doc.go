@@ -13,7 +13,7 @@
 // [Scheduler.Run] does four kinds of work. The others wait while there are blocks to rebuild.
 //
 //	rebuild.go     rebuilds blocks that are damaged, or on disks that are retired or draining, the
-//	               most damaged spans first (docs/adr/0009)
+//	               spans with the least remaining parity first (rebuild_order.go, docs/adr/0009)
 //	spread.go      moves blocks out of failure domains that hold more of a span than they must, as
 //	               after a node was down
 //	widen.go       rewrites spans that have fewer blocks than their policy asks for, because there

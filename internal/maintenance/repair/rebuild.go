@@ -16,38 +16,6 @@ import (
 	"eggsfs/internal/maintenance/clusterfacts"
 )
 
-// pass is one scan of a shard's indexes, which repairs the spans of one urgency. A block is dead if it is damaged or on
-// a retired disk.
-type pass int
-
-// The passes, most urgent first.
-const (
-	// survey repairs spans with several dead blocks and no parity left. It also counts the files, and schedules the
-	// passes that have work.
-	survey        pass = iota
-	oneParityLeft      // several dead blocks, and one more may be lost
-	severalDead        // several dead blocks, and more parity left
-	newDamage          // damage that was confirmed during the round
-	oneDead
-	drain // no dead block, but some on draining disks
-	passes
-)
-
-// passOf returns the pass that repairs a span.
-func passOf(parity eggs.Parity, dead int) pass {
-	switch left := int(parity.P) - dead; {
-	case dead == 0:
-		return drain
-	case dead == 1:
-		return oneDead
-	case left <= 0:
-		return survey
-	case left == 1:
-		return oneParityLeft
-	}
-	return severalDead
-}
-
 // maxListings is how many files' spans a pass lists at a time. Each listing holds one page of spans.
 const maxListings = 32
 
@@ -65,6 +33,7 @@ type round struct {
 	failFast bool          // end when a shard does not answer
 
 	leaving atomic.Pointer[map[eggs.DiskID]clusterfacts.Leaving]
+	down    atomic.Pointer[map[eggs.DiskID]bool] // see downDisks
 	gate    gate
 	tasks   sync.WaitGroup
 	start   func(pass)    // starts the goroutine of a pass
@@ -161,8 +130,8 @@ func (r *round) busy() bool {
 	return r.active > 0
 }
 
-// refresh schedules passes for what is new: leaving disks, shards that are led here, confirmed damage. It also returns
-// to postponed shards.
+// refresh schedules passes for what is new: disks that leave, fail or return, shards that are led here, confirmed
+// damage. It also returns to postponed shards.
 func (r *round) refresh(ctx context.Context) error {
 	sc := r.sched
 	facts, err := sc.facts.Get(ctx)
@@ -179,6 +148,11 @@ func (r *round) refresh(ctx context.Context) error {
 		for d, why := range leaving {
 			more = more || before != nil && why > (*before)[d]
 		}
+		down := downDisks(facts)
+		if before != nil && !maps.Equal(down, *r.down.Load()) {
+			more = true
+		}
+		r.down.Store(&down)
 		r.leaving.Store(&leaving)
 		r.version = facts.GetVersion()
 	}
@@ -222,7 +196,11 @@ func (r *round) schedule(p pass, shards ...eggs.ShardID) {
 }
 
 // nextShard returns the next shard of a pass. Without one, the pass has stopped scanning.
-func (r *round) nextShard(p pass) (s eggs.ShardID, ok bool) {
+func (r *round) nextShard(ctx context.Context, p pass) (s eggs.ShardID, ok bool) {
+	// More urgent passes schedule this one for each span that they leave to it, and one scan should serve them all.
+	if p.hasParity() && r.gate.enter(ctx, p) {
+		r.gate.leave()
+	}
 	r.update(func() {
 		if ok = len(r.scheduled[p]) > 0; ok {
 			s, r.scheduled[p] = r.scheduled[p][0], r.scheduled[p][1:]
@@ -236,7 +214,7 @@ func (r *round) nextShard(p pass) (s eggs.ShardID, ok bool) {
 func (r *round) scanAll(ctx context.Context, cancel func(), p pass) {
 	var listings errgroup.Group
 	listings.SetLimit(max(r.sched.cfg.Parallel, min(r.sched.window()/8, maxListings)))
-	for s, ok := r.nextShard(p); ok; s, ok = r.nextShard(p) {
+	for s, ok := r.nextShard(ctx, p); ok; s, ok = r.nextShard(ctx, p) {
 		if ctx.Err() != nil || !r.takes(s) {
 			r.postpone(p, s) // it may be led here again before refresh notices
 			continue
@@ -270,16 +248,16 @@ func (r *round) scan(ctx context.Context, p pass, shard eggs.ShardID, listings *
 			return nil
 		}
 		if r.sched.transient.Pauses(c.file) {
-			if c.mayHave(oneDead) {
+			if c.mayHave(noParityLeft) {
 				r.postpone(p, shard)
 			}
 			continue
 		}
 		if p == survey {
-			for _, later := range []pass{oneDead, drain} {
+			for _, later := range []pass{noParityLeft, drain} {
 				needed[later] = r.due(c, later) || needed[later]
 			}
-			if r.due(c, c.lastPass()) {
+			if r.due(c, c.countedBy()) {
 				count++
 				r.update(func() {
 					r.queue[shard].last = max(r.queue[shard].last, c.file)
@@ -312,6 +290,9 @@ func (r *round) due(c candidate, p pass) bool {
 		return false
 	}
 	paused := r.sched.left.Pauses(fileInPass{c.file, p})
+	for later := p + 1; p == noParityLeft && later.hasParity(); later++ { // it would only schedule that pass again
+		paused = paused || r.sched.left.Pauses(fileInPass{c.file, later})
+	}
 	if paused {
 		r.update(func() { r.skipped = true })
 		r.postpone(p, c.file.Shard())
@@ -324,7 +305,11 @@ func (r *round) fileBegan(c candidate, p pass) *fileRepair {
 	r.update(func() {
 		r.active++
 		r.files++
-		f.queued = p == c.lastPass() && c.file <= r.queue[c.file.Shard()].last
+		mayBeLast := p == drain
+		if len(c.draining) == 0 {
+			mayBeLast = p.byParity()
+		}
+		f.queued = mayBeLast && c.file <= r.queue[c.file.Shard()].last
 	})
 	return f
 }
@@ -333,7 +318,8 @@ func (r *round) fileEnded(f *fileRepair) {
 	r.update(func() {
 		r.active--
 		r.files--
-		if shard := f.file.Shard(); f.queued {
+		doneEarlier := f.pass.hasParity() && !f.started
+		if shard := f.file.Shard(); f.queued && !f.deferred && !doneEarlier {
 			r.setQueue(shard, max(r.queue[shard].files-1, 0))
 		}
 	})

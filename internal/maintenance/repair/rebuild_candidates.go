@@ -25,21 +25,21 @@ type candidate struct {
 
 // mayHave reports whether the file can have spans of a pass.
 func (c candidate) mayHave(p pass) bool {
-	switch p {
-	case drain:
+	switch {
+	case p == drain:
 		return len(c.draining) > 0
-	case oneDead:
+	case p.byParity():
 		return c.damaged || len(c.retired) > 0
 	}
 	return c.damaged || len(c.retired) > 1
 }
 
-// lastPass returns the pass after which the file is done.
-func (c candidate) lastPass() pass {
+// countedBy returns the pass that must be due for the file to count as queued.
+func (c candidate) countedBy() pass {
 	if len(c.draining) > 0 {
 		return drain
 	}
-	return oneDead
+	return noParityLeft
 }
 
 // filter returns the arguments of spansOn for a pass.
@@ -49,7 +49,7 @@ func (c candidate) filter(p pass) (disks []uint64, least uint32) {
 		return c.draining, 1
 	case c.damaged: // its shard may not have marked the blocks
 		return nil, 0
-	case p == oneDead:
+	case p.byParity():
 		return c.retired, 1
 	}
 	return c.retired, 2

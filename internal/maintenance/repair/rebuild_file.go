@@ -22,7 +22,8 @@ type fileRepair struct {
 	fileInPass
 	r         *round
 	confirmed reports
-	queued    bool // it ends the file's time in the round's queue
+	queued    bool // it may end the file's time in the round's queue
+	deferred  bool // the listing has left spans with dead blocks to a later pass
 
 	mu      sync.Mutex
 	running int   // spans, and 1 for the listing
@@ -71,26 +72,27 @@ func (f *fileRepair) list(ctx context.Context, c candidate) {
 	}
 }
 
-// belongs reports whether a span is to be repaired in this pass. It schedules the passes that only the survey can know
-// to be necessary. A span can be more urgent than the indexes suggest, as when that of damaged files is not read. Its
-// own pass does not list the file then, so this one takes it.
+// belongs reports whether a span is to be repaired in this pass, and schedules the later pass that it needs otherwise.
+// A span can be more urgent than the indexes suggest, as when that of damaged files is not read. Its own pass does not
+// list the file then, so this one takes it.
 func (f *fileRepair) belongs(c candidate, s *client.BlockSpan) bool {
-	suspects := 0
-	need := f.r.needs(s, func(i int) bool {
-		bad := f.suspect(s, s.Blocks[i].Block)
-		if bad {
-			suspects++
-		}
-		return bad
-	})
+	isBad := func(i int) bool { return f.suspect(s, s.Blocks[i].Block) }
+	need := f.r.needs(s, isBad)
 	if len(need.at) == 0 {
 		return false
 	}
-	p := passOf(s.Parity, need.dead)
-	if f.pass == survey && (p == oneParityLeft || p == severalDead) {
+	p := f.r.passOf(c, s, need.dead, isBad)
+	if f.pass == newDamage {
+		hasDamage := slices.ContainsFunc(need.at, isBad)
+		if !hasDamage || !f.r.gate.openBetween(newDamage, p) {
+			return hasDamage
+		}
+	}
+	if f.pass != survey && p > f.pass && p.byParity() {
+		f.deferred = true
 		f.r.schedule(p, f.file.Shard())
 	}
-	return p == f.pass || p < f.pass && !c.mayHave(p) || f.pass == newDamage && suspects > 0
+	return p == f.pass || p < f.pass && !c.mayHave(p)
 }
 
 func (f *fileRepair) suspect(s *client.BlockSpan, block uint64) bool {
@@ -186,8 +188,12 @@ func (f *fileRepair) end(ctx context.Context) {
 	}
 }
 
-// pausesElsewhere reports whether the file has failed in another pass.
+// pausesElsewhere reports whether the file has failed in another pass, and this one needs a pause of its own for that.
+// Among the passes by parity, round.due suffices.
 func (f *fileRepair) pausesElsewhere() bool {
+	if f.pass.hasParity() || f.deferred {
+		return false
+	}
 	for p := range passes {
 		if p != f.pass && f.r.sched.left.Pauses(fileInPass{f.file, p}) {
 			return true

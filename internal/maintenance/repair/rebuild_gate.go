@@ -21,6 +21,13 @@ func (g *gate) open(p pass)      { g.change(func() { g.opened[p]++ }) }
 func (g *gate) close(p pass)     { g.change(func() { g.opened[p]-- }) }
 func (g *gate) leave()           { g.change(func() { g.inside-- }) }
 
+// openBetween reports whether a pass after from and before to is open.
+func (g *gate) openBetween(from, to pass) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return from < to && slices.ContainsFunc(g.opened[from+1:to], func(n int) bool { return n > 0 })
+}
+
 // enter waits for a place, which leave returns. It reports false when ctx ends.
 func (g *gate) enter(ctx context.Context, p pass) bool {
 	admitted := make(chan struct{})

@@ -69,7 +69,7 @@ func (l loss) check(t *testing.T) {
 		if overMean(work) > 2 || overMean(traffic) > 2 {
 			t.Error("a node does more than twice the mean")
 		}
-		if n := int64(spans); commits != 2*n || s.listed != spans || bytes != n*(dataBlocks+1)*blockSize {
+		if n := int64(spans); commits != 2*n || s.listed != 2*spans || bytes != n*(dataBlocks+1)*blockSize {
 			t.Errorf("%d commits, %d listings and %d bytes on disks", commits, s.listed, bytes)
 		}
 		for _, n := range s.leaders {

@@ -23,11 +23,9 @@ import (
 	"eggsfs/wire"
 )
 
-// The simulated hardware and data.
+// The simulated hardware and data. Disks take the measured diskqueue.TransferTime.
 const (
-	diskSpeed     = 200e6  // bytes/s
 	networkSpeed  = 1250e6 // bytes/s of a node, in each direction
-	seekTime      = 8 * time.Millisecond
 	queryLatency  = time.Millisecond
 	commitLatency = 5 * time.Millisecond
 	spanSize      = 32 << 20
@@ -65,7 +63,8 @@ type simulation struct {
 
 type simSpan struct {
 	disks, blocks [spanBlocks]uint64
-	dead          int // at first
+	dead          int    // at first
+	parity        uint32 // 0: that of 10+4
 }
 
 // resource serves one request at a time, in order.
@@ -153,7 +152,7 @@ func newSimulation(t *testing.T, nodes, disks, leaders int, setup func(i int, c 
 
 // addFile makes a file in a shard. Each span has blocks on the given disks, and the others on random disks after the
 // first avoid of the cluster, one to a node.
-func (s *simulation) addFile(shard eggs.ShardID, spans, avoid int, on ...uint64) {
+func (s *simulation) addFile(shard eggs.ShardID, spans, avoid int, on ...uint64) []*simSpan {
 	id := eggs.MakeInodeID(eggs.KindFile, s.lastID+1)
 	for s.lastID++; id.Shard() != shard; id = eggs.MakeInodeID(eggs.KindFile, s.lastID) {
 		s.lastID++
@@ -180,6 +179,7 @@ func (s *simulation) addFile(shard eggs.ShardID, spans, avoid int, on ...uint64)
 		s.index[shard][d] = append(s.index[shard][d], uint64(id))
 	}
 	s.left += spans * len(on)
+	return s.files[id]
 }
 
 // exclude makes the first n disks unwritable. It must come before the cluster map is used.
@@ -280,7 +280,8 @@ func (s *simulation) spans(v *wire.GetSpans) *wire.Spans {
 	out := &wire.Spans{Size: uint64(len(all)) * spanSize}
 	for at := v.Offset; at < out.Size && len(out.Spans) < 100 && (v.Length == 0 || at == v.Offset); at += spanSize {
 		span := all[at/spanSize]
-		l := &wire.Location{D: dataBlocks, P: spanBlocks - dataBlocks, Stripes: 1, CellSize: blockSize}
+		parity := cmp.Or(span.parity, spanBlocks-dataBlocks)
+		l := &wire.Location{D: spanBlocks - parity, P: parity, Stripes: 1, CellSize: blockSize}
 		for i, d := range span.disks {
 			l.Blocks = append(l.Blocks, &wire.Block{Disk: d, Id: span.blocks[i]})
 			out.Read = append(out.Read, &wire.Certificate{Disk: d, Block: span.blocks[i], Size: blockSize})
@@ -303,7 +304,7 @@ func (n *simNode) transfer(ctx context.Context, disk uint64, write bool) error {
 	}
 	n.s.mu.Lock()
 	d.seeks, d.bytes = d.seeks+cost.Seeks, d.bytes+cost.Bytes
-	ends := []time.Time{d.use(time.Duration(cost.Seeks)*seekTime + at(diskSpeed))}
+	ends := []time.Time{d.use(diskqueue.TransferTime(blockSize))}
 	if from != to {
 		ends = append(ends, from.out.use(at(networkSpeed)), to.in.use(at(networkSpeed)))
 		from.traffic, to.traffic = from.traffic+blockSize, to.traffic+blockSize
