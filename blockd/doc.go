@@ -41,6 +41,9 @@
 // gets a frame every second meanwhile, so that it does not take the disk for dead, and one when the request is
 // admitted. Only then does it send the payload of a put.
 //
+// On a hard disk, every erase has the priority of repair. Erases wait in groups that then share a sync, for at most
+// maxEraseWait and without such frames.
+//
 // # Reads from hard disks
 //
 // A get or check of a block file asks a hard disk for the pages and their checksums together, in the order of the file

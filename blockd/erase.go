@@ -3,13 +3,16 @@ package blockd
 import (
 	"errors"
 	"maps"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/blockstore/diskqueue"
 	"eggsfs/wire"
 )
 
-// erase removes a block permanently and answers with a proof.
+// erase removes a block permanently and answers with a proof. No application waits for an erase, so on a hard disk
+// it has the priority of repair.
 func (c *conn) erase(wc *wire.Certificate) error {
 	cert, err := certOf(wc)
 	if err != nil {
@@ -19,6 +22,10 @@ func (c *conn) erase(wc *wire.Certificate) error {
 		return forbidden("blockd.Erase", cert)
 	}
 	c.known = true
+	if s, err := c.server.serving(wc.Disk, true); err == nil && s.spinning() {
+		s.journal.groups.await(c.server.ctx, s.queue)
+		c.priority, c.began = diskqueue.Repair, time.Now()
+	}
 	s, err := c.begin(wc.Disk, true)
 	if err != nil {
 		return c.fail(err, 0)
@@ -40,7 +47,11 @@ func (s *service) erase(r record) error {
 	s.mu.Lock()
 	s.unlinking[r.id]++
 	s.mu.Unlock()
-	err := s.journal.append(r, s.live)
+	var delay time.Duration
+	if s.spinning() {
+		delay = eraseCommitDelay
+	}
+	err := s.journal.append(r, delay, s.live)
 	if err == nil {
 		err = s.unlink(r.id)
 	}

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"os"
 	"sync"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
@@ -71,6 +72,7 @@ func journalHead(d eggs.DiskID) []byte {
 // journal is the append-only log of marks and tombstones. Concurrent appends share a sync (group commit).
 type journal struct {
 	diskDir *disk.Dir
+	groups  eraseGroups // of erases that are about to append
 
 	mu    sync.Mutex
 	batch *batch // that has not begun to be written, or nil
@@ -90,7 +92,7 @@ type journal struct {
 
 // batch is what one sync makes durable. It is bounded by the number of connections.
 type batch struct {
-	once    sync.Once
+	done    chan struct{}
 	records []record
 	err     error
 }
@@ -179,26 +181,31 @@ func (j *journal) fail(err error) error {
 	return err
 }
 
-// append makes a record durable. live returns what must be kept when the
-// journal has grown so much that it is rewritten.
-func (j *journal) append(r record, live func() ([]record, error)) error {
+// append makes a record durable. The first record of a batch waits for others for the delay. live returns what must be
+// kept when the journal has grown so much that it is rewritten.
+func (j *journal) append(r record, delay time.Duration, live func() ([]record, error)) error {
 	j.mu.Lock()
-	if j.batch == nil {
-		j.batch = &batch{}
+	first := j.batch == nil
+	if first {
+		j.batch = &batch{done: make(chan struct{})}
 	}
 	b := j.batch
 	b.records = append(b.records, r)
 	j.mu.Unlock()
-	b.once.Do(func() {
-		j.writing.Lock()
-		defer j.writing.Unlock()
-		j.mu.Lock()
-		j.batch = nil
-		j.mu.Unlock()
-		if b.err = j.write(b.records); b.err == nil {
-			b.err = j.compact(live)
-		}
-	})
+	if !first {
+		<-b.done
+		return b.err
+	}
+	defer close(b.done)
+	time.Sleep(delay)
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	j.mu.Lock()
+	j.batch = nil
+	j.mu.Unlock()
+	if b.err = j.write(b.records); b.err == nil {
+		b.err = j.compact(live)
+	}
 	return b.err
 }
 

@@ -57,15 +57,16 @@ func (t *tree) followLink(ctx context.Context, anchor, stub eggs.InodeID) (err e
 // destroyUnshared destroys the versions that only the removed links kept. A frozen stub shares the spans of a version,
 // which becomes transient with the last such stub. Its id is not known, so this takes all that is due in those shards.
 func (t *tree) destroyUnshared(ctx context.Context) error {
+	var due dueFiles
 	for shard, has := range t.linkShards {
 		if !has {
 			continue
 		}
-		if _, err := t.g.transients(ctx, eggs.ShardID(shard), t.destroyed); err != nil {
+		if _, err := t.g.transients(ctx, eggs.ShardID(shard), &due, t.destroyed); err != nil {
 			return err
 		}
 	}
-	return nil
+	return t.g.destroyAll(ctx, due.take(1), t.destroyed)
 }
 
 // allAnchors collects the anchors of all shards, including those to which no name leads any more.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
 	"eggsfs/client"
@@ -36,7 +37,10 @@ const (
 	runRate         = 1000             // changes a second in the background: a tenth of what a shard takes
 	page            = 1000             // entries asked for at a time
 	parallelShards  = 4                // shards collected at a time
-	parallelFiles   = 8                // files of one shard destroyed at a time
+	parallelBatches = 8                // batches of files of one shard or tree destroyed at a time
+	parallelChanges = 32               // requests to shards that one batch has in flight
+	erasesPerDisk   = 16               // sent together: their sync then costs less than their unlinks
+	maxErases       = 256              // in flight, each on a connection: half of a node's request slots
 	retryFirst      = time.Minute      // pause before a file that could not be destroyed is tried again
 	retryLongest    = time.Hour        // the pause doubles up to this
 	revisitEvery    = 10 * time.Minute // a directory that changes is visited this often, if nothing is due before
@@ -57,6 +61,7 @@ type Collector struct {
 	left  *backoff.List[eggs.InodeID] // files and directories to leave alone for a while
 	only  *purgeScope                 // collected whatever the policies keep; nil: nothing is
 
+	erasing *semaphore.Weighted // erases in flight
 	thinned thinned
 	catalog atomic.Pointer[wire.SnapshotCatalog] // as a sweep last read it
 
@@ -84,7 +89,8 @@ func NewCollector(cfg Config) *Collector {
 	g := &Collector{
 		c: cfg.Client, cfg: cfg, log: cfg.Logger,
 		limit: rate.NewLimiter(rate.Inf, 0), facts: clusterfacts.NewCache(cfg.Client, cfg.Facts),
-		left: backoff.NewList[eggs.InodeID](retryFirst, retryLongest, maxTracked),
+		left:    backoff.NewList[eggs.InodeID](retryFirst, retryLongest, maxTracked),
+		erasing: semaphore.NewWeighted(maxErases),
 	}
 	if cfg.Rate > 0 {
 		g.limit = rate.NewLimiter(rate.Limit(cfg.Rate), cfg.Rate)
@@ -175,12 +181,14 @@ func (g *Collector) round(ctx context.Context, takes func(eggs.ShardID) bool, al
 	var t tally
 	s := newSweep(g, &t, takes)
 	defer s.sendAllPostponed(ctx)
+	var due dueFiles
 	g.eachShard(ctx, takes, func(shard eggs.ShardID) {
 		t.check(s.directories(ctx, shard, all))
-		ended, err := g.transients(ctx, shard, &t)
+		ended, err := g.transients(ctx, shard, &due, &t)
 		t.check(err)
 		t.check(s.endedLinks(ctx, shard, ended))
 	})
+	_ = g.destroyAll(ctx, due.take(1), &t) // it fails only when ctx ends
 	for {
 		dirs, err := s.uncovered(ctx)
 		t.check(err)

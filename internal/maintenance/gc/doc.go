@@ -45,6 +45,9 @@
 // request, and so do the first span and the file. When a disk does not answer, the file stays as it is and is tried
 // again later.
 //
+// In a cluster with hard disks, up to 1,000 files of any shards take these steps in lockstep. Each disk then gets its
+// erases in groups, which share a sync of its journal.
+//
 // # Hard links
 //
 // A shard lists the links whose names have ended. Each round sends DropLink for them to the shards of their stubs,
