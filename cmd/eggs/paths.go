@@ -28,15 +28,20 @@ func eachFile(ctx context.Context, c *client.Client, p string, a client.Attr, f 
 		return f(p, a)
 	}
 	return treewalk.Walker{Client: c, Visit: func(e treewalk.Entry) error {
-		if e.ID.Kind() != eggs.KindFile {
-			return nil
-		}
-		now, err := c.Lookup(ctx, e.Dir, path.Base(e.Path))
-		if err == nil && now.Attr.ID.Kind() == eggs.KindFile {
-			err = f(e.Path, *now.Attr)
-		}
-		return fspath.UnlessGone(err)
+		return visitFile(ctx, c, e, f)
 	}}.Below(ctx, a.ID, p)
+}
+
+// visitFile calls f for the file that has an entry's name now, if there is one.
+func visitFile(ctx context.Context, c *client.Client, e treewalk.Entry, f func(string, client.Attr) error) error {
+	if e.ID.Kind() != eggs.KindFile {
+		return nil
+	}
+	now, err := c.Lookup(ctx, e.Dir, path.Base(e.Path))
+	if err == nil && now.Attr.ID.Kind() == eggs.KindFile {
+		err = f(e.Path, *now.Attr)
+	}
+	return fspath.UnlessGone(err)
 }
 
 // orRoot returns the paths of a command line, or "/" if it has none.

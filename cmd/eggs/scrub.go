@@ -9,11 +9,13 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/wire"
 )
 
@@ -89,5 +91,18 @@ func scrubBelow(ctx context.Context, c *client.Client, v *repair.Verifier, p str
 	if err != nil || a.ID.Kind() == eggs.KindSymlink {
 		return err
 	}
-	return eachFile(ctx, c, p, a, func(_ string, a client.Attr) error { return v.File(ctx, a.ID) })
+	return v.Files(ctx, func(add func(eggs.InodeID) error) error {
+		if a.ID.Kind() == eggs.KindFile {
+			return add(a.ID)
+		}
+		listings, ctx := errgroup.WithContext(ctx)
+		listings.SetLimit(repair.ParallelListings)
+		err := treewalk.Walker{Client: c, Visit: func(e treewalk.Entry) error {
+			listings.Go(func() error {
+				return visitFile(ctx, c, e, func(_ string, a client.Attr) error { return add(a.ID) })
+			})
+			return ctx.Err()
+		}}.Below(ctx, a.ID, p)
+		return cmp.Or(listings.Wait(), err)
+	})
 }

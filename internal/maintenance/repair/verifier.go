@@ -3,16 +3,18 @@ package repair
 import (
 	"cmp"
 	"context"
-	"iter"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 
-	"golang.org/x/time/rate"
+	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/model/placement"
 	"eggsfs/wire"
 )
 
@@ -22,7 +24,7 @@ const defaultVerifyRate = 8 << 20
 // VerifierConfig configures a Verifier. Zero values mean the defaults.
 type VerifierConfig struct {
 	Rate   int64                // bytes/s that disks read; default 8 MiB/s; negative: no limit
-	Bad    func(*wire.BadBlock) // called for each block that is damaged, or marked so and intact
+	Bad    func(*wire.BadBlock) // called for each block that is damaged, or marked so and intact; one at a time
 	Logger *slog.Logger         // default: discard
 }
 
@@ -32,7 +34,9 @@ type Verifier struct {
 	c     client.Operator
 	cfg   VerifierConfig
 	log   *slog.Logger
-	limit *rate.Limiter
+	limit *throttle
+
+	reporting sync.Mutex // serializes the calls of cfg.Bad, and the changes of bad
 
 	files, blocks, bytes, bad, skipped, passes atomic.Uint64
 }
@@ -45,13 +49,13 @@ type VerifierStats struct {
 	Passes               uint64 // finished
 }
 
-// NewVerifier returns a verifier. All or File starts work.
+// NewVerifier returns a verifier. All or Files starts work.
 func NewVerifier(c client.Operator, cfg VerifierConfig) *Verifier {
 	if cfg.Bad == nil {
 		cfg.Bad = func(*wire.BadBlock) {}
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Verifier{c: c, cfg: cfg, log: cfg.Logger, limit: newLimiter(cfg.Rate, defaultVerifyRate)}
+	return &Verifier{c: c, cfg: cfg, log: cfg.Logger, limit: newThrottle(cmp.Or(cfg.Rate, defaultVerifyRate))}
 }
 
 // Stats returns what was done.
@@ -70,21 +74,34 @@ func (v *Verifier) All(ctx context.Context) error {
 // pass verifies all shards that are taken. It begins at a random one, so that all of them have their turn though nodes
 // restart.
 func (v *Verifier) pass(ctx context.Context, takes func(eggs.ShardID) bool) error {
-	first := rand.IntN(eggs.Shards)
-	for i := range eggs.Shards {
-		shard := eggs.ShardID((first + i) % eggs.Shards)
-		if !takes(shard) {
-			continue
+	err := v.run(ctx, func(ctx context.Context, r *verification) error {
+		listings, listing := errgroup.WithContext(ctx)
+		listings.SetLimit(ParallelListings)
+		add := func(id eggs.InodeID) {
+			listings.Go(func() error {
+				if err := r.addFile(ctx, heldSpans(listing, v.c, id, 0)); !fileGone(err) {
+					return err
+				}
+				return nil
+			})
 		}
-		if err := v.shard(ctx, shard, takes); err != nil {
-			return err
+		var err error
+		first := rand.IntN(eggs.Shards)
+		for i := 0; i < eggs.Shards && err == nil; i++ {
+			err = v.eachFile(listing, eggs.ShardID((first+i)%eggs.Shards), takes, add)
 		}
+		return cmp.Or(listings.Wait(), err)
+	})
+	if err == nil {
+		v.passes.Add(1)
 	}
-	v.passes.Add(1)
-	return nil
+	return err
 }
 
-func (v *Verifier) shard(ctx context.Context, shard eggs.ShardID, takes func(eggs.ShardID) bool) error {
+// eachFile calls f for the files of a shard, as long as the shard is taken.
+func (v *Verifier) eachFile(
+	ctx context.Context, shard eggs.ShardID, takes func(eggs.ShardID) bool, f func(eggs.InodeID),
+) error {
 	for after := uint64(0); takes(shard); {
 		ans, err := v.c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(shard),
@@ -95,12 +112,12 @@ func (v *Verifier) shard(ctx context.Context, shard eggs.ShardID, takes func(egg
 		}
 		got := ans.GetListFiles()
 		for _, id := range got.GetIds() {
-			after = id
-			if eggs.InodeID(id).Kind() != eggs.KindFile {
-				continue
+			if ctx.Err() != nil {
+				return canceled(ctx)
 			}
-			if err := v.spans(ctx, heldSpans(ctx, v.c, eggs.InodeID(id), 0)); err != nil && !fileGone(err) {
-				return err
+			after = id
+			if eggs.InodeID(id).Kind() == eggs.KindFile {
+				f(eggs.InodeID(id))
 			}
 		}
 		if got.GetEnd() || len(got.GetIds()) == 0 {
@@ -110,57 +127,54 @@ func (v *Verifier) shard(ctx context.Context, shard eggs.ShardID, takes func(egg
 	return nil
 }
 
-// File verifies one file.
-func (v *Verifier) File(ctx context.Context, id eggs.InodeID) error {
-	return v.spans(ctx, Spans(ctx, v.c, id))
+// Files verifies the files that walk passes to add. add returns when the file's checks are queued. It may be called
+// concurrently, until walk returns.
+func (v *Verifier) Files(ctx context.Context, walk func(add func(eggs.InodeID) error) error) error {
+	return v.run(ctx, func(ctx context.Context, r *verification) error {
+		return walk(func(id eggs.InodeID) error { return r.addFile(ctx, Spans(ctx, v.c, id)) })
+	})
 }
 
-func (v *Verifier) spans(ctx context.Context, all iter.Seq2[*client.BlockSpan, error]) error {
-	for span, err := range all {
-		for i := 0; err == nil && i < len(span.Blocks); i++ {
-			err = v.block(ctx, span, i)
-		}
-		if err != nil {
-			return err
-		}
+// check has one block checked. It fails only when ctx ends, the file is gone or the shard does not answer.
+func (v *Verifier) check(ctx context.Context, b blockCheck) error {
+	disk := eggs.DiskID(b.cert.Disk)
+	if placement.Spinning(tables.Table(v.c.Routes()).Disk(disk)) {
+		ctx = blockio.WithPriority(ctx, wire.BlockRequest_REPAIR) // at the rate of SCRUB, a disk takes 20 days
 	}
-	v.files.Add(1)
-	return nil
-}
-
-// block has one block checked. It fails only when ctx ends or the shard does not answer.
-func (v *Verifier) block(ctx context.Context, span *client.BlockSpan, i int) error {
-	b := span.Blocks[i]
-	report := &wire.BadBlock{File: uint64(span.File), Offset: uint64(span.Offset), Disk: b.Disk, Block: b.Block}
-	if err := waitFor(ctx, v.limit, span.BlockSize()); err != nil {
-		return err
-	}
-	err := v.c.CheckBlock(ctx, b)
+	err := v.c.CheckBlock(ctx, b.cert)
 	if ctx.Err() != nil {
-		return &eggs.Error{Op: "repair.Scrub", Kind: eggs.Canceled, Err: ctx.Err()}
+		return canceled(ctx)
 	}
 	switch findingOf(err) {
 	case noAnswer:
 		v.skipped.Add(1)
 		return nil
 	case intact:
-		if slices.Contains(span.Damaged, b.Block) { // the report removes the mark
-			v.cfg.Bad(report)
+		if b.marked { // the report removes the mark
+			v.report(b, intact)
 		}
 		v.blocks.Add(1)
-		v.bytes.Add(uint64(span.BlockSize()))
+		v.bytes.Add(uint64(b.size))
 		return nil
 	}
-	now, _, qerr := v.c.BlockSpans(ctx, span.File, span.Offset)
+	now, _, qerr := v.c.BlockSpans(ctx, b.file, b.offset)
 	if qerr != nil {
 		return qerr
 	}
-	if len(now) == 0 || now[0].Offset != span.Offset || now[0].Blocks[i].Block != b.Block {
+	if len(now) == 0 || now[0].Offset != b.offset || !slices.Contains(now[0].BlockIDs(), b.cert.Block) {
 		return nil // it was moved meanwhile
 	}
-	v.bad.Add(1)
-	v.log.Warn("a block is bad", "file", span.File, "offset", span.Offset, "disk", eggs.DiskID(b.Disk),
-		"block", eggs.BlockID(b.Block), "err", err)
-	v.cfg.Bad(report)
+	v.log.Warn("a block is bad", "file", b.file, "offset", b.offset, "disk", disk,
+		"block", eggs.BlockID(b.cert.Block), "err", err)
+	v.report(b, damaged)
 	return nil
+}
+
+func (v *Verifier) report(b blockCheck, found finding) {
+	v.reporting.Lock()
+	defer v.reporting.Unlock()
+	if found == damaged {
+		v.bad.Add(1)
+	}
+	v.cfg.Bad(&wire.BadBlock{File: uint64(b.file), Offset: uint64(b.offset), Disk: b.cert.Disk, Block: b.cert.Block})
 }
