@@ -23,6 +23,7 @@ const (
 // a read in the middle of a file as the first of few: it reads a little, waits, and reads a little more. The kernel
 // cuts n to the larger of the device's max_sectors_kb and read_ahead_kb.
 func (f *Dir) Ahead(file *os.File, off, n int64) {
+	defer f.reads.begin(otherCall).end()
 	if f.faulty("ahead", file.Name()) == nil {
 		_ = unix.Fadvise(int(file.Fd()), off, n, unix.FADV_WILLNEED)
 	}
