@@ -31,6 +31,10 @@ type Config struct {
 
 	// MountPoint is where the program has mounted the file system, if it has. It is shown in the list of clients.
 	MountPoint string
+
+	// StreamMemory is the bytes that all large files share while they are written to hard disks; default 384 MiB. With
+	// less than 48 MiB each, they get smaller blocks. It can be exceeded by an eighth, and by one short span per file.
+	StreamMemory int64
 }
 
 // Attr holds the attributes of an inode. For a directory, Size is 0 and Owner is the parent.

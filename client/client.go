@@ -21,6 +21,7 @@ import (
 	"eggsfs/internal/client/quota"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/client/streams"
 	"eggsfs/internal/lru"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/delta"
@@ -61,7 +62,8 @@ type Options struct {
 	Network wire.Network // default: the machine's
 	Lease   bool         // as Config.Lease
 
-	WriteBehind bool // as Config.WriteBehind
+	WriteBehind  bool  // as Config.WriteBehind
+	StreamMemory int64 // as Config.StreamMemory
 
 	// Random generates the client's id and the jitter of retries. Default: the system's random numbers. Simulations
 	// replace it.
@@ -107,7 +109,8 @@ type Client struct {
 	replaced  atomic.Uint64 // see Counters
 	keyFile   *rpc.KeyFile  // nil unless Open made the client
 
-	uploads progress.Meter // of the work that derives from ctx, which readers do not
+	streamBudget *streams.Budget // of the streams to hard disks
+	uploads      progress.Meter  // of the work that derives from ctx, which readers do not
 }
 
 var _ Operator = (*Client)(nil)
@@ -131,7 +134,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c, err := New(Options{
 		Router: w, Key: file.Key, Logger: cfg.Logger, Timeout: cfg.Timeout, BlockTLS: cfg.BlockTLS,
 		Network: cfg.Network, Dial: file.Dial, Lease: cfg.Lease, WriteBehind: cfg.WriteBehind,
-		Software: eggs.BuildVersion, process: thisProcess(cfg.MountPoint),
+		Software: eggs.BuildVersion, StreamMemory: cfg.StreamMemory, process: thisProcess(cfg.MountPoint),
 	})
 	if err != nil {
 		return nil, err
@@ -192,7 +195,7 @@ func New(o Options) (*Client, error) {
 	if o.Clock == nil {
 		o.Clock = lease.BootClock()
 	}
-	c := &Client{o: o, log: o.Logger, root: eggs.Root}
+	c := &Client{o: o, log: o.Logger, root: eggs.Root, streamBudget: streams.NewBudget(o.StreamMemory)}
 	if o.Key != nil {
 		c.root = cmp.Or(o.Key.Holder().Volume, eggs.Root)
 	}

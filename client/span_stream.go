@@ -6,20 +6,11 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/streams"
 	"eggsfs/internal/model/erasure"
 )
 
-// Limits of spans that are being written.
-const (
-	// maxWriteSpan bounds a span in bytes. A stream holds at most one span that is being filled, one being encoded, one
-	// being uploaded, and the parity of the last two: 4 spans with a 4+2 layout. spansHeld adds a margin for padding.
-	// When writeMemory is not enough for all streams, their spans become shorter.
-	maxWriteSpan = 32 << 20
-	minWriteSpan = 4 << 20 // shorter spans cost too many requests; a smaller file does not count as a stream
-	writeMemory  = 225 << 20
-	spansHeld    = 9 / 2.0
-	firstBuffer  = 16 << 10 // bytes of a new file's buffer; it grows fourfold
-)
+const firstBuffer = 16 << 10 // bytes of a new file's buffer; it grows fourfold
 
 // spanStream fills the content of a writer's file. It buffers appended bytes, cuts them into spans, and uploads those
 // in the background. An uploaded span becomes part of the file when a later request attaches it.
@@ -34,6 +25,9 @@ type spanStream struct {
 	previous *spanUpload     // the one before last
 	reader   *reader         // reads the attached spans; nil until needed
 	reserved *backlog.Buffer // see reserveBuffer; may be nil
+
+	hardDisks bool            // the span goes to hard disks
+	share     *streams.Stream // see reserveSpan; may be nil
 }
 
 // initContent gives a new writer an empty file with the policies of its directory.
@@ -58,7 +52,7 @@ func (s *spanStream) shorten(maxSpan int) {
 func (s *spanStream) reserveBuffer(n int) {
 	switch c := s.w.c; {
 	case c.writeBehind == nil:
-	case s.start > 0 || n > backlog.MaxFile: // streams share writeMemory
+	case s.start > 0 || n > backlog.MaxFile: // streams have their own limits
 		s.endReservation()
 	case s.reserved != nil:
 		s.reserved.Grow()
@@ -85,31 +79,17 @@ func (s *spanStream) sendTail() error {
 	return s.sendSpan()
 }
 
-// append copies as much of p as fits in the span.
+// append copies as much of p as fits in the span. w.wmu is held.
 func (s *spanStream) append(p []byte) int {
+	s.chooseSpanSize(s.fill + len(p))
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
-	s.chooseSpanSize(s.fill + len(p))
 	n := min(len(p), s.limit-s.fill)
 	s.grow(s.fill + n)
 	copy(s.buf.Bytes[s.fill:], p[:n])
 	s.fill += n
 	s.w.attrs.touch()
 	return n
-}
-
-// chooseSpanSize sets the size of a span once it is known to be a large one. w.mu is held.
-func (s *spanStream) chooseSpanSize(n int) {
-	if s.start == 0 && (s.counted || n <= minWriteSpan) || s.start > 0 && s.fill > 0 {
-		return
-	}
-	streams := s.w.c.streams.Load()
-	if !s.counted {
-		s.counted = true
-		streams = s.w.c.streams.Add(1)
-	}
-	part := int(writeMemory/spansHeld) / int(streams) &^ (eggs.MaxStripes<<12 - 1)
-	s.limit = min(max(part, minWriteSpan, backlog.WideSpan(s.policy.Span, s.byDefault)), s.spanMax)
 }
 
 // grow enlarges the buffer to hold n bytes. A span after a large one gets its whole buffer at once.
@@ -131,10 +111,14 @@ func (s *spanStream) grow(n int) {
 		s.buf.Release()
 	}
 	s.buf = next
+	s.trimIdleBuffers()
 }
 
 // fullBuffer returns the size of a full span with its padding.
 func (s *spanStream) fullBuffer() int {
+	if s.hardDisks { // the padding could take a buffer that is a quarter larger; Encode copies the last cell instead
+		return s.limit
+	}
 	size := int64(s.limit)
 	l, err := erasure.Plan(size, s.class(size).Parity, s.cell())
 	if err != nil {
@@ -197,6 +181,9 @@ func (s *spanStream) startUpload(class eggs.SpanClass, l erasure.Layout, encode 
 	u := &spanUpload{
 		file: &s.w.transientFile, off: s.start, size: l.Size, class: class, encode: encode, buf: s.buf,
 		initiated: make(chan struct{}), written: make(chan struct{}), done: make(chan struct{}),
+	}
+	if s.share != nil && u.buf != nil {
+		u.unreserve = s.share.Send(len(u.buf.Bytes))
 	}
 	s.w.mu.Lock()
 	s.buf = nil

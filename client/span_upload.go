@@ -31,6 +31,7 @@ type spanUpload struct {
 	done      chan struct{}   // closed when it and all earlier spans are written, or have failed
 	written   chan struct{}   // closed when its blocks are written
 	buf       *erasure.Buffer // nil once the upload has ended; guarded by file.mu
+	unreserve func()          // returns its memory to Client.streamBudget; may be nil
 
 	pending *pendingOp          // the write-behind link that waits for it; nil: a caller does
 	granted []*wire.Certificate // see takeGranted
@@ -94,6 +95,9 @@ func (u *spanUpload) run(ctx context.Context, l erasure.Layout, prev *spanUpload
 	u.file.mu.Unlock()
 	if buf != nil { // a hole has none
 		buf.Release()
+	}
+	if u.unreserve != nil {
+		u.unreserve()
 	}
 	if prev != nil {
 		if <-prev.done; prev.err != nil {

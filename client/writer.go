@@ -161,7 +161,7 @@ func (w *writer) Write(p []byte) (int, error) {
 		k := w.spans.append(p)
 		n += k
 		p = p[k:]
-		if w.spans.fill >= w.spans.limit {
+		if w.spans.fill >= w.spans.limit && !w.spans.extendSpan() {
 			if err := w.spans.sendSpan(); err != nil {
 				return n, fail("Write", w.ID(), "", err)
 			}

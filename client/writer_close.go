@@ -193,6 +193,7 @@ func (w *writer) end() {
 		w.spans.reader = nil
 	}
 	w.spans.endReservation()
+	w.spans.leaveBudget()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.ended = true

@@ -16,6 +16,8 @@ const (
 	// the files under construction (--memory). With gcPercent alone, garbage could be four times as much as all that
 	// together: near this limit it is collected earlier.
 	heapHeadroom = 352 << 20
+	// streamHeadroom is the part of heapHeadroom for streams to hard disks. They may also use as much as --memory.
+	streamHeadroom = 288 << 20
 	// cacheHeadroom is the bytes that copies take on their way to the cache's disk, and the list of them.
 	cacheHeadroom = 48 << 20
 	// extraProcs is added to GOMAXPROCS. Three goroutines wait in read(2) of the kernel's requests, and each keeps a

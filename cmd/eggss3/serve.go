@@ -32,6 +32,8 @@ const (
 	// heapHeadroom is the heap size above which garbage is collected sooner. Spans in flight and read-ahead take up to
 	// 350 MB of them, and small objects the rest.
 	heapHeadroom = 512 << 20
+	// streamMemory is the bytes of the spans for hard disks: ten parts of 16 MiB with their parity.
+	streamMemory = 240 << 20
 )
 
 // open connects to the cluster and checks that the directory of the buckets exists.
@@ -42,6 +44,7 @@ func (s *settings) open(ctx context.Context, lease bool) (*client.Client, error)
 	}
 	c, err := client.Open(ctx, client.Config{
 		Addrs: nodes, KeyFile: s.keyFile, Logger: s.log, Timeout: connectTime, BlockTLS: s.blockTLS, Lease: lease,
+		StreamMemory: streamMemory,
 	})
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package erasure
 
 import (
 	"math/bits"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -81,13 +82,36 @@ func (b *Buffer) keepLarge() {
 	large.idle = slices.Delete(large.idle, 0, drop)
 }
 
+// TrimIdle frees the oldest large buffers, until at most so many bytes are idle. Their pages return to the kernel at
+// once, since the garbage collector may run only after others have been allocated.
+func TrimIdle(bytes int64) {
+	for b := takeExcess(bytes); b != nil; b = takeExcess(bytes) {
+		advise(b.Bytes[:cap(b.Bytes)], os.Getpagesize(), unix.MADV_DONTNEED)
+	}
+}
+
+// takeExcess returns the oldest large buffer if more than so many bytes are idle, and otherwise nil.
+func takeExcess(bytes int64) *Buffer {
+	large.mu.Lock()
+	defer large.mu.Unlock()
+	if int64(large.bytes) <= max(bytes, 0) {
+		return nil
+	}
+	b := large.idle[0]
+	large.idle = slices.Delete(large.idle, 0, 1)
+	large.bytes -= cap(b.Bytes)
+	return b
+}
+
 // inLargePages asks the kernel for huge pages behind memory that nobody has touched yet. Each page costs a fault, and
 // some machines more time than the copy that follows.
-func inLargePages(b []byte) {
-	const page = 2 << 20
-	first := int(-uintptr(unsafe.Pointer(unsafe.SliceData(b))) % page)
+func inLargePages(b []byte) { advise(b, 2<<20, unix.MADV_HUGEPAGE) }
+
+// advise calls madvise(2) for the whole pages within b.
+func advise(b []byte, page, advice int) {
+	first := int(-uintptr(unsafe.Pointer(unsafe.SliceData(b))) % uintptr(page))
 	if whole := (len(b) - first) / page * page; whole > 0 {
-		_ = unix.Madvise(b[first:][:whole], unix.MADV_HUGEPAGE) // small ones do the same, slower
+		_ = unix.Madvise(b[first:][:whole], advice) // a failure costs only time or memory
 	}
 }
 

@@ -1,0 +1,125 @@
+package client
+
+import (
+	"context"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/client/backlog"
+	"eggsfs/internal/client/streams"
+	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/placement"
+)
+
+// Limits of spans that are being written, in bytes.
+const (
+	maxWriteSpan = streams.MaxSpan
+	minWriteSpan = streams.MinSpan
+
+	// A stream holds at most one span that is being filled, one being encoded, one being uploaded, and the parity of
+	// the last two: 4 spans with a 4+2 layout. spansHeld adds a margin for padding. When writeMemory is not enough for
+	// all streams, spans on flash become shorter. Package streams has the rule for hard disks.
+	writeMemory = 225 << 20
+	spansHeld   = 9 / 2.0
+
+	// firstReservation is what a new stream to hard disks reserves at first. By the time that is full, the streams that
+	// started with it have joined the budget.
+	firstReservation = maxWriteSpan / 2
+	// minIdleBuffers is what the pool keeps when streams use their whole budget: the parity of a span.
+	minIdleBuffers = maxWriteSpan / 2
+)
+
+// WritesToHardDisks reports whether large files in a directory go to hard disks. They then share Config.StreamMemory,
+// and get larger blocks if fewer are written at a time.
+func (c *Client) WritesToHardDisks(ctx context.Context, dir eggs.InodeID) (bool, error) {
+	f, err := c.effective(ctx, dir)
+	if err != nil {
+		return false, fail("WritesToHardDisks", dir, "", err)
+	}
+	return c.onHardDisks(spanClass(f.p, maxWriteSpan)), nil
+}
+
+func (c *Client) onHardDisks(class eggs.SpanClass) bool {
+	return placement.OnHardDisks(c.rpc.Map().Routes.Disks, class.Class)
+}
+
+// chooseSpanSize sets the size of a span that grows to n bytes, once it is known to be a large one. w.wmu is held.
+func (s *spanStream) chooseSpanSize(n int) {
+	if s.start == 0 && (s.counted || n <= minWriteSpan) || s.start > 0 && s.fill > 0 {
+		return
+	}
+	all := s.count()
+	s.hardDisks = s.spanMax > minWriteSpan && s.w.c.onHardDisks(s.class(int64(s.spanMax)))
+	switch {
+	case !s.hardDisks:
+		s.leaveBudget()
+		part := int(writeMemory/spansHeld) / all &^ (eggs.MaxStripes<<12 - 1)
+		s.limit = min(max(part, s.shortestSpan()), s.spanMax)
+	case s.last != nil && s.last.size >= minWriteSpan:
+		s.reserveSpan(s.spanMax)
+	case n > minWriteSpan:
+		s.reserveSpan(firstReservation)
+	default: // a file of short spans, such as a log that is synced, takes no share
+		s.leaveBudget()
+		s.limit = minWriteSpan
+	}
+}
+
+// count makes the file one of the client's streams, and returns their number.
+func (s *spanStream) count() int {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	if s.counted {
+		return int(s.w.c.streams.Load())
+	}
+	s.counted = true
+	return int(s.w.c.streams.Add(1))
+}
+
+// shortestSpan returns the size below which no lack of memory shortens a span.
+func (s *spanStream) shortestSpan() int {
+	return min(max(minWriteSpan, backlog.WideSpan(s.policy.Span, s.byDefault)), s.spanMax)
+}
+
+// extendSpan tries to raise the limit of a full span, and reports whether it has. w.wmu is held.
+func (s *spanStream) extendSpan() bool {
+	switch {
+	case !s.hardDisks || s.limit == s.spanMax:
+	case s.limit < firstReservation:
+		s.reserveSpan(firstReservation)
+	default:
+		s.reserveSpan(s.spanMax)
+	}
+	return s.fill < s.limit
+}
+
+// reserveSpan sets the limit of a span for hard disks to as much of want as the budget allows. It first waits for the
+// file's own uploads, unless its share covers them too. w.wmu is held.
+func (s *spanStream) reserveSpan(want int) {
+	if s.share == nil {
+		s.share = s.w.c.streamBudget.Join(streams.Shape{
+			Shortest: s.shortestSpan(), Longest: s.spanMax, Parity: s.class(int64(s.spanMax)).Parity,
+		})
+	}
+	if s.previous != nil && s.share.Uploads() < 2 {
+		<-s.previous.done
+	}
+	if s.last != nil && s.share.Uploads() < 1 {
+		<-s.last.done
+	}
+	s.limit = s.share.Reserve(s.fill, want)
+}
+
+// trimIdleBuffers counts the pool's idle buffers against the budget. Streams leave many behind while they grow.
+func (s *spanStream) trimIdleBuffers() {
+	if s.share != nil {
+		erasure.TrimIdle(max(s.w.c.streamBudget.Free(), minIdleBuffers))
+	}
+}
+
+// leaveBudget undoes reserveSpan. w.wmu is held.
+func (s *spanStream) leaveBudget() {
+	if s.share != nil {
+		s.share.Leave()
+		s.share = nil
+	}
+}
