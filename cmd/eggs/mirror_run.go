@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/mirror"
+	"eggsfs/internal/maintenance/mirror/transfer"
 	"eggsfs/wire"
 )
 
@@ -78,6 +79,7 @@ Also: 7 another run, follow or promote has taken over, 8 stopped until an operat
 			if debug.SetMemoryLimit(-1) == math.MaxInt64 { // GOMEMLIMIT is not set
 				defer debug.SetMemoryLimit(debug.SetMemoryLimit(mirrorMemory))
 			}
+			r.o.streamMemory = transfer.Memory
 			defer r.close()
 			return r.run(cmd.Context())
 		},

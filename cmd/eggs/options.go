@@ -27,6 +27,8 @@ type options struct {
 
 	settings string         // path of the settings file
 	command  *cobra.Command // the one below the root that is running
+
+	streamMemory int64 // see client.Config
 }
 
 func (o *options) addFlags(f *pflag.FlagSet) {
@@ -91,7 +93,7 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 		defer notice.Stop()
 	}
 	c, err := client.Open(ctx, client.Config{
-		Addrs: strings.Split(o.cluster, ","), KeyFile: o.keyFile, Timeout: o.timeout,
+		Addrs: strings.Split(o.cluster, ","), KeyFile: o.keyFile, Timeout: o.timeout, StreamMemory: o.streamMemory,
 	})
 	if k := eggs.KindOf(err); k == eggs.Unavailable || k == eggs.Timeout {
 		err = noAnswer(o.cluster, err)

@@ -66,8 +66,11 @@ func (n *clusterNode) create(ctx context.Context, name string, like *attrs, from
 		a, err := n.symlink(ctx, name, like.symlink, o)
 		return symlinkDraft{s.node(&a, path)}, fspath.ErrorAt(path, err)
 	}
-	d := &clusterDraft{side: s}
-	var err error
+	done, err := s.admitStream(ctx, dir, like.size, &o)
+	if err != nil {
+		return nil, fspath.ErrorAt(path, err)
+	}
+	d := &clusterDraft{side: s, done: done}
 	if s.clones {
 		o.IfAbsent, o.Unregistered = s.exclusive, true
 		d.w, err = s.c.CreateCopy(ctx, from.(*clusterNode).stored, dir, name, o)
@@ -77,6 +80,7 @@ func (n *clusterNode) create(ctx context.Context, name string, like *attrs, from
 		d.w = d.content
 	}
 	if err != nil {
+		done()
 		return nil, fspath.ErrorAt(path, err)
 	}
 	if s.clones && !s.preserve {
@@ -127,10 +131,15 @@ type clusterDraft struct {
 	w       client.Writer
 	content client.FileWriter // w, unless that has the content already
 	a       attrs
+	done    func() // from admitStream
 }
 
 func (d *clusterDraft) attrs() *attrs { return &d.a }
-func (d *clusterDraft) abort()        { d.w.Abort() }
+
+func (d *clusterDraft) abort() {
+	d.w.Abort()
+	d.done()
+}
 
 func (d *clusterDraft) filler() filler {
 	if d.content == nil || !d.a.isRegular() {

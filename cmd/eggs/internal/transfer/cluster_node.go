@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
@@ -27,6 +29,8 @@ type cluster struct {
 	exclusive bool // a file that exists is an error
 	clones    bool // the sources are in the cluster, too
 	verifies  bool
+
+	streams *semaphore.Weighted // see admitStream; nil: no limit
 }
 
 // clusterNode is a node of the cluster, which is addressed by its id.

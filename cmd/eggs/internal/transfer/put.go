@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 
+	"golang.org/x/sync/semaphore"
+
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
@@ -57,6 +59,7 @@ func (t *Put) Run(ctx context.Context, r Reporter) (missing []error) {
 		go countLocal(ctx, t.sources, r.Progress)
 	}
 	s := &cluster{tree: t.c, c: t.c, preserve: t.Preserve, exclusive: t.exclusive}
+	s.streams = semaphore.NewWeighted(streamBytes)
 	return t.run(ctx, r, copyFiles, s, t.sources, t.resolve)
 }
 

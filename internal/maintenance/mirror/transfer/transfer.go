@@ -15,14 +15,15 @@ import (
 
 // Limits of memory, in bytes. The garbage collector may double the sum.
 const (
-	// maxSpan is half of what a client writes by default, so that two large files fit.
+	// maxSpan is half of what a client writes by default, so that two large files fit. It does not apply to hard disks,
+	// for which the client holds fewer spans instead.
 	maxSpan = 16 << 20
 	// streamMemory is what a large file holds: its spans with their parity, and the read-ahead.
 	streamMemory = maxSpan*9/2 + 16<<20
 	// copiesHeld is how often a smaller file is in memory: fetched, in the copy buffer, as a span, and as parity.
 	copiesHeld = 4
-	// totalMemory leaves room for small files beside two large ones.
-	totalMemory = 2*streamMemory + 16<<20
+	// Memory leaves room for small files beside two large ones. It is also the StreamMemory of the replica's client.
+	Memory = 2*streamMemory + 16<<20
 )
 
 // Config describes one round.
@@ -51,7 +52,7 @@ var _ treesync.Recognizer = (*Content)(nil)
 // New returns the Content of a round.
 func New(cfg Config) *Content {
 	dirs := lru.New[string, eggs.InodeID](cachedDirs)
-	return &Content{cfg: cfg, limit: newLimiter(cfg.Rate), memory: semaphore.NewWeighted(totalMemory), dirs: dirs}
+	return &Content{cfg: cfg, limit: newLimiter(cfg.Rate), memory: semaphore.NewWeighted(Memory), dirs: dirs}
 }
 
 // Transferred returns the bytes of content that have been read from the source.
@@ -66,7 +67,9 @@ func (c *Content) Create(ctx context.Context, f *treesync.File, o client.CreateO
 	if err != nil {
 		return nil, err
 	}
-	o.MaxSpan = int(min(f.Source.Size+1, maxSpan)) // a span that is full would be uploaded before Close
+	if o.MaxSpan, err = c.spanLimit(ctx, f); err != nil {
+		return nil, err
+	}
 	w, err := c.fromBase(ctx, f, o, crc)
 	if w != nil || err != nil && !isBadBase(err) {
 		return w, err
@@ -76,6 +79,18 @@ func (c *Content) Create(ctx context.Context, f *treesync.File, o client.CreateO
 		err = unreadable{err}
 	}
 	return w, err
+}
+
+// spanLimit returns client.CreateOptions.MaxSpan for a file.
+func (c *Content) spanLimit(ctx context.Context, f *treesync.File) (int, error) {
+	whole := int(min(f.Source.Size+1, eggs.MaxSpan)) // a span that is full would be uploaded before Close
+	if whole <= maxSpan {
+		return whole, nil
+	}
+	if hardDisks, err := c.cfg.Replica.WritesToHardDisks(ctx, f.Dir); !hardDisks {
+		return maxSpan, err
+	}
+	return whole, nil
 }
 
 // inspect returns the CRC of a file of the source, and its content if that has come with its spans.
@@ -121,7 +136,7 @@ func (c *Content) withMemory(ctx context.Context, n int64, create func() (client
 	return countedWriter{w, release}, nil
 }
 
-// countedWriter is a writer whose buffers count towards totalMemory.
+// countedWriter is a writer whose buffers count towards Memory.
 type countedWriter struct {
 	client.Writer
 	release func()

@@ -292,7 +292,7 @@ func TestMemory(t *testing.T) {
 			require.NoError(p, err)
 		}
 		open[0].Abort()
-		if !c.memory.TryAcquire(totalMemory) {
+		if !c.memory.TryAcquire(Memory) {
 			p.Fatal("memory was not released")
 		}
 	})
