@@ -26,13 +26,14 @@ const (
 )
 
 // modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
-// a limited link would displace. The last seed has full and slow links.
+// a limited link would displace. linkSeed has full and slow links, and only hardDiskSeed has hard disks.
 var (
 	fastLinkSeeds = []uint64{51, 154, 93, 138}
-	modelSeeds    = append(fastLinkSeeds, linkSeed)
+	flashSeeds    = append(fastLinkSeeds, linkSeed)
+	modelSeeds    = append(flashSeeds, hardDiskSeed)
 )
 
-const linkSeed = 19
+const linkSeed, hardDiskSeed = 19, 110
 
 const (
 	modelSteps = 30 // of one run
