@@ -73,6 +73,9 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 		s.setGone(dc.Refuse)
 		return s
 	}
+	if c.TestFault != nil {
+		dc.fault = func(op, _ string) error { return c.TestFault(dc.Path, op) }
+	}
 	f, err := disk.Open(disk.Options{
 		Path: dc.Path, Want: dc.Want, Cluster: c.Cluster, Node: c.Node, Adopt: c.Adopt, Ancestor: c.Ancestor,
 		Fault: dc.fault,

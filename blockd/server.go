@@ -44,6 +44,8 @@ type Config struct {
 	Stall         time.Duration // without progress in the middle of a request
 	Idle          time.Duration // between requests
 	ProbeInterval time.Duration // how often the disks are checked
+
+	TestFault func(disk, op string) error // disk.Options.Fault for all disks, with the path of the disk
 }
 
 // DiskConfig is one disk. Want 0 takes whatever disk is there, and formats an

@@ -99,6 +99,8 @@ type Config struct {
 	// TestDiskSpace changes the capacity and the free space that gossip reports, for tests whose disks share a file
 	// system.
 	TestDiskSpace func(*wire.DiskStatus)
+	// TestDiskFault is blockd.Config.TestFault.
+	TestDiskFault func(disk, op string) error
 
 	// ScrubRate is how many bytes/s the node's disks read together to find rot; negative: no limit. By default each
 	// disk finds its rate: see package scrub.

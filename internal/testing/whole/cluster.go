@@ -59,6 +59,15 @@ type Cluster struct {
 	maxConns   int  // of each node; 0: the default
 
 	diskSpace func(*wire.DiskStatus) // see node.Config.TestDiskSpace
+	hung      sync.Map               // by the path of a disk: a channel that is closed when it answers again
+}
+
+// diskFault blocks the pings of a hung disk. Other calls hold locks, and waiting for those would stop a fake clock.
+func (c *Cluster) diskFault(disk, op string) error {
+	if answers, ok := c.hung.Load(disk); ok && op == "ping" {
+		<-answers.(chan struct{})
+	}
+	return nil
 }
 
 // NewCluster prepares n nodes below directory dir. Their logs go to directory out.
@@ -106,8 +115,8 @@ func (s *Server) config() node.Config {
 		BlockServices: s.disks, Disks: s.paths, Reserve: 1 << 20, GCInterval: gcInterval,
 		Network: s.host, Roles: s.roles,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
-		TestDiskSpace: s.c.diskSpace,
-		Logger:        slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
+		TestDiskSpace: s.c.diskSpace, TestDiskFault: s.c.diskFault,
+		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
 }
 
