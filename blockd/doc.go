@@ -29,8 +29,8 @@
 // Busy: the block and the disk are fine, and the client should retry. If no slot has been released for hungAfter,
 // the answer is Unavailable, so that clients turn to other disks.
 //
-// A request that has a slot may wait for seconds behind others. If its sender accepts that, it gets a frame every second
-// in which the device has completed any work. A disk whose calls wait while it completes none hangs: see hang.go.
+// A request that has a slot may wait for seconds behind others. If its sender accepts that, it gets a frame for each
+// second in which the device has completed any work. A disk hangs if its calls wait while it completes none.
 //
 // Idle connections take no slot. Beyond Config.MaxConns, a new connection replaces the one that has been idle longest.
 // It is refused with Busy only if every connection has a request.

@@ -37,7 +37,8 @@ type Activity struct {
 func (f *Dir) Activity() Activity {
 	reads, sinceRead := f.reads.blocked()
 	writes, sinceWrite := f.writes.blocked()
-	return Activity{ReadsBlocked: reads, WritesBlocked: writes, Silence: min(sinceRead, sinceWrite, f.counters.silence())}
+	silence := min(sinceRead, sinceWrite, f.counters.silence())
+	return Activity{ReadsBlocked: reads, WritesBlocked: writes, Silence: silence}
 }
 
 type callKind uint8

@@ -49,7 +49,9 @@ func (d *seekDetector) observe(total deviceWork) {
 func (d *seekDetector) vote(w deviceWork) {
 	// Before Linux 6.10 the busy time counts a whole clock tick for a lone short request.
 	busy, n := min(w.busy, w.waited), w.requests()
-	transfer := func(rate float64) time.Duration { return time.Duration(float64(w.bytes) / rate * float64(time.Second)) }
+	transfer := func(rate float64) time.Duration {
+		return time.Duration(float64(w.bytes) / rate * float64(time.Second))
+	}
 	switch {
 	case n < sampleRequests || busy < 0: // the times wrap around after 49 days
 	case busy < transfer(flashRate), w.bytes <= n*smallRequest && busy < time.Duration(n)*flashTime:
