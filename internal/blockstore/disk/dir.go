@@ -34,7 +34,8 @@ type Options struct {
 	Ancestor eggs.ClusterID
 
 	// Fault is for tests. It is called with an operation (sync, write, open, read, send, uncache, rename, remove,
-	// check, direct, overwrite, punch, ping) and a name, and returns the error that the call should seem to return.
+	// check, direct, overwrite, punch, ping, ahead, cached) and a name, and returns the error that the system call
+	// should seem to return.
 	Fault func(op, name string) error
 }
 
