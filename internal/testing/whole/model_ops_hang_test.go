@@ -4,16 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 
 	"eggsfs/wire"
 )
 
 // A disk that hangs is named, and all work goes around it. It needs no repair when it answers again.
 func init() {
-	op := operation{
-		name: "hanging-disk", by: operator, cost: 2, notIn: append([]uint64{linkSeed}, fastLinkSeeds...),
-		do: (*model).hangDisk,
-	}
+	op := operation{name: "hanging-disk", by: operator, cost: 2, notIn: flashSeeds, do: (*model).hangDisk}
 	features = append(features, feature{operations: []operation{op}, last: func(m *model) {
 		if !m.done[op.name] {
 			op.do(m)
@@ -46,4 +44,12 @@ func (m *model) whileHung(d *testDisk, work func()) {
 	defer close(answers)
 	m.hung.Store(d.path(), answers)
 	work()
+}
+
+// TestHangSeed: `make check` has the fault.
+func TestHangSeed(t *testing.T) {
+	t.Setenv(modelOpsEnv, "")
+	if m := (&model{enabled: enabledBy(hangSeed)}); !m.enables("hanging-disk") {
+		t.Errorf("seed %d lacks a hanging disk", hangSeed)
+	}
 }

@@ -26,14 +26,15 @@ const (
 )
 
 // modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
-// a limited link would displace. linkSeed has full and slow links, and only hardDiskSeed has hard disks.
+// a limited link would displace. linkSeed has full and slow links, only hardDiskSeed has hard disks, and hangSeed has
+// a disk that hangs.
 var (
 	fastLinkSeeds = []uint64{51, 154, 93, 138}
 	flashSeeds    = append(fastLinkSeeds, linkSeed)
-	modelSeeds    = append(flashSeeds, hardDiskSeed)
+	modelSeeds    = append(flashSeeds, hardDiskSeed, hangSeed)
 )
 
-const linkSeed, hardDiskSeed = 19, 110
+const linkSeed, hardDiskSeed, hangSeed = 19, 110, 16
 
 const (
 	modelSteps = 30 // of one run
