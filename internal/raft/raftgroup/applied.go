@@ -17,7 +17,7 @@ type waiter struct {
 }
 
 // waitApplied waits until all entries up to index that change the state are applied.
-func (g *Group) waitApplied(ctx context.Context, op string, index uint64) error {
+func (g *Group) waitApplied(ctx context.Context, op string, l *leadership, index uint64) error {
 	if g.replica.state.AppliedIndex() >= index {
 		return nil
 	}
@@ -31,6 +31,8 @@ func (g *Group) waitApplied(ctx context.Context, op string, index uint64) error 
 		return nil
 	case <-ctx.Done(): // w is removed when its index is applied
 		return g.contextError(ctx, op)
+	case <-l.abandoned:
+		return g.notLeader(op)
 	case <-g.done:
 		return g.notLeader(op)
 	}

@@ -16,7 +16,7 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
-// Whatever happens to nodes and links, a read shows at least what was
+// Whatever happens to nodes, logs and links, a read shows at least what was
 // acknowledged before it began, from whichever node it is answered, and what was
 // refused for certain never shows. EGGS_CHAOS_SECONDS makes it longer.
 func TestReadsAndWritesUnderFaults(t *testing.T) {
@@ -156,7 +156,7 @@ func (x *chaos) injectFaults(r *rand.Rand, during time.Duration) {
 	}
 	for end := time.Now().Add(during); time.Now().Before(end); x.faults++ {
 		n := c.nodes[r.IntN(3)]
-		switch r.IntN(5) {
+		switch r.IntN(6) {
 		case 0:
 			c.net.isolate(n.id, true)
 			wait(100, 2500)
@@ -189,6 +189,9 @@ func (x *chaos) injectFaults(r *rand.Rand, during time.Duration) {
 				}
 			}
 			c.net.isolate(n.id, false)
+		case 5: // the stall may last into the next fault
+			n.device.stall(time.Duration(500+r.IntN(3000)) * time.Millisecond)
+			wait(1000, 2500)
 		}
 		wait(10, 400)
 	}

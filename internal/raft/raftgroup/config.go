@@ -23,7 +23,7 @@ type Config struct {
 	// listens there. Any other error tells nothing about the node.
 	Dial func(ctx context.Context, node eggs.NodeID) (net.Conn, error)
 
-	// Fatal is called when this node can no longer guarantee durability, since its log does not sync or its store
+	// Fatal is called when this node can no longer guarantee durability, since a write to its log failed or its store
 	// is corrupt. The node must end. nil: panic.
 	Fatal func(error)
 
@@ -91,7 +91,7 @@ type Timers struct {
 
 	// Silent is how long a node may be silent before it is reported down, and how long a leader goes without
 	// a majority before it answers Unavailable. Less takes over sooner from a hung node, and more often from
-	// one that is only busy.
+	// one that is only busy. A log counts as stalled when a sync takes that long.
 	Silent time.Duration
 
 	// Hung is how long a node may be silent before its connection is given up.

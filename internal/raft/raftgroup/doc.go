@@ -27,7 +27,7 @@
 //     from outside, heartbeats included, goes through one queue in order.
 //   - R5 A replica without state never stands for election.
 //   - R6 A leader is deposed only when a majority of its group's voters report its node
-//     down, or when it hands over itself, or by raft's own rules.
+//     down, or when it hands over or vacates the group itself, or by raft's own rules.
 //   - R7 Requests of one peer for one group reach raft in the order in which they were sent.
 //
 // # Replication
@@ -51,8 +51,8 @@
 // silent repeatedly gets its leaderships back later each time; see flaps.
 //
 // A leader must also apply entries. While its state store can't write, a node gives its leaderships away. The node ends
-// (Config.Fatal) when that lasts, when a group that it leads applies nothing of what is committed, or when the store is
-// damaged.
+// (Config.Fatal) when that lasts, when a group that it leads applies nothing of what is committed although the log
+// works, or when the store is damaged.
 //
 // A leader that hears from no majority for Timers.Silent answers Unavailable. A process that was stopped and continues
 // may still believe that it leads. It can commit nothing, since followers are in a later term, and it confirms no read.
@@ -60,6 +60,17 @@
 // Leaderships go back to the preferred node (see Host.Prefer) when it has been in contact for Timers.Stabilize and has
 // caught up. A transfer pauses new proposals, waits for those in flight, lets the target catch up, and has it stand
 // for election. So no proposal ends Indeterminate.
+//
+// # A stalled log
+//
+// Raft's goroutine blocks in a write while its heartbeats go on, so raft can neither step down nor transfer. A node
+// whose sync has taken Timers.Silent says so in its pings. Its peers then probe their own logs, and report how long an
+// election would take them; see logReport. When the stall has lasted longer than that for a majority of a group's
+// voters, the node vacates the group: it announces that the group has no leader, and the others elect one as at a
+// start. When it hears of the successor, it fails the requests that wait, and their clients go there. If the stall ends
+// without a successor, it announces itself again. R1 to R3 depend on none of this.
+//
+// The node takes no leaderships until its log has worked for stallQuarantine. No stall ends the process.
 //
 // # Connections
 //
@@ -80,7 +91,8 @@
 //	          u64 from, u64 to, u64 incarnation, sized refusal
 //	3 table   u8 whole, u64 incarnation, u64 version, u16 count, of each row u16 group,
 //	          u64 leader (0: the sender leads no more), u64 term; no answer
-//	4 ping    u64 incarnation, u64 version, u8 bits (1 draining, 2 send your table first, 4 relay),
+//	4 ping    u64 incarnation, u64 version, u8 bits (1 draining, 2 send your table first, 4 relay,
+//	          the upper four a logReport),
 //	          u16 count, u64 of each node that the sender reports down; the answer has the
 //	          same form
 //	5 heartbeats

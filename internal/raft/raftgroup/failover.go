@@ -92,6 +92,9 @@ func (mon *monitor) campaignInTurn(
 	if now < due {
 		return due
 	}
+	if mon.log.stalled.Load() > 0 { // raft would campaign after the stall, against the leader of that time
+		return 0
+	}
 	if !mon.tablesAreFresh(candidates, now) { // another node may know a leader that we do not
 		return now + int64(mon.host.cfg.Timers.Ping)
 	}
@@ -196,7 +199,7 @@ func (mon *monitor) isDraining(n eggs.NodeID) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.draining
+	return p.says.draining
 }
 
 func rotate(ns []eggs.NodeID, by int) []eggs.NodeID {

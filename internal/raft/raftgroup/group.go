@@ -170,7 +170,7 @@ func (g *Group) Status() *wire.GroupStatus {
 	for _, n := range m.learners {
 		s.Learners = append(s.Learners, uint64(n))
 	}
-	switch state := g.raft.State(); {
+	switch state := g.state(); {
 	case state == raft.Leader:
 		s.State = "leader"
 		s.Leader = uint64(g.host.cfg.Node)

@@ -53,7 +53,7 @@ func (h *Host) Handover(ctx context.Context) error {
 func (h *Host) stillLed() (left int, takers bool) {
 	for _, g := range h.Groups() {
 		voters := g.members().voters
-		if g.raft.State() != raft.Leader || len(voters) < 2 {
+		if g.state() != raft.Leader || len(voters) < 2 {
 			continue
 		}
 		left++

@@ -110,6 +110,8 @@ type testNode struct {
 	host *Host
 	ln   net.Listener
 	held gate
+
+	device testDevice
 }
 
 type testCluster struct {
@@ -193,6 +195,7 @@ func (x *testNode) start(groups []eggs.GroupID) {
 	}
 	x.host, err = Open(cfg)
 	require.NoError(t, err)
+	x.host.BeforeSync(x.device.delay)
 	ms := map[eggs.GroupID]statestore.Machine{}
 	for _, g := range groups {
 		ms[g] = kvMachine{&x.held}

@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,6 +21,10 @@ type leadership struct {
 	// ready is closed when an entry of this term, and therefore everything committed
 	// before it, has been applied here.
 	ready chan struct{}
+
+	vacated atomic.Bool // the other voters were asked to elect a successor, since the log stalls
+	// abandoned is closed when a vacated leadership ends. Raft answers its proposals only after the stall.
+	abandoned chan struct{}
 }
 
 func (l *leadership) isReady() bool {
@@ -45,20 +50,36 @@ func (h *Host) follow() {
 	}
 }
 
+// state returns raft's state, except that a leader which was superseded during a stall of its log is a follower.
+func (g *Group) state() raft.RaftState { return g.stateIn(g.raft.CurrentTerm()) }
+
+// stateIn is state for a caller that has just read the term.
+func (g *Group) stateIn(term uint64) raft.RaftState {
+	state := g.raft.State()
+	if state == raft.Leader && g.host.monitor.log.superseded[g.id].Load() == term {
+		return raft.Follower
+	}
+	return state
+}
+
 // refresh brings the leadership and the table of leaders in line with raft. It reads raft's state, not the events: the
 // next event makes up for a missed one.
 func (g *Group) refresh() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	term, leads := g.raft.CurrentTerm(), g.raft.State() == raft.Leader
+	term := g.raft.CurrentTerm()
+	leads := g.stateIn(term) == raft.Leader
 	if l := g.leadership.Load(); l != nil && (!leads || l.term != term) {
 		l.cancel()
 		g.leadership.Store(nil)
 		g.noQuorum.Store(false)
 		g.lostLeadership(l.term)
+		if l.vacated.Load() {
+			close(l.abandoned)
+		}
 	}
 	if leads && g.leadership.Load() == nil && g.ctx.Err() == nil {
-		l := &leadership{term: term, since: time.Now(), ready: make(chan struct{})}
+		l := &leadership{term: term, since: time.Now(), ready: make(chan struct{}), abandoned: make(chan struct{})}
 		l.ctx, l.cancel = context.WithCancel(g.ctx)
 		g.leadership.Store(l)
 		g.host.announce(g.id, leaderRow{node: g.host.cfg.Node, term: term})

@@ -57,7 +57,7 @@ func (h *Host) Stats() Stats {
 	}
 	for _, g := range h.Groups() {
 		s.Groups++
-		if g.raft.State() == raft.Leader {
+		if g.state() == raft.Leader {
 			s.Leads++
 		}
 		if h.leaders.get(g.id).node == 0 {

@@ -35,9 +35,15 @@ type monitor struct {
 	recheckQuorum bool // the next pass checks all groups for a majority, even if all peers are in contact
 
 	handingOver atomic.Bool // leaderships are being given away, since the state store fails
+
+	log logWatch
 }
 
-func newMonitor(h *Host) *monitor { return &monitor{host: h, wake: make(chan struct{}, 1)} }
+func newMonitor(h *Host) *monitor {
+	mon := &monitor{host: h, wake: make(chan struct{}, 1)}
+	mon.log.report.Store(uint32(logUnproven))
+	return mon
+}
 
 // nudge starts the next pass now. It never blocks.
 func (mon *monitor) nudge() {
@@ -85,10 +91,15 @@ func (mon *monitor) pass() time.Duration {
 	peers, callers := h.peersAndCallers()
 	if mon.lastPass != 0 && now-mon.lastPass > int64(2*t.Ping+t.Silent/4) {
 		mon.forgiveSilence(peers, now)
+		if mon.log.stalled.Load() == 0 { // nor is the device to blame for that time
+			mon.log.runsSince = now
+		}
 	}
 	mon.lastPass = now
 	changed := mon.detectFailures(peers, now)
-	if now >= mon.nextPing || changed {
+	groups := h.Groups()
+	logChanged := mon.watchLog(groups, peers, now)
+	if now >= mon.nextPing || changed || logChanged {
 		mon.nextPing = now + int64(t.Ping)
 		for _, p := range peers {
 			p.ping(now)
@@ -103,7 +114,6 @@ func (mon *monitor) pass() time.Duration {
 	mon.relay(connected, 2*len(mon.downs) > len(peers), now >= mon.nextTable)
 	mon.markNoQuorum(peers)
 	again := min(mon.nextPing, mon.nextSilent(peers, now))
-	groups := h.Groups()
 	for _, g := range groups {
 		if at := mon.runFailover(g, now); at != 0 {
 			again = min(again, at)

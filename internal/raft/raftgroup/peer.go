@@ -40,7 +40,7 @@ type peer struct {
 	since          int64         // Host.now since when it is in contact, neither silent nor behind a backlog
 	incarnation    uint64        // of its process, as of the last connection
 	refused        bool          // the last dial said that no process listens
-	draining       bool          // it takes no leaderships
+	says           selfReport    // in its last ping
 	downs          []eggs.NodeID // the nodes that it reports down
 	downsAt        int64         // when it said so
 	wantTable      bool          // the next ping asks for its table

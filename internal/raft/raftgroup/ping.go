@@ -81,12 +81,21 @@ const (
 	pingDraining  = 1 // give me no more leaderships
 	pingWantTable = 2 // answer with your whole table first
 	pingRelay     = 4 // send me relay frames
+
+	pingLogShift = 4 // the upper four bits are a logReport
 )
+
+// selfReport is what a node's pings say about the node itself.
+type selfReport struct {
+	draining bool // it takes no leaderships
+	log      logReport
+}
 
 // appendPingBody writes the body of a ping and of its answer; doc.go has it.
 func (h *Host) appendPingBody(b []byte, bits byte) []byte {
 	downs, version := h.monitor.reports()
 	b = appendU64(b, h.incarnation, version)
+	bits |= byte(h.monitor.log.report.Load()) << pingLogShift
 	if h.givesLeadershipsAway() {
 		bits |= pingDraining
 	}
@@ -111,13 +120,16 @@ func (h *Host) takePingBody(p *peer, body []byte) (byte, error) {
 	if err := r.err("ping"); err != nil {
 		return 0, err
 	}
-	draining := bits&pingDraining != 0
+	says := selfReport{draining: bits&pingDraining != 0, log: logReport(bits >> pingLogShift)}
+	stalled := h.monitor.log.stalled.Load() > 0
 	p.mu.Lock()
 	// An answer may be older than a report that came already. If it took the report back, all nodes
 	// would wait for the next ping before they take the groups of that node over.
-	changed := p.pings.newest(incarnation, version) && (!slices.Equal(downs, p.downs) || draining != p.draining)
-	if changed {
-		p.downs, p.draining = downs, draining
+	changed := false
+	if p.pings.newest(incarnation, version) {
+		logMatters := says.log != p.says.log && (stalled || says.log == logStalled)
+		changed = !slices.Equal(downs, p.downs) || says.draining != p.says.draining || logMatters
+		p.downs, p.says = downs, says
 	}
 	p.downsAt = h.now()
 	p.mu.Unlock()

@@ -74,7 +74,8 @@ func (g *Group) propose(ctx context.Context, data []byte) (any, error) {
 			return nil, g.notLeader(op)
 		}
 	}
-	if _, err := g.awaitLeadership(ctx, op); err != nil {
+	l, err := g.awaitLeadership(ctx, op)
+	if err != nil {
 		g.unanswered.Add(-1)
 		return nil, err
 	}
@@ -88,6 +89,11 @@ func (g *Group) propose(ctx context.Context, data []byte) (any, error) {
 			return nil, g.contextError(ctx, op)
 		}
 		return nil, g.indeterminate(op, ctx.Err())
+	case <-l.abandoned:
+		if g.withdraw(f) {
+			return nil, g.notLeader(op)
+		}
+		return nil, g.indeterminate(op, raft.ErrLeadershipLost)
 	case <-g.done:
 		return nil, g.indeterminate(op, raft.ErrRaftShutdown)
 	}

@@ -48,7 +48,7 @@ func (g *Group) Read(ctx context.Context) (statestore.View, error) {
 	if !g.stillLeads(l) {
 		return nil, g.notLeader(op)
 	}
-	if err := g.waitApplied(ctx, op, index); err != nil {
+	if err := g.waitApplied(ctx, op, l, index); err != nil {
 		return nil, err
 	}
 	return g.replica.state.View(), nil

@@ -97,7 +97,7 @@ func (mon *monitor) mayLead(n eggs.NodeID, now int64) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.draining && now-p.since > int64(mon.host.cfg.Timers.Stabilize+p.flaps.trustDelay())
+	return !p.says.draining && now-p.since > int64(mon.host.cfg.Timers.Stabilize+p.flaps.trustDelay())
 }
 
 // resumeReplication proposes an empty entry when a member in contact lacks entries and got none for a while.

@@ -8,14 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/raft/raftlog"
 )
 
-// stallRounds is for how many checks a group that we lead may apply nothing of what is committed: as long as
-// a commit to the log may take. Raft would keep such a leader forever, since its heartbeats go on. Checks
-// are counted, not time: in a process that was stopped nothing could be applied. Checks during which the
-// store wrote tables do not count either: on a slow disk writers wait for compactions.
-const stallRounds = int(raftlog.CommitTimeout / checkInterval)
+// stallRounds is for how many checks a group that we lead may apply nothing of what is committed. Raft would keep such
+// a leader forever, since its heartbeats go on. Checks are counted, not time: in a process that was stopped nothing
+// could be applied. Checks during which the store wrote tables do not count either: on a slow disk writers wait for
+// compactions. Nor do those during which the log stalls too: then the device is the cause, and watchLog handles it.
+const stallRounds = int(LongStall / checkInterval)
 
 // stall detects a state machine that applies nothing.
 type stall struct {
@@ -40,7 +39,7 @@ func (s *stall) check(committed, applied uint64, wrote int64, limit int) bool {
 func (mon *monitor) checkState() {
 	h := mon.host
 	for _, g := range h.Groups() {
-		if g.raft.State() != raft.Leader {
+		if g.raft.State() != raft.Leader || mon.log.stalled.Load() > 0 {
 			g.stall = stall{}
 			continue
 		}
@@ -51,6 +50,9 @@ func (mon *monitor) checkState() {
 					"the state store stands still: nothing was applied for %v, though entries are committed",
 					checkInterval*time.Duration(h.cfg.stallRounds)),
 			})
+		}
+		if g.AppliedIndex() < committed { // a read of the state may hang
+			h.store.log.Probe()
 		}
 	}
 	if !h.store.state.Failing() || !h.addTask() {
@@ -70,4 +72,6 @@ func (mon *monitor) checkState() {
 }
 
 // givesLeadershipsAway reports whether other nodes are to lead instead of this one.
-func (h *Host) givesLeadershipsAway() bool { return h.draining.Load() || h.store.state.Failing() }
+func (h *Host) givesLeadershipsAway() bool {
+	return h.draining.Load() || h.store.state.Failing() || h.monitor.log.quarantined.Load()
+}

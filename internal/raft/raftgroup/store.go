@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"errors"
 	"path/filepath"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -17,6 +18,19 @@ type store struct {
 	log     *raftlog.Log
 	archive *logarchive.Archive
 	state   *statestore.Store
+
+	beforeSync atomic.Pointer[func()]
+}
+
+// BeforeSync has f called before each sync of the log, so that a test can delay it.
+func (h *Host) BeforeSync(f func()) { h.store.beforeSync.Store(&f) }
+
+// commit is raftlog.Options.Commit.
+func (s *store) commit(sync func() error) error {
+	if f := s.beforeSync.Load(); f != nil {
+		(*f)()
+	}
+	return sync()
 }
 
 // openStore opens log and state at the same time: each waits for the disk several times.
@@ -33,7 +47,7 @@ func openStore(c *Config) (*store, error) {
 	})
 	var err error
 	s.log, err = raftlog.Open(filepath.Join(c.Dir, "raft.log"), raftlog.Options{
-		MustExist: c.MustExist, Logger: c.Logger, Fatal: c.Fatal, NoSync: c.noSync,
+		MustExist: c.MustExist, Logger: c.Logger, Fatal: c.Fatal, NoSync: c.noSync, Commit: s.commit,
 	})
 	serr := both.Wait()
 	switch {

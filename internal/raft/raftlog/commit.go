@@ -3,9 +3,7 @@ package raftlog
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"runtime"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -98,7 +96,9 @@ func (l *Log) take() []*writeRequest {
 func (l *Log) commitNext() (more bool) {
 	runtime.Gosched() // lets groups that are about to append share this commit, and early appends leave before it
 	batch := l.take()
+	l.latency.begin()
 	err := l.perform(batch)
+	l.latency.end()
 	if err == nil {
 		for _, w := range batch {
 			w.done <- nil
@@ -109,6 +109,11 @@ func (l *Log) commitNext() (more bool) {
 	if err != nil { // it is unknown what was written, so every answer could be wrong: all callers wait until Close
 		l.queue, l.halted = append(batch, l.queue...), true
 	}
+	return l.keepCommitting()
+}
+
+// keepCommitting reports whether writes wait. Otherwise the caller is no longer the committer. mu is held.
+func (l *Log) keepCommitting() bool {
 	if l.committing = len(l.queue) > 0 && !l.halted; !l.committing {
 		l.idle.Broadcast()
 	}
@@ -201,8 +206,8 @@ func (l *Log) info(r *raft.Log) recordInfo {
 }
 
 // write commits records to the journal in one frame. The frame also says that records count from first on. A
-// commit that fails or takes too long ends the process. It may still reach the disk, so its callers must
-// never get an answer.
+// commit that fails ends the process. It may still reach the disk, so its callers must never get an answer. A
+// commit has no timeout; see Latency.
 func (l *Log) write(recs []*raft.Log, first uint64) error {
 	if err := l.waitForSpace(); err != nil {
 		return err
@@ -212,10 +217,11 @@ func (l *Log) write(recs []*raft.Log, first uint64) error {
 		sealRecord(r, l.next+uint64(i))
 	}
 	start := time.Now()
-	err := l.timed("raftlog.Log.commit", l.options.commit, func() error { return l.journal.append(f) })
+	err := l.hooked(l.options.Commit, func() error { return l.journal.append(f) })
 	if err != nil {
 		return l.fail("raftlog.Log.commit", err)
 	}
+	l.latency.synced()
 	took := int64(time.Since(start))
 	l.counts.busy.Add(took)
 	l.counts.slowest.Store(max(l.counts.slowest.Load(), took)) // the committer alone writes it
@@ -229,44 +235,10 @@ func (l *Log) write(recs []*raft.Log, first uint64) error {
 	return nil
 }
 
-// timed runs f, which syncs a file, and ends the process if that takes too long. Tests may replace how f
-// runs, by hook.
-func (l *Log) timed(op string, hook func(func() error) error, f func() error) error {
-	limit := l.options.CommitTimeout
-	defer countdown(commitTicks, limit/commitTicks, time.AfterFunc, func() {
-		l.fail(op, fmt.Errorf("%w: a commit to the Raft log takes longer than %v; the disk stalls",
-			eggs.Timeout, limit))
-	})()
+// hooked runs f, which syncs a file. Tests may replace how f runs, by hook.
+func (l *Log) hooked(hook func(func() error) error, f func() error) error {
 	if hook != nil {
 		return hook(func() error { return l.guard(f) })
 	}
 	return l.guard(f)
-}
-
-// commitTicks is into how many parts the time of a commit is divided. A process that was stopped or starved
-// finds the timer of one part expired, and still has the others: the disk is not to blame for that time.
-const commitTicks = 10
-
-// countdown calls end after so many ticks, unless stop is called before. A tick counts only when this process
-// runs.
-func countdown(
-	ticks int, tick time.Duration, after func(time.Duration, func()) *time.Timer, end func(),
-) (stop func()) {
-	var over atomic.Bool
-	var next func()
-	next = func() {
-		if over.Load() {
-			return
-		}
-		if ticks--; ticks > 0 {
-			after(tick, next)
-		} else {
-			end()
-		}
-	}
-	first := after(tick, next)
-	return func() {
-		over.Store(true)
-		first.Stop()
-	}
 }

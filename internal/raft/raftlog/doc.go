@@ -10,6 +10,8 @@
 // package knows nothing of what the entries mean or whether they are applied: whoever truncates the log
 // says up to where each group's state is durable.
 //
+// A write waits for as long as the device stalls. Log.Latency shows that, and Log.Probe measures an idle log.
+//
 // # Invariants
 //
 //   - S1 What StoreLogs, SetUint64(CurrentTerm) and Set(LastVoteCand) reported as done survives

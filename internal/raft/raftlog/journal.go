@@ -176,6 +176,17 @@ func (j *journal) write(f *journalFrame) error {
 	return nil
 }
 
+// probe writes and syncs a page of zeros where the next frame goes, so it takes no space. The page exists, since one
+// is left for the seal. A start takes it for the end of the journal, torn or not.
+func (j *journal) probe() error {
+	s, page := j.last(), j.buffer(journalPage)[:journalPage]
+	clear(page)
+	if err := s.writePages(page, j.pos); err != nil {
+		return err
+	}
+	return j.sync(s)
+}
+
 // last returns the segment that is appended to. It takes the lock, since the mover shortens the chain at the
 // other end. Without the lock, the chain's address and its length may be of two moments, and name the segment
 // before.

@@ -92,6 +92,9 @@ func TestJournalPowerFailsAnywhere(t *testing.T) {
 	for n := range uint64(60) {
 		require.NoError(t, storeNumbered(l, n+1, 1+r.IntN(9000)))
 		acked.Store(n + 1)
+		if n%3 == 0 {
+			l.Probe()
+		}
 	}
 	l.Close()
 	moves := l.Stats().Moves

@@ -24,14 +24,10 @@ import (
 
 // Limits of the log file.
 const (
-	// CommitTimeout is how long a commit may take. When the disk stalls for longer the node ends, so that
-	// others take its groups over: a leader that can't write would go on sending heartbeats.
-	CommitTimeout = 10 * time.Second
-
 	// lockTimeout is how long a start waits for another process that has the file open.
 	lockTimeout = time.Second
 
-	// batchBytes bounds one commit, so that a burst of all groups does not reach the timeout.
+	// batchBytes bounds one commit, so that a burst of all groups is not mistaken for a stall.
 	batchBytes = 4 << 20
 
 	// recentBytes bounds the entries kept in memory, of all groups together. Followers read back what they
@@ -59,19 +55,18 @@ type Options struct {
 
 	Logger *slog.Logger
 
-	// Fatal is called for faults that no caller can handle: a commit that failed or timed out, or a wrong
+	// Fatal is called for faults that no caller can handle: a commit that failed, or a wrong
 	// checksum. It ends the process; nil panics. If it returns, as in a test, callers that wait for the
 	// commit wait until Close.
 	Fatal func(error)
 
-	// CommitTimeout replaces the constant, if not 0.
-	CommitTimeout time.Duration
-
 	// NoSync leaves fsync out: for tests.
 	NoSync bool
 
-	commit    func(func() error) error // in tests: runs a commit to the journal, or breaks it
-	move      func(func() error) error // in tests: the same with one to the log file
+	// Commit runs each commit to the journal and each probe, or delays or breaks it: for tests.
+	Commit func(func() error) error
+
+	move      func(func() error) error // in tests: as Commit, for the log file
 	fs        vfs.FS                   // in tests: where the journal is
 	segment   int64                    // in tests: replaces journalSegment
 	moveStart int64                    // in tests: replaces moveStart
@@ -83,9 +78,6 @@ type Options struct {
 func (o *Options) fill() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.CommitTimeout == 0 {
-		o.CommitTimeout = CommitTimeout
 	}
 	if o.Fatal == nil {
 		o.Fatal = func(err error) { panic(err) }
@@ -125,6 +117,8 @@ type Log struct {
 	broken atomic.Pointer[error]
 	bytes  atomic.Int64 // of the records that count
 	counts counters
+
+	latency latencyMeter
 
 	pending    pendingFrames
 	moveWake   chan struct{}
@@ -188,6 +182,7 @@ func Open(path string, o Options) (*Log, error) {
 	if err != nil {
 		return nil, l.fault(opOpen, errors.Join(err, l.store.Close(), l.journal.close()))
 	}
+	l.latency.ended = time.Now() // by syncFile
 	go l.moveAll()
 	return l, nil
 }

@@ -194,7 +194,7 @@ func TestLogAgainstModel(t *testing.T) {
 func TestLogSharesCommits(t *testing.T) {
 	commits := 0
 	l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
-		commit: func(f func() error) error { commits++; return f() },
+		Commit: func(f func() error) error { commits++; return f() },
 	})
 	var wg sync.WaitGroup
 	for i := range eggs.Groups {
@@ -265,9 +265,9 @@ func TestLogVoteIsOnePair(t *testing.T) {
 		return term, voteTerm, string(v)
 	}
 	step := ""
-	l = openTestLog(t, path, Options{NoSync: true, commit: func(f func() error) error {
+	l = openTestLog(t, path, Options{NoSync: true, Commit: func(f func() error) error {
 		if term, voteTerm, vote := during(); fmt.Sprintf("%d %d %s", term, voteTerm, vote) != step {
-			t.Errorf("before the commit: %d %d %q, want %q", term, voteTerm, vote, step)
+			t.Errorf("before the Commit: %d %d %q, want %q", term, voteTerm, vote, step)
 		}
 		return f()
 	}})
@@ -314,32 +314,6 @@ func copyFile(t testing.TB, from, to string) {
 	require.NoError(t, out.Close())
 }
 
-// Why: a leader whose disk stalls continues sending heartbeats, so the node must end; and whoever
-// waits for a commit that may yet reach the disk must not hear that it failed.
-func TestLogCommitOutlivesTimeout(t *testing.T) {
-	stall, fatal := make(chan struct{}), make(chan error, 1)
-	l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
-		CommitTimeout: 10 * time.Millisecond,
-		Fatal:         func(err error) { fatal <- err },
-		commit:        func(f func() error) error { <-stall; return f() },
-	})
-	answered := make(chan error, 1)
-	go func() { answered <- l.Group(0).StoreLog(&raft.Log{Index: 1}) }()
-	if err := <-fatal; !errors.Is(err, eggs.Timeout) {
-		t.Error(err)
-	}
-	select {
-	case err := <-answered:
-		t.Errorf("answered %v while the commit runs", err)
-	default:
-	}
-	close(stall)
-	if err := <-answered; err != nil {
-		t.Error(err)
-	}
-	l.Close()
-}
-
 // Why: after a commit that failed nobody knows what the file holds: nobody is
 // answered, and nothing is written any more.
 func TestLogCommitFails(t *testing.T) {
@@ -348,7 +322,7 @@ func TestLogCommitFails(t *testing.T) {
 		commits := 0
 		l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
 			Fatal:  func(err error) { fatal <- err },
-			commit: func(f func() error) error { commits++; return errors.New("EIO") },
+			Commit: func(f func() error) error { commits++; return errors.New("EIO") },
 		})
 		answers := make(chan error, 2)
 		for i := range 2 {
@@ -408,36 +382,13 @@ func TestDropForgetsAppliedIndex(t *testing.T) {
 	}
 }
 
-// A process that was stopped for longer than a commit may take found its one timer expired when it went on, and
-// ended, before the commit had its chance. A late tick is one tick.
-func TestCountdown(t *testing.T) {
-	var due func()
-	after := func(_ time.Duration, f func()) *time.Timer {
-		due = f
-		return time.NewTimer(time.Hour)
-	}
-	ends := 0
-	end := func() { ends++ }
-	countdown(3, time.Second, after, end)
-	for i, want := range []int{0, 0, 1} {
-		if due(); ends != want {
-			t.Fatalf("after %d ticks it has ended %d times", i+1, ends)
-		}
-	}
-	stop := countdown(1, time.Second, after, end)
-	stop()
-	if due(); ends != 1 {
-		t.Fatal("it ended though it was stopped")
-	}
-}
-
 // A caller that commits for itself returns after that commit, also while later ones are stalled. The writes that came
 // meanwhile share the next commit, and Close waits for it.
 func TestCallerCommitsOnlyOnce(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		step := make(chan struct{})
 		l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
-			NoSync: true, commit: func(f func() error) error { <-step; return f() },
+			NoSync: true, Commit: func(f func() error) error { <-step; return f() },
 		})
 		answers := make(chan error, 4)
 		for i := range 3 {

@@ -159,7 +159,7 @@ func (l *Log) move(frames []*journalFrame) error {
 	for _, f := range frames {
 		recs = append(recs, f.recs...)
 	}
-	err := l.timed("raftlog.Log.move", l.options.move, func() error {
+	err := l.hooked(l.options.move, func() error {
 		return l.store.StoreLogs(withHead(recs, h))
 	})
 	if err != nil {
@@ -177,7 +177,7 @@ func (l *Log) move(frames []*journalFrame) error {
 // removeSome frees the space of some records below the floor. The floor is durable already.
 func (l *Log) removeSome() error {
 	to := min(l.removed+removeRecords, l.fileFirst)
-	err := l.timed("raftlog.Log.truncate", l.options.move, func() error {
+	err := l.hooked(l.options.move, func() error {
 		return l.store.DeleteRange(l.removed, to-1)
 	})
 	if err != nil {

@@ -21,9 +21,8 @@ const (
 	// whole core and an endless log. More makes writers wait longer once there is free space again.
 	backgroundRetry = 500 * time.Millisecond
 
-	// maxFailures is how many flushes and compactions may fail in a row before the node ends: as many as fit
-	// into the time that a commit to the Raft log may take. The log has what was not flushed, so nothing is
-	// lost.
+	// maxFailures is how many flushes and compactions may fail in a row before the node ends: those of ten
+	// seconds. The log has what was not flushed, so nothing is lost.
 	maxFailures = int64(10 * time.Second / backgroundRetry)
 
 	// handoverFailures is after how many of them the node gives its leaderships away. A single one may be an
