@@ -787,6 +787,7 @@ type NodeStatus struct {
 	Volumes       *VolumeList      `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                         // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
 	Snapshots     *SnapshotSummary `protobuf:"bytes,34,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                     // on the CDC's leader, if there are named snapshots or schedules. Since version 16
 	Mirrors       *MirrorSummary   `protobuf:"bytes,35,opt,name=mirrors,proto3" json:"mirrors,omitempty"`                         // on the CDC's leader, if it has something to report. Since version 17
+	Notes         []string         `protobuf:"bytes,36,rep,name=notes,proto3" json:"notes,omitempty"`                             // warnings that do not affect the health; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1041,6 +1042,13 @@ func (x *NodeStatus) GetSnapshots() *SnapshotSummary {
 func (x *NodeStatus) GetMirrors() *MirrorSummary {
 	if x != nil {
 		return x.Mirrors
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -3791,7 +3799,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
-	"\amembers\x18\x03 \x01(\fR\amembers\"\xdc\t\n" +
+	"\amembers\x18\x03 \x01(\fR\amembers\"\xf2\t\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -3829,7 +3837,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"oldClients\x12/\n" +
 	"\avolumes\x18! \x01(\v2\x15.eggs.wire.VolumeListR\avolumes\x128\n" +
 	"\tsnapshots\x18\" \x01(\v2\x1a.eggs.wire.SnapshotSummaryR\tsnapshots\x122\n" +
-	"\amirrors\x18# \x01(\v2\x18.eggs.wire.MirrorSummaryR\amirrors\"\xe9\x01\n" +
+	"\amirrors\x18# \x01(\v2\x18.eggs.wire.MirrorSummaryR\amirrors\x12\x14\n" +
+	"\x05notes\x18$ \x03(\tR\x05notes\"\xe9\x01\n" +
 	"\rMirrorSummary\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +

@@ -66,6 +66,8 @@ var (
 	DataFree   = ofNode.gauge("node_data_free_bytes", "free space in the data directory, for the Raft log and metadata")
 	DataShort  = ofNode.gauge("node_data_short",
 		"1 when the data directory is low on free space")
+	DataStalled = ofNode.gauge("node_data_stalled",
+		"1 when a sync in the data directory has been waiting for 10 s")
 	BackupAge = ofNode.gauge("backup_age_seconds",
 		"age of the newest automatic backup in this node's backup folder; absent while there is none")
 	BackupFailing = ofNode.gauge("backup_failing",

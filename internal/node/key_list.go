@@ -83,7 +83,8 @@ func (l *keyList) admit(who auth.Identity) error {
 // lookUp returns the facts of keys, with nil for one that is not listed. It asks the coordinator, in one request, about
 // those that are unknown here, since they may have been made a moment ago. After an error these are absent.
 func (l *keyList) lookUp(ids []auth.KeyID) (map[auth.KeyID]*wire.KeyFact, error) {
-	held := l.replicas.Group(eggs.CDCGroup) != nil // the list of a dropped replica misses later revocations
+	// The list of a dropped or stalled replica misses later revocations.
+	held := l.replicas.Group(eggs.CDCGroup) != nil && !l.replicas.leftBehind()
 	facts := make(map[auth.KeyID]*wire.KeyFact, len(ids))
 	var unknown []uint64
 	l.mu.Lock()

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -37,14 +36,19 @@ func (n *Node) watchMembers(ctx context.Context) {
 			}
 		}
 	})
+	unsaved := make(chan struct{}, 1)
+	n.background(func(ctx context.Context) { n.saveMembers(ctx, unsaved) })
 	for {
 		gossipChanged, groupsChanged := n.gossip.Changed(), n.replicas.host.Changed()
 		factsChanged := n.replicas.cdcState.FactsChanged()
 		n.updateRaftPeers()
 		n.router.refresh()
-		facts := n.router.Facts()
-		if err := errors.Join(n.removedFromCluster(facts), n.followVersion(facts)); err != nil {
+		if err := n.removedFromCluster(n.router.Facts()); err != nil {
 			n.fail(err)
+		}
+		select {
+		case unsaved <- struct{}{}:
+		default:
 		}
 		select {
 		case <-ctx.Done():
@@ -63,7 +67,7 @@ func (n *Node) watchMembers(ctx context.Context) {
 }
 
 func (n *Node) askFacts(ctx context.Context) {
-	if g := n.replicas.Group(eggs.CDCGroup); g != nil {
+	if g := n.replicas.Group(eggs.CDCGroup); g != nil && !n.replicas.leftBehind() {
 		if st := g.Status(); (st.State == "leader" || st.State == "follower") && st.Leader != 0 {
 			return
 		}
@@ -107,7 +111,6 @@ func (n *Node) joinGossip(ctx context.Context) {
 func (n *Node) updateRaftPeers() {
 	view, facts := n.gossip.View(), n.router.Facts()
 	in, addrs := meshInput(n.id, n.replicas.host, facts, view)
-	n.rememberMembers(addrs, facts)
 	n.gossip.SetRoster(rosterOf(n.replicas.host, facts))
 	if dialsAllNodes(n.protocol()) {
 		n.replicas.host.SetPeers(slices.Collect(maps.Keys(addrs)))
@@ -125,6 +128,24 @@ func (n *Node) updateRaftPeers() {
 	for _, nv := range view.Nodes {
 		if nv.ID != n.id {
 			n.replicas.host.Hint(nv.ID, nv.State == gossip.Dead)
+		}
+	}
+}
+
+// saveMembers updates node.json after each signal. It runs on its own, since routes must change while the data
+// directory is stalled.
+func (n *Node) saveMembers(ctx context.Context, unsaved <-chan struct{}) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-unsaved:
+		}
+		facts := n.router.Facts()
+		_, addrs := meshInput(n.id, n.replicas.host, facts, n.gossip.View())
+		n.rememberMembers(addrs, facts)
+		if err := n.followVersion(facts); err != nil {
+			n.fail(err)
 		}
 	}
 }
@@ -150,9 +171,9 @@ func (n *Node) addrOf(id eggs.NodeID) string {
 	return n.dir.Identity().PeerAddress(id)
 }
 
-// nodeInfo returns what this node reports by gossip.
+// nodeInfo returns what this node reports by gossip. It does not wait for the data directory.
 func (n *Node) nodeInfo() gossip.NodeInfo {
-	id := n.dir.AwaitIdentity() // a disk that is being added gets no blocks before node.json has it
+	id := n.dir.Identity()
 	info := gossip.NodeInfo{
 		ID: n.id, Addr: id.Advertised(), Domain: id.Domain, Roles: id.Roles,
 		Version: eggs.BuildVersion, Clock: n.clock.Now(), Start: n.clones.start, Epoch: id.Epoch,
@@ -168,7 +189,11 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 		return info
 	}
 	for _, d := range n.blocks.Disks() {
-		if d.Error != "" || d.Id == 0 {
+		// A disk that is being added gets no blocks before node.json has it.
+		recorded := slices.ContainsFunc(id.Disks, func(r datadir.Disk) bool {
+			return r.Path == d.Path && (r.ID == "" || r.ID == eggs.DiskID(d.Id).String())
+		})
+		if d.Error != "" || d.Id == 0 || !recorded {
 			continue
 		}
 		if n.cfg.TestDiskSpace != nil {

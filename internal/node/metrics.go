@@ -25,6 +25,7 @@ func (n *Node) measureSelf(to metrics.Sink) {
 		to.Value(metrics.DataFree, float64(at.Free))
 		to.Value(metrics.DataShort, metrics.Truth(at.Problem("", "", n.cfg.Reserve) != nil))
 	}
+	to.Value(metrics.DataStalled, metrics.Truth(n.replicas.stalled()))
 	down, alive := 0, n.aliveNodes()
 	for _, f := range n.router.Facts().GetNodes() {
 		if !f.Removed && !f.Lost && !alive[f.Id] {

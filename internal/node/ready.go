@@ -23,6 +23,9 @@ const (
 
 // Waiting returns what this node waits for, or "" when it is ready.
 func (n *Node) Waiting() string {
+	if n.replicas.stalled() {
+		return dataStalled
+	}
 	facts := n.router.Facts()
 	me := clusterfacts.Node(facts, n.id)
 	if !n.enrolment.done.Load() {

@@ -96,6 +96,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	st.Lineage, st.Backup, st.Snapshots = id.Lineage.Message(), n.backupStatus(), n.snapshotSummary()
 	st.Mirrors = abridgeMirrors(n.mirrorSummary())
 	st.Problems = n.problems(st)
+	st.Notes = dataNotes(n.id.String()[:8], n.cfg.Data, n.replicas.host.LogHealth())
 	return st
 }
 
@@ -127,6 +128,8 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	}
 	switch why := n.Waiting(); {
 	case why == "":
+	case why == dataStalled:
+		all = append(all, stallProblem(me, n.cfg.Data, n.replicas.host.LogHealth()))
 	case len(st.Facts.GetGroups()) == 0 && strings.HasPrefix(why, awaitsMajority):
 		// The status can't conclude this from the facts: they are in the log, which waits for the others.
 		all = append(all, &wire.Problem{Unavailable: true, What: "node " + me + " is " + why, Doing: "start those"})

@@ -116,6 +116,15 @@ groups:
         annotations:
           summary: "The data directory of {{ $labels.instance }} is low on free space for metadata and small files."
           runbook_url: docs/runbook/disk-full.md
+      - alert: EggsDataStalled
+        expr: |-
+          eggsfs_node_data_stalled > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The device of the data directory of {{ $labels.instance }} does not respond."
+          runbook_url: docs/runbook/data-stalled.md
       - alert: EggsRequestsFail
         expr: |-
           sum by (job) (rate(eggsfs_request_failures_total[5m])) / sum by (job) (rate(eggsfs_request_seconds_count[5m])) > 0.01

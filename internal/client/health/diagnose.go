@@ -84,6 +84,9 @@ func (e *diagnosis) run() {
 	e.rebalancing()
 	e.restoreHold()
 	e.oldMounts()
+	for _, n := range e.Nodes {
+		e.Notes = append(e.Notes, n.Notes...)
+	}
 	slices.SortStableFunc(e.Problems, func(a, b *wire.Problem) int {
 		switch {
 		case a.Unavailable == b.Unavailable:

@@ -21,6 +21,7 @@ func TestFileSafety(t *testing.T) {
 		{"a node's sentence for older clients", func(s scene, _ *wire.Safety) {
 			s.Nodes[0].Problems = []*wire.Problem{{What: "the shards that node a leads have lost files: 2"}}
 		}, Healthy, ""},
+		{"a node's note", func(s scene, _ *wire.Safety) { s.Nodes[1].Notes = []string{"slow"} }, Healthy, "slow"},
 		{"lost, perhaps in snapshots only", func(_ scene, x *wire.Safety) { x.Lost = two }, Unavailable, "'eggs fsck'"},
 		{"lost", func(_ scene, x *wire.Safety) { x.Lost = two }, Unavailable, "2 files (2.0 KiB) lost"},
 		{"unavailable", func(_ scene, x *wire.Safety) { x.Unavailable = two }, Unavailable, "unavailable"},

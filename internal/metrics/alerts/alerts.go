@@ -254,6 +254,11 @@ func causeAlerts() []Alert {
 			"disk-full",
 		},
 		{
+			"EggsDataStalled", "warning", "2m",
+			fmt.Sprintf("%s > 0", metrics.DataStalled),
+			"The device of the data directory of {{ $labels.instance }} does not respond.", "data-stalled",
+		},
+		{
 			"EggsRequestsFail", "warning", "10m",
 			fmt.Sprintf("%s(rate(%s[5m])) / %s(rate(%s_count[5m])) > 0.01\nand %s(rate(%s[5m])) > 0.05\nunless %s",
 				sum, metrics.RequestFailures, sum, metrics.RequestTime, sum, metrics.RequestFailures, noMajority),

@@ -61,7 +61,8 @@ func healthy() world {
 	for i, node := range []string{"a", "b", "c"} {
 		for m, v := range map[*metrics.Metric]int{
 			metrics.NodeReady: 1, metrics.GroupsLed: []int{86, 86, 85}[i], metrics.Leaderless: 0, metrics.NodesDown: 0,
-			metrics.ClockWrong: 0, metrics.DataShort: 0, metrics.RepairQueue: 0, metrics.RepairFailures: 0,
+			metrics.DataStalled: 0,
+			metrics.ClockWrong:  0, metrics.DataShort: 0, metrics.RepairQueue: 0, metrics.RepairFailures: 0,
 			metrics.RepairedBlocks: 0, metrics.LostSpans: 0,
 		} {
 			w[at(m, node)] = fmt.Sprint(v, steady)
@@ -242,6 +243,7 @@ func TestAlertsFire(t *testing.T) {
 		{"a link is slow", healthy().with(at(metrics.LinkFaulty, "b", "c"), "1"+steady), []string{"EggsLinkSlow"}},
 		{"a link is good", healthy().with(at(metrics.LinkFaulty, "b", "c"), "0"+steady), nil},
 		{"a clock is wrong", healthy().with(at(metrics.ClockWrong, "b"), "1"+steady), []string{"EggsClockWrong"}},
+		{"a stalled log", healthy().with(at(metrics.DataStalled, "b"), "1"+steady), []string{"EggsDataStalled"}},
 		{"no space for metadata", healthy().with(at(metrics.DataShort, "b"), "1"+steady), []string{"EggsDataFolderFull"}},
 		{"a day is left", healthy().all(metrics.DiskFree, "600e9-0.3e9x180"), []string{"EggsDisksFillUp"}},
 		{"a month is left", healthy().all(metrics.DiskFree, "600e9-0.01e9x180"), nil},

@@ -28,13 +28,6 @@ func (d *Dir) Close() { d.lock.Close() }
 // Identity returns the identity as of the last finished update, without waiting for the disk. It is read-only.
 func (d *Dir) Identity() *Identity { return d.identity.Load() }
 
-// AwaitIdentity is Identity after the update in progress, if any, has finished.
-func (d *Dir) AwaitIdentity() *Identity {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.Identity()
-}
-
 // Update calls change with a copy of the identity, writes that to node.json if change returns true, and then makes it
 // the identity. A change that was not written, or whose write failed, is written with the next one. Updates run one at
 // a time.

@@ -192,14 +192,14 @@ func (mon *monitor) logEvents(stalled, slow time.Duration, now int64) {
 		mon.host.cfg.Event(level, "the data directory "+mon.host.cfg.Dir+" "+fmt.Sprintf(format, a...))
 	}
 	const stalls = "is stalled: a sync has been waiting for %v; %s (runbook: data-stalled)"
-	stalled = stalled.Round(time.Second)
+	rounded := stalled.Round(time.Second)
 	switch quarantined := w.quarantined.Load(); {
 	case !w.warned && quarantined:
 		w.warned = true
-		event("warn", stalls, stalled, "other nodes take over the leaderships")
+		event("warn", stalls, rounded, "other nodes take over the leaderships")
 	case !w.warned && stalled >= LongStall:
 		w.warned = true
-		event("warn", stalls, stalled, "changes wait, since no other nodes can take over")
+		event("warn", stalls, rounded, "changes wait, since no other nodes can take over")
 	case w.warned && !quarantined && now-w.stalledAt > int64(stallQuarantine):
 		w.warned = false
 		event("info", "has been working again for %v", time.Duration(now-w.stalledAt).Round(time.Second))
