@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"eggsfs/eggs"
@@ -159,9 +160,13 @@ func TestStallWithoutFasterMajority(t *testing.T) {
 					t.Errorf("terms rose from %d to %d; %+v", before, after, c.nodes[0].host.LogHealth())
 				}
 				time.Sleep(10 * time.Second)
-				syncs := c.nodes[0].device.syncs.Load()
+				probes := func() int64 { // empty entries for slow followers may still be committed
+					synctest.Wait()
+					return c.nodes[0].device.syncs.Load() - int64(c.nodes[0].host.store.log.Stats().Commits)
+				}
+				earlier := probes()
 				time.Sleep(10 * minIdleProbe)
-				if n := c.nodes[0].device.syncs.Load() - syncs; n > 11 {
+				if n := probes() - earlier; n > 11 {
 					t.Errorf("%d probes of an idle log", n)
 				}
 			})
