@@ -109,7 +109,7 @@ var policyRules = fields(&wire.SetPolicy{}, map[auth.Role]string{
 // blockRules apply to block connections that use TLS. Blocks are also protected by the certificates that a shard issues
 // with a span.
 var blockRules = fields(&wire.BlockRequest{}, map[auth.Role]string{
-	auth.Reader:   "get",
+	auth.Reader:   "get accepts_queued",
 	auth.Client:   "put puts zeros",
 	auth.Operator: "erase check list priority",
 })
