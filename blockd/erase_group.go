@@ -16,6 +16,8 @@ const (
 	// maxEraseWait limits a group's wait in the disk's queue. Its senders get no frame meanwhile, and give up after
 	// 10 s. It also lets a disk free space during a rebuild.
 	maxEraseWait = time.Second
+	// waitPerErase limits the wait of a small group, such as the one block of a large file's span.
+	waitPerErase = maxEraseWait / 16
 	// eraseCommitDelay is how long the journal waits for the other records of an admitted group.
 	eraseCommitDelay = 2 * time.Millisecond
 )
@@ -38,9 +40,10 @@ func (g *eraseGroups) await(ctx context.Context, queue *diskqueue.Queue) {
 	if !backoff.Sleep(ctx, eraseGatherTime) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxEraseWait)
+	erases := g.size()
+	ctx, cancel := context.WithTimeout(ctx, min(time.Duration(erases)*waitPerErase, maxEraseWait))
 	defer cancel()
-	_ = queue.Wait(ctx, diskqueue.Repair, g.cost()) // the queue only delays erases
+	_ = queue.Wait(ctx, diskqueue.Repair, diskqueue.CostOfErases(erases)) // the queue only delays erases
 }
 
 func (g *eraseGroups) join() (admit <-chan struct{}, first bool) {
@@ -53,10 +56,10 @@ func (g *eraseGroups) join() (admit <-chan struct{}, first bool) {
 	return g.admit, g.waiting == 1
 }
 
-func (g *eraseGroups) cost() diskqueue.Cost {
+func (g *eraseGroups) size() int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return diskqueue.CostOfErases(g.waiting)
+	return g.waiting
 }
 
 func (g *eraseGroups) release() {

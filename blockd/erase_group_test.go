@@ -21,7 +21,7 @@ import (
 // TestErasesShareSync: erases that reach a hard disk within a few milliseconds take one sync. They yield to its clients,
 // but not for so long that their senders give up. On other disks they wait for nothing.
 func TestErasesShareSync(t *testing.T) {
-	const erases, apart = 8, time.Millisecond
+	const erases, apart = 16, time.Millisecond / 2
 	for name, x := range map[string]struct {
 		class  uint8
 		client time.Duration // how long one uses the disk
@@ -137,4 +137,15 @@ func TestPowerLossInEraseGroups(t *testing.T) {
 	for _, check := range checks {
 		check()
 	}
+}
+
+// A large file is erased span by span, so a second for each would take hours for a TiB during a rebuild.
+func TestLoneEraseWaitsBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue, begin := diskqueue.New(), time.Now()
+		queue.SetRate(diskqueue.Repair, diskqueue.Rate{Bytes: 1, Spinning: true})
+		if new(eraseGroups).await(t.Context(), queue); time.Since(begin) > 100*time.Millisecond {
+			t.Errorf("it has waited for %v", time.Since(begin))
+		}
+	})
 }
