@@ -27,6 +27,9 @@ const (
 	burst = 250 * time.Millisecond
 	// maxWaiting is how many requests of one class may wait. Each holds a connection.
 	maxWaiting = 512
+	// maxSweeps is how many admitted requests of one class may be in Sweep before no more are admitted. They hold
+	// request slots, and would pile up on a disk that is slower than its rate.
+	maxSweeps = 4
 )
 
 // Queue schedules the requests of one disk. It is safe for concurrent use.
@@ -41,6 +44,7 @@ type class struct {
 	rate     atomic.Pointer[Rate]
 	wake     chan struct{} // for the first waiting request
 	sweeping chan struct{} // holds a token of the request whose turn it is: see Sweep
+	sweeps   atomic.Int32  // requests that have the turn, or wait for it
 
 	first chan struct{} // holds a token of the first waiting request, and guards paid
 	paid  time.Time     // until when admitted requests have used up the rate
@@ -106,6 +110,13 @@ func (q *Queue) Wait(ctx context.Context, p Priority, cost Cost) error {
 		c.yielding.Store(false)
 		<-c.first
 	}()
+	for c.sweeps.Load() >= maxSweeps {
+		select {
+		case <-c.wake:
+		case <-ctx.Done():
+			return &eggs.Error{Op: op, Kind: eggs.Canceled, Err: ctx.Err()}
+		}
+	}
 	if oldest := time.Now().Add(-burst); c.paid.Before(oldest) {
 		c.paid = oldest
 	}
@@ -134,11 +145,20 @@ func (q *Queue) Sweep(ctx context.Context, p Priority) (release func(), err erro
 	if p == Client {
 		return func() {}, nil
 	}
-	turn := q.classes[p].sweeping
+	c := &q.classes[p]
+	c.sweeps.Add(1)
+	leave := func() {
+		c.sweeps.Add(-1)
+		c.signal()
+	}
 	select {
-	case turn <- struct{}{}:
-		return func() { <-turn }, nil
+	case c.sweeping <- struct{}{}:
+		return func() {
+			<-c.sweeping
+			leave()
+		}, nil
 	case <-ctx.Done():
+		leave()
 		return nil, &eggs.Error{Op: "diskqueue.Sweep", Kind: eggs.Canceled, Err: ctx.Err()}
 	}
 }

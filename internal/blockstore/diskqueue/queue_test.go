@@ -3,6 +3,8 @@ package diskqueue
 import (
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,4 +112,27 @@ func TestRepairRateOfSmallClusters(t *testing.T) {
 	if RepairRate(-1, 3) != 0 || RepairRate(1<<30, 36) < 11<<30/36 {
 		t.Error("a higher rate of the node is held back by its disks")
 	}
+}
+
+// On a disk that is slower than its rate, repair waits in the queue, where it holds no request slot.
+func TestSweepsHoldUpAdmission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New()
+		var admitted atomic.Int32
+		var all sync.WaitGroup
+		q.SetRate(Repair, Rate{Bytes: 1})
+		for range 50 {
+			all.Go(func() {
+				err := q.Wait(t.Context(), Repair, Cost{Bytes: 1})
+				if n := admitted.Add(1); err != nil || n > maxSweeps+1 {
+					t.Errorf("%d requests are admitted: %v", n, err)
+				}
+				release, _ := q.Sweep(t.Context(), Repair)
+				time.Sleep(time.Minute)
+				admitted.Add(-1)
+				release()
+			})
+		}
+		all.Wait()
+	})
 }
