@@ -87,6 +87,7 @@ type tasks struct {
 	tidying     bool
 	merging     bool
 	measuring   bool
+	resets      int  // how often the index was discarded
 	wanted      bool // Tick wants a checkpoint
 	stalled     bool // tidying has failed since the last Tick
 }
@@ -128,6 +129,7 @@ func Open(dir *disk.Dir, o Options) (*Store, error) {
 
 // reset forgets all segments and the index, and closes their files.
 func (s *Store) reset() {
+	s.resets++
 	segments, runs := s.segments, s.runs
 	s.segments = map[uint32]*segment{}
 	s.index = index{mem: map[uint64]entry{}, generation: s.generation + 1, saved: 1}

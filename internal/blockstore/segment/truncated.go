@@ -37,6 +37,7 @@ func (l *LossDetector) startMeasuring() {
 // expected may have lost just its footer, or erased records.
 func (l *LossDetector) findTruncated() error {
 	s := l.store
+	resets := s.resets
 	short, err := s.measureSegments()
 	if err != nil || len(short) == 0 {
 		return err
@@ -45,11 +46,11 @@ func (l *LossDetector) findTruncated() error {
 	if err != nil {
 		return err
 	}
-	if s.loading != nil || slices.ContainsFunc(short, func(g *segment) bool { return !g.isIn(s) }) {
+	if s.loading != nil || s.resets != resets {
 		return s.errLoading() // the count may be of another index
 	}
 	blocks := 0
-	for _, g := range short {
+	for _, g := range slices.DeleteFunc(short, func(g *segment) bool { return !g.isIn(s) }) {
 		if lost[g] == 0 {
 			g.length = g.filePages
 			s.dirty, s.wanted = true, true

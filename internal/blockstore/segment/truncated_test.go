@@ -1,9 +1,12 @@
 package segment
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"eggsfs/internal/testing/require"
@@ -123,5 +126,28 @@ func TestMeasuringIsCheap(t *testing.T) {
 			t.Fatalf("start %d: index read: %t, loss: %t", i, readIndex, r.Losses.Pending())
 		}
 		r.idle()
+	}
+}
+
+// The removal of another segment during the search used to discard its result, again and again on a disk in use.
+func TestTruncationIsFoundBesideRemovals(t *testing.T) {
+	r := twoSegments(t)
+	r.stop(true)
+	r.removeLengths()
+	r.truncate(0, 0)
+	r.open()
+	r.Wait()
+	var removed atomic.Bool
+	r.setFault(func(op, name string) error {
+		if s := r.Store; op == "read" && strings.Contains(name, "/run-") && !removed.Swap(true) {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.drop(s.segments[slices.Max(slices.Collect(maps.Keys(s.segments)))])
+		}
+		return nil
+	})
+	r.Losses.Check()
+	if r.Wait(); !removed.Load() || !r.Losses.Pending() {
+		t.Errorf("removed: %v, loss found: %v", removed.Load(), r.Losses.Pending())
 	}
 }
