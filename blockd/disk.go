@@ -278,7 +278,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		space, silent = s.probeDisk(probeTimeout)
 		activity := s.diskDir.Activity()
 		silent = min(silent, activity.Silence) // otherwise the probe only waits its turn
-		readsHung, hung = hangTimes(activity)
+		readsHung, hung = s.hang.times(activity)
 		st.HungNs, st.Seeks = int64(hung), s.seeks.Load()
 		st.LostBlocks = s.segments.Losses.Pending()
 	}

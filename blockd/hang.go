@@ -24,25 +24,30 @@ const (
 
 // hangState is what the last look at a disk's calls has found.
 type hangState struct {
-	hung    atomic.Bool
+	reads, writes atomic.Bool // they hang
+	hung          atomic.Bool // that was reported
+
 	pinging atomic.Bool
 	pinged  time.Time // only probeLoop uses it
 }
 
-// hangTimes returns for how long reads have hung, and any calls. Both are 0 for a disk that is merely slow.
-func hangTimes(a disk.Activity) (reads, all time.Duration) {
-	hang := func(blocked time.Duration) time.Duration {
-		if blocked >= starvedAfter || min(blocked, a.Silence) >= hungAfter {
+// times returns for how long reads have hung, and any calls. Both are 0 for a disk that is merely slow. Calls that
+// hang do so until one of their kind ends, whatever else the device completes.
+func (h *hangState) times(a disk.Activity) (reads, all time.Duration) {
+	hang := func(blocked time.Duration, known *atomic.Bool) time.Duration {
+		hung := blocked >= hungAfter && (known.Load() || a.Silence >= hungAfter || blocked >= starvedAfter)
+		if known.Store(hung); hung {
 			return blocked
 		}
 		return 0
 	}
-	return hang(a.ReadsBlocked), max(hang(a.ReadsBlocked), hang(a.WritesBlocked))
+	reads = hang(a.ReadsBlocked, &h.reads)
+	return reads, max(reads, hang(a.WritesBlocked, &h.writes))
 }
 
 // checkHang records whether the disk hangs.
 func (s *service) checkHang() (changed bool) {
-	_, all := hangTimes(s.diskDir.Activity())
+	_, all := s.hang.times(s.diskDir.Activity())
 	switch hung := all > 0; {
 	case s.hang.hung.Swap(hung) == hung:
 		return false
@@ -64,7 +69,7 @@ func (s *service) refuseIfHung(write bool) error {
 	if !s.hang.hung.Load() {
 		return nil
 	}
-	if reads, all := hangTimes(s.diskDir.Activity()); reads > 0 || write && all > 0 {
+	if reads, all := s.hang.times(s.diskDir.Activity()); reads > 0 || write && all > 0 {
 		return &eggs.Error{Op: "blockd.Disk", Name: s.name(), Err: eggs.E("", eggs.Unavailable, hangCause(all))}
 	}
 	return nil

@@ -38,9 +38,22 @@ func TestHangTimes(t *testing.T) {
 		"a silent device":             {disk.Activity{ReadsBlocked: 11 * s, WritesBlocked: 12 * s, Silence: 12 * s}, 11 * s, 12 * s},
 		"frozen while it is read":     {disk.Activity{WritesBlocked: 45 * s}, 0, 45 * s},
 	} {
-		if reads, all := hangTimes(c.Activity); reads != c.reads || all != c.all {
+		if reads, all := new(hangState).times(c.Activity); reads != c.reads || all != c.all {
 			t.Errorf("%s: reads hang for %v, and any call for %v", name, reads, all)
 		}
+	}
+}
+
+// A frozen file system still answers the pings, each of which used to reopen its disk.
+func TestHangOutlastsOtherWork(t *testing.T) {
+	var h hangState
+	h.times(disk.Activity{WritesBlocked: hungAfter, Silence: hungAfter})
+	if _, all := h.times(disk.Activity{WritesBlocked: 2 * hungAfter}); all == 0 {
+		t.Error("a read has ended the hang of the writes")
+	}
+	h.times(disk.Activity{})
+	if _, all := h.times(disk.Activity{WritesBlocked: 2 * hungAfter}); all > 0 {
+		t.Error("a saturated disk hangs because it once did")
 	}
 }
 

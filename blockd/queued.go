@@ -67,7 +67,7 @@ func (q *queuedSender) send() {
 		return
 	}
 	activity := q.disk.diskDir.Activity()
-	if _, hung := hangTimes(activity); hung == 0 && activity.Silence <= queuedEvery && !q.receiving.Load() {
+	if _, hung := q.disk.hang.times(activity); hung == 0 && activity.Silence <= queuedEvery && !q.receiving.Load() {
 		q.nc.SetWriteDeadline(time.Now().Add(DefaultStall))
 		if q.sent++; wire.WriteBlockFrame(q.nc, &wire.BlockReply{Queued: true}) != nil {
 			q.nc.Close() // no reply may follow half a frame

@@ -157,7 +157,7 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 			}
 			n.Holds, n.Disks = len(s.Groups), len(s.Disks)
 			for _, d := range s.Disks {
-				if d.Error != "" || d.ReadOnly != "" {
+				if d.Error != "" || d.ReadOnly != "" || d.HungNs > 0 {
 					n.DisksBad++
 				}
 				n.Capacity += d.Capacity

@@ -73,6 +73,7 @@ func (c *deviceCounters) open(dir string, fromNow bool) {
 	c.requests, c.seeks.claimsRotation = work.requests(), strings.HasPrefix(string(claim), "1")
 	if !fromNow {
 		c.seeks.vote(work)
+		c.seeks.votes *= maxVotes // it is worth many samples
 	}
 	c.seeks.restart(work)
 }

@@ -14,7 +14,7 @@ import (
 // OpenFile opens a file of the directory, with the flags of package os.
 func (f *Dir) OpenFile(name string, flag int) (*os.File, error) {
 	calls := &f.reads
-	if flag&(os.O_CREATE|os.O_TRUNC) != 0 {
+	if flag&(os.O_CREATE|os.O_RDWR|os.O_WRONLY) != 0 {
 		calls = &f.writes
 	}
 	defer calls.begin(otherCall).end()

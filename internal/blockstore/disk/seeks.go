@@ -15,6 +15,10 @@ const (
 	seekTime    = 1500 * time.Microsecond
 	platterRate = 200e6 // bytes/s
 
+	// A device that claims to be flash is judged only by reads of up to mediumRequest bytes. Flash can take long
+	// for a sync, and for a larger request if it is throttled.
+	mediumRequest = 256 << 10
+
 	// No hard disk sustains flashRate, or small requests that take less than flashTime.
 	flashRate    = 600e6 // bytes/s
 	flashTime    = time.Millisecond
@@ -47,7 +51,7 @@ func (d *seekDetector) observe(total deviceWork) {
 
 // vote counts a sample. Long sequential transfers say nothing, since a hard disk and throttled flash are alike there.
 func (d *seekDetector) vote(w deviceWork) {
-	// Before Linux 6.10 the busy time counts a whole clock tick for a lone short request.
+	// Older kernels count a whole clock tick for a lone short request. They also count too little under load.
 	busy, n := min(w.busy, w.waited), w.requests()
 	transfer := func(rate float64) time.Duration {
 		return time.Duration(float64(w.bytes) / rate * float64(time.Second))
@@ -57,7 +61,7 @@ func (d *seekDetector) vote(w deviceWork) {
 	case busy < transfer(flashRate), w.bytes <= n*smallRequest && busy < time.Duration(n)*flashTime:
 		d.votes = max(d.votes-1, -maxVotes)
 	case busy < transfer(platterRate)+time.Duration(n)*seekTime:
-	case d.claimsRotation || w.writes == 0: // flash without a protected cache takes milliseconds for a sync, too
+	case d.claimsRotation || w.writes == 0 && w.bytes <= n*mediumRequest:
 		d.votes = min(d.votes+1, maxVotes)
 	}
 	if d.votes != 0 {

@@ -33,6 +33,7 @@ func TestSeekVotes(t *testing.T) {
 		"flash with slow syncs":                {false, workOf(0, 100, 4096, 4000), 0},
 		"a virtual disk limited to 125 MB/s":   {true, workOf(0, 480, 256<<10, 2100), 0},
 		"a virtual disk that claims to rotate": {true, workOf(100, 100, 16<<10, 600), -1},
+		"large reads of throttled flash":       {false, workOf(120, 0, 1<<20, 8400), 0},
 		"streams on flash":                     {true, workOf(1000, 0, 1<<20, 500), -1},
 		"saturated flash":                      {true, deepQueue, -1},
 		"lone requests on an older kernel":     {true, clockTicks, -1},
@@ -63,8 +64,11 @@ func TestDeviceCounters(t *testing.T) {
 		for range 100 {
 			work(20*time.Second, 1, 0)
 		}
+		for range maxVotes - 1 {
+			work(time.Second, 1000, 10)
+		}
 		if !work(time.Second, 1000, 10) || work(time.Second, 1000, 10) {
-			t.Errorf("two fast samples should overturn one slow one: %+v", f.counters.seeks)
+			t.Errorf("it should take more than maxVotes fast samples: %+v", f.counters.seeks)
 		}
 		if time.Sleep(time.Minute); f.Activity().Silence != time.Minute {
 			t.Errorf("an idle device: %+v", f.Activity())

@@ -22,7 +22,7 @@ func (e *diagnosis) undeclaredHardDisks() {
 	}
 	if found > 0 {
 		e.Notes = append(e.Notes, fmt.Sprintf("access times suggest hard disks for %s without a class, such as %s; "+
-			"declare hard disks with --disk PATH,class=hdd, so that small files take fewer seeks to read",
+			"if they are, declare --disk PATH,class=hdd, so that small files take fewer seeks to read",
 			count(found, "disk"), first))
 	}
 }
