@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"eggsfs/jepsen/slowdisk"
 )
 
 const (
@@ -17,7 +19,7 @@ const (
 )
 
 // cephConfig has the directory, the monitor's address, the cluster's id and the servers' IP address as arguments.
-// Everything stays in the directory and on that address. Each OSD is a sparse file, and holds one of three replicas.
+// Everything stays in the directory and on that address. By default each OSD is a sparse file.
 const cephConfig = `[global]
 fsid = %[3]s
 mon host = [v2:%[2]s]
@@ -47,14 +49,47 @@ cluster addr = %[4]s
 public addr = %[4]s
 `
 
+// cephLayout is where CephFS stores what.
+type cephLayout struct {
+	osds   int
+	config string   // follows cephConfig
+	pools  []string // arguments of the commands that make the pools and the file system
+}
+
+var cephReplicated = cephLayout{osds: cephOSDs, pools: []string{
+	"osd pool create metadata 16", "osd pool create data 32", "fs new bench metadata data",
+}}
+
+// cephOn stores the data as 4+2 on raw disks, and the metadata on one more OSD in a file. The OSDs cache no data, so
+// that every read is cold.
+func (e *env) cephOn(ctx context.Context, set *slowdisk.Set) (*running, error) {
+	layout := cephLayout{osds: len(set.Disks) + 1, pools: []string{
+		"osd crush add-bucket flash root",
+		"osd crush rule create-replicated flash flash osd",
+		"osd pool create metadata 8 8 replicated flash --size 1",
+		"osd erasure-code-profile set wide k=4 m=2 crush-failure-domain=osd",
+		"osd pool create data 32 32 erasure wide",
+		"osd pool set data allow_ec_overwrites true",
+		"fs new bench metadata data --force",
+	}}
+	for i, d := range set.Disks {
+		layout.config += fmt.Sprintf("[osd.%d]\nbluestore block path = %s\n", i, d.Device) +
+			"bluestore default buffered read = false\n"
+	}
+	layout.config += fmt.Sprintf("[osd.%d]\ncrush location = root=flash host=metadata\n", len(set.Disks))
+	return e.cephWith(ctx, layout)
+}
+
 // cephCluster is the servers of CephFS.
 type cephCluster struct {
 	*group
 	config string // the path of ceph.conf
 }
 
-// ceph starts a monitor, three OSDs and a metadata server. It starts no manager, which serves no file.
-func (e *env) ceph(ctx context.Context) (r *running, err error) {
+func (e *env) ceph(ctx context.Context) (*running, error) { return e.cephWith(ctx, cephReplicated) }
+
+// cephWith starts a monitor, the OSDs and a metadata server. It starts no manager, which serves no file.
+func (e *env) cephWith(ctx context.Context, layout cephLayout) (r *running, err error) {
 	mounter, err := e.program(ctx, "ceph-fuse", "--version")
 	if err != nil {
 		return nil, err
@@ -74,10 +109,10 @@ func (e *env) ceph(ctx context.Context) (r *running, err error) {
 	}()
 	c, addr := cephCluster{g, filepath.Join(g.dir, "ceph.conf")}, fmt.Sprintf("%s:%d", e.servers.ip(), ports[0])
 	config := fmt.Appendf(nil, cephConfig, g.dir, addr, cephID, e.servers.ip())
-	if err := os.WriteFile(c.config, config, 0o644); err != nil {
+	if err := os.WriteFile(c.config, append(config, layout.config...), 0o644); err != nil {
 		return nil, err
 	}
-	if err := c.startServers(ctx, addr); err != nil {
+	if err := c.startServers(ctx, addr, layout); err != nil {
 		return nil, err
 	}
 	return &running{end: g.end, mount: func() (system, func(), error) {
@@ -85,7 +120,7 @@ func (e *env) ceph(ctx context.Context) (r *running, err error) {
 	}}, nil
 }
 
-func (c cephCluster) startServers(ctx context.Context, addr string) (err error) {
+func (c cephCluster) startServers(ctx context.Context, addr string, layout cephLayout) (err error) {
 	run := func(program string, args ...string) {
 		if err == nil {
 			_, err = c.run(ctx, program, args...)
@@ -98,7 +133,7 @@ func (c cephCluster) startServers(ctx context.Context, addr string) (err error) 
 	}
 	run("ceph-mon", "--mkfs", "-i", "a", "--public-addr", "v2:"+addr)
 	start("ceph-mon", "a", "--public-addr", "v2:"+addr)
-	for i := range cephOSDs {
+	for i := range layout.osds {
 		id, uuid := strconv.Itoa(i), cephID[:len(cephID)-2]+fmt.Sprintf("%02d", i)
 		if err == nil {
 			err = os.Mkdir(filepath.Join(c.dir, "osd"+id), 0o755)
@@ -107,12 +142,12 @@ func (c cephCluster) startServers(ctx context.Context, addr string) (err error) 
 		run("ceph-osd", "--mkfs", "-i", id, "--osd-uuid", uuid)
 		start("ceph-osd", id)
 	}
-	run("ceph", "osd", "pool", "create", "metadata", "16")
-	run("ceph", "osd", "pool", "create", "data", "32")
-	run("ceph", "fs", "new", "bench", "metadata", "data")
+	for _, args := range layout.pools {
+		run("ceph", strings.Fields(args)...)
+	}
 	start("ceph-mds", "a")
 	if err == nil {
-		err = c.await(ctx, "osd", fmt.Sprintf(": %d up", cephOSDs))
+		err = c.await(ctx, "osd", fmt.Sprintf(": %d up", layout.osds))
 	}
 	if err == nil {
 		err = c.await(ctx, "mds", "up:active")

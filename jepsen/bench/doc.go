@@ -1,6 +1,6 @@
 // Command bench measures clusters and mounts of EggsFS on this machine, and other file systems to compare them with. It
-// prints a table with every target and whether it was met. `make bench` and its suites large, peers, s3 and
-// networks run it.
+// prints a table with every target and whether it was met. `make bench` and its suites large, peers, s3,
+// networks and disks run it.
 //
 // Rates are taken by `eggs bench`, as a process of its own, whatever the file system; those of data sets by this
 // process. Jobs are the commands that people use, such as tar and git. CPU is that of all servers, the mount and this

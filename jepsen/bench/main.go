@@ -33,6 +33,9 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --million      instead: 1,000,000 files (BENCH_FILES) against 10,000
   --networks     instead: shaped links, in one trial and as root. The parts are streams,column,small,overload.
                  The first three compare the systems tcp,mount,seaweedfs,cephfs
+  --disks        instead: emulated hard disks, in one trial and as root. The parts are large,streams,small,overload,
+                 and upkeep, which adds scrub, repair and erase to them. The systems are hdd,noclass, and on request
+                 flashlog,seaweedfs,cephfs
 
 weed, juicefs, redis-server, versitygw, ceph, ceph-mon, ceph-osd, ceph-mds and ceph-fuse are taken from PATH, or from
 variables such as BENCH_WEED and BENCH_REDIS_SERVER. If one is missing, its row says so.
@@ -84,6 +87,7 @@ func run(args []string) int {
 	million := f.Bool("million", false, "")
 	peers := f.Bool("peers", false, "")
 	networks := f.Bool("networks", false, "")
+	disks := f.Bool("disks", false, "")
 	if err := f.Parse(args); err != nil || f.NArg() > 0 {
 		return 2
 	}
@@ -99,10 +103,14 @@ func run(args []string) int {
 		*out = filepath.Join(*bin, "bench.json")
 	}
 	e := &env{bin: *bin, short: *short, trials: *trials, rep: &Report{}, begin: time.Now()}
-	if *networks {
+	switch {
+	case *disks:
+		e.trials = 1
+		err = e.chooseDisks(*parts, *systems)
+	case *networks:
 		e.trials = 1
 		err = e.chooseNetworks(*parts, *systems)
-	} else {
+	default:
 		err = e.choose(*parts, *systems, *peers)
 	}
 	if err != nil {
@@ -119,15 +127,18 @@ func run(args []string) int {
 	defer e.Close()
 	e.rep.Machine = e.machine()
 	switch {
+	case *disks:
+		err = e.disks(ctx)
 	case *networks:
-		if err := e.networks(ctx); err != nil {
-			fmt.Fprintln(os.Stderr, "bench:", err)
-			return 1
-		}
+		err = e.networks(ctx)
 	case *million:
 		e.million(ctx)
 	default:
 		e.all(ctx)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		return 1
 	}
 	return e.finish(ctx, *out)
 }
@@ -166,7 +177,7 @@ func (e *env) choose(parts, systems string, peers bool) error {
 // finish compares the results with the targets and prints the report.
 func (e *env) finish(ctx context.Context, out string) int {
 	e.rep.arrange()
-	e.rep.evaluate(slices.Concat(targets, networkTargets()))
+	e.rep.evaluate(slices.Concat(targets, networkTargets(), diskTargets()))
 	e.rep.Machine = append(e.rep.Machine, fmt.Sprintf("- the run took %s", time.Since(e.begin).Round(time.Second)))
 	if ctx.Err() != nil {
 		e.rep.Machine = append(e.rep.Machine, "- **interrupted**: the rest was not measured")

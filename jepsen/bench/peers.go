@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"eggsfs/jepsen/slowdisk"
 )
 
 // findProgram returns the path of a program of another file system: the value of the variable BENCH_ and its name, such
@@ -99,7 +101,12 @@ func (g *group) end() {
 
 // seaweed starts a master, two volume servers with two copies of everything, and a filer. None of them may report to
 // its makers.
-func (e *env) seaweed(ctx context.Context) (r *running, err error) {
+func (e *env) seaweed(ctx context.Context) (*running, error) {
+	return e.seaweedOn(ctx, &slowdisk.Set{})
+}
+
+// seaweedOn gives each volume server half of the disks, or a directory if there are none.
+func (e *env) seaweedOn(ctx context.Context, set *slowdisk.Set) (r *running, err error) {
 	weed, err := e.program(ctx, "weed", "version")
 	if err != nil {
 		return nil, err
@@ -117,6 +124,13 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 			g.end()
 		}
 	}()
+	var dirs [2][]string // by volume server
+	for i, d := range set.Disks {
+		dirs[i%2] = append(dirs[i%2], d.Dir)
+	}
+	if len(set.Disks) == 0 {
+		dirs = [2][]string{{g.dir + "/vol1"}, {g.dir + "/vol2"}}
+	}
 	ip := e.servers.ip()
 	at := func(i int) string { return fmt.Sprintf("%s:%d", ip, ports[i]) }
 	for i, args := range [][]string{
@@ -124,8 +138,8 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 			"master", "-mdir=" + g.dir, "-peers=none", "-telemetry=false", "-defaultReplication=001",
 			"-volumeSizeLimitMB=1024",
 		},
-		{"volume", "-dir=" + g.dir + "/vol1", "-max=50", "-master=" + at(0), "-preStopSeconds=0"},
-		{"volume", "-dir=" + g.dir + "/vol2", "-max=50", "-master=" + at(0), "-preStopSeconds=0"},
+		{"volume", "-dir=" + strings.Join(dirs[0], ","), "-max=50", "-master=" + at(0), "-preStopSeconds=0"},
+		{"volume", "-dir=" + strings.Join(dirs[1], ","), "-max=50", "-master=" + at(0), "-preStopSeconds=0"},
 		{"filer", "-master=" + at(0), "-defaultStoreDir=" + g.dir, "-localSocket=" + g.dir + "/filer.sock"},
 	} {
 		if err := os.MkdirAll(fmt.Sprintf("%s/vol%d", g.dir, i), 0o755); err != nil {
@@ -153,7 +167,7 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 	err = os.WriteFile(filepath.Join(s.dir, "first"), []byte("first"), 0o644)
 	unmount()
 	if err == nil {
-		err = awaitVolumes(ctx, g.dir+"/vol2")
+		err = awaitVolumes(ctx, dirs[1])
 	}
 	return &running{mount: mount, end: g.end, group: g, filer: at(3)}, err
 }
@@ -163,14 +177,21 @@ const seaweedVolumes = 6
 
 // awaitVolumes waits until a volume server has its first volumes. A new master can pause for 15 s after the first one,
 // and large writes fail meanwhile.
-func awaitVolumes(ctx context.Context, dir string) error {
+func awaitVolumes(ctx context.Context, dirs []string) error {
 	for end := time.Now().Add(startLimit); ; {
-		volumes, err := filepath.Glob(dir + "/*.dat")
-		if err != nil || len(volumes) >= seaweedVolumes {
-			return err
+		volumes := 0
+		for _, dir := range dirs {
+			some, err := filepath.Glob(dir + "/*.dat")
+			if err != nil {
+				return err
+			}
+			volumes += len(some)
+		}
+		if volumes >= seaweedVolumes {
+			return nil
 		}
 		if time.Now().After(end) || !sleep(ctx, 100*time.Millisecond) {
-			return fmt.Errorf("weed has made only %d of %d volumes in %s", len(volumes), seaweedVolumes, dir)
+			return fmt.Errorf("weed has made only %d of %d volumes in %s", volumes, seaweedVolumes, dirs)
 		}
 	}
 }

@@ -147,3 +147,43 @@ func networkTargets() []Target {
 	}
 	return all
 }
+
+// diskTargets are the targets of the suite disks. Small files have none without a class, since they keep the layouts of
+// flash.
+func diskTargets() (all []Target) {
+	add := func(limits map[string]float64, systems ...string) {
+		for name, limit := range limits {
+			for _, system := range systems {
+				all = append(all, Target{Key: system + "." + name, Op: "≤", Limit: limit})
+			}
+		}
+	}
+	add(map[string]float64{
+		"write_1_stream_ms_per_mib":         18,
+		"write_16_streams_ms_per_mib":       22,
+		"write_16_streams_blocks_per_gib":   400,
+		"write_16_streams_mount_peak_mib":   640,
+		"read_1_stream_ms_per_mib":          6,
+		"read_8_streams_ms_per_mib":         8,
+		"read_16_streams_ms_per_mib":        10,
+		"read_random_128k_ms":               17,
+		"repair_large_ms_per_rebuilt_mib":   42,
+		"repair_streams_ms_per_rebuilt_mib": 50,
+		"scrub_large_ms_per_stored_mib":     6.5,
+		"scrub_streams_ms_per_stored_mib":   8.5,
+		"scrub_large_elapsed_per_busy":      0.6,
+		"overload_served_per_byte_read":     1.3,
+		"overload_ms_per_mib":               9.5,
+	}, "hdd", "flashlog", "noclass")
+	add(map[string]float64{
+		"write_110k_ms_per_file":         42,
+		"write_1m_ms_per_file":           145,
+		"read_110k_ordered_ms_per_file":  4,
+		"read_110k_shuffled_ms_per_file": 7.5,
+		"read_1m_ordered_ms_per_file":    12.5,
+		"read_1m_shuffled_ms_per_file":   15.5,
+		"erase_110k_ms_per_file":         25,
+		"erase_1m_ms_per_file":           25,
+	}, "hdd", "flashlog")
+	return all
+}
