@@ -7,6 +7,7 @@
 //	cluster   nodes, mounts, an S3 gateway and the eggs command, as processes
 //	netns     a network for the nodes, with partitions and limited, slow or lossy links
 //	lossy     a file system below the nodes' data, which fails and loses what was not synced
+//	slowdisk  emulated hard disks: block devices that seek, and can be slow or hang
 //	ondisk    the blocks on the nodes' disks, in files and in segments
 //	nemesis   the faults, among them mistakes of an operator, and their seeded schedule
 //	workload  what clients do meanwhile
@@ -35,6 +36,9 @@
 //
 // The workload streams fills links that the faults full-link and slow-link limit. `make jepsen SUITE=networks` checks
 // that this only makes it slower.
+//
+// `make jepsen SUITE=disks` runs the nodes on emulated hard disks. Its faults check the cluster's reaction themselves
+// (nemesis/drive_watch.go).
 //
 // `make jepsen SUITE=mirror` runs two sites with `eggs mirror run` between them (harness/mirror.go). It checks the
 // snapshots of the rounds against the writers' history, then a promotion, a failback and a planned switchover.

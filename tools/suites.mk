@@ -117,6 +117,19 @@ jepsen-networks-short: $(if $(EGGS_TEST_BIN),,build-main) #- streams over full l
 	@tools/needs.sh fusermount3 ip tc
 	@$(STREAMS) --nemesis full-link --seed 1 --out run/networks-short $(JEPSEN)
 
+# A schedule of 7 s has one of these faults, and that of 25 s with seed 1 has all. Each lasts until its checks are done.
+DISKS = $(or $(EGGS_TEST_BIN),$(BIN))/eggsjepsen run --nodes 3 --pace 1s --workload blocks,ledger --mounts 0 --brief \
+  --nemesis slow-disk,hanging-disk,stalled-data-directory
+
+jepsen-disks: $(if $(EGGS_TEST_BIN),,build-main) #- slow and hanging emulated hard disks, and stalled data directories; SEEDS (20) from FROM (1), JOBS (2) at once (6 minutes, as root)
+	@tools/needs.sh ip mkfs.xfs
+	@$(DISKS) --time 7s \
+	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),2) --out run/disks $(JEPSEN)
+
+jepsen-disks-short: $(if $(EGGS_TEST_BIN),,build-main) #- each fault of the suite disks once, without its limits of 3 s (70 seconds, as root); part of make check
+	@tools/needs.sh ip mkfs.xfs
+	@$(DISKS) --time 25s --seed 1 --untimed --out run/disks-short $(JEPSEN)
+
 jepsen-alerts: build #- inject the fault behind each alert, and check which alerts fire (4 minutes, as root)
 	@tools/needs.sh fusermount3 ip promtool
 	@$(BIN)/eggsjepsen alerts $(JEPSEN)
@@ -181,6 +194,10 @@ bench-s3: build #- compare eggss3 with versitygw over a folder and SeaweedFS's g
 bench-networks: build-main build-s3 #- compare plain TCP, EggsFS, SeaweedFS and CephFS on shaped links, and overload the nodes' links; BENCH_PARTS=streams,column,small,overload (8 minutes, as root; needs weed, Ceph)
 	@tools/needs.sh fusermount3 ip tc
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --networks
+
+bench-disks: $(if $(EGGS_TEST_BIN),,build-main) #- measure the disk time of writes, reads, scrub and repair on emulated hard disks; BENCH_SYSTEMS=hdd,noclass, or flashlog,seaweedfs,cephfs (4 minutes each, as root)
+	@tools/needs.sh fusermount3 mkfs.xfs
+	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --disks --bin $(or $(EGGS_TEST_BIN),$(BIN)) --json $(BIN)/bench.json
 
 bench-grow: #- measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
 	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s

@@ -54,7 +54,7 @@ deps: ## install the programs that make check needs; starts no service (as root,
 	@$(GIVE_BACK) GO='$(GO)' tools/deps.sh $(TOOLS) $(PROGRAMS)
 
 # What the tests run, beside promtool and helm.
-PROGRAMS := fusermount3 rsync git tar curl python3 sqlite3 setfattr setfacl ip tc nft systemd-analyze \
+PROGRAMS := fusermount3 rsync git tar curl python3 sqlite3 setfattr setfacl ip tc nft mkfs.xfs systemd-analyze \
   /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic
 needs:
 	@tools/needs.sh $(PROGRAMS)
@@ -91,6 +91,7 @@ check-upgrade:
 
 check-faults: jepsen-short
 	+@$(SUBMAKE) -o build jepsen-networks-short
+	+@$(SUBMAKE) -o build jepsen-disks-short
 
 check-lint: lint
 

@@ -74,7 +74,8 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.StringSliceVar(&f.workloads, "workload", []string{"all"},
 		"names from list, all (but for datasets, copies, hardlinks, snapshots, streams and sharing), or sharing")
 	l.StringSliceVar(&f.nemeses, "nemesis", []string{"mixed"},
-		"names from list, mixed, all (but for long faults and operator mistakes), sharing, datasets, operator, or none")
+		"names from list, mixed, all (but for long faults, emulated disks and operator mistakes), sharing, datasets, "+
+			"operator, or none")
 	l.IntVar(&f.o.Tempo, "tempo", 1, "this many times as many faults, each that much shorter")
 	l.Uint64Var(&f.o.Seed, "seed", 0, "seed of the fault schedule (default: random)")
 	l.StringVar(&f.o.Out, "out", "run/jepsen", "folder of the report")
@@ -89,6 +90,7 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.BoolVar(&f.o.Loopback, "loopback", false, "no network namespaces: no faults of the network")
 	l.BoolVar(&f.o.Keep, "keep", false, "keep the data of a run that has passed")
 	l.BoolVar(&f.o.Brief, "brief", false, "skip the removal of all files at the end of a run")
+	l.BoolVar(&f.o.Untimed, "untimed", false, "on emulated disks, operations must complete, but not within 3 s")
 	l.IntVar(&f.jobs, "jobs", 1, "concurrent runs")
 	l.IntVar(&f.runs, "runs", 1, "runs, each with the next seed, in folders by seed below --out")
 	l.DurationVar(&f.soak, "soak", 0, "repeat runs for this long, or until one fails")
@@ -297,7 +299,7 @@ func (f *flags) possible(group string, out io.Writer) []string {
 	var some, left []string
 	for _, k := range nemesis.Kinds() {
 		switch {
-		case k.Operator() != (group == "operator"), k.Long():
+		case k.Operator() != (group == "operator"), k.Long(), k.Needs&nemesis.Drives != 0:
 		case group == "mixed" && !slices.Contains(mixed, k.Name):
 		case k.Needs&not != 0:
 			left = append(left, k.Name)
@@ -331,6 +333,9 @@ func command(o harness.Options) string {
 	}
 	if o.Brief {
 		s += " --brief"
+	}
+	if o.Untimed {
+		s += " --untimed"
 	}
 	if o.Cache {
 		s += " --cache"
@@ -367,7 +372,7 @@ func listCommand() *cobra.Command {
 				if slices.Contains(mixed, k.Name) {
 					star = "*"
 				}
-				fmt.Fprintf(out, "  %-18s %s\n", k.Name+star, k.About)
+				fmt.Fprintf(out, "  %-22s %s\n", k.Name+star, k.About)
 			}
 			return nil
 		},

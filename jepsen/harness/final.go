@@ -174,6 +174,9 @@ func (r *run) startMissing(ctx context.Context) error {
 			down = append(down, n)
 		}
 	}
+	if r.hasDrives() && len(down) > 0 {
+		return fmt.Errorf("%s has ended, which no fault of this run allows: %v", down[0].Name(), down[0].Err())
+	}
 	if err := r.target.Start(ctx, down); err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ import (
 	"eggsfs/jepsen/nemesis"
 	"eggsfs/jepsen/netns"
 	"eggsfs/jepsen/report"
+	"eggsfs/jepsen/slowdisk"
 	"eggsfs/jepsen/workload"
 )
 
@@ -84,6 +85,7 @@ type Options struct {
 	Pace     time.Duration // mean pause of a worker between operations
 	Loopback bool
 	Brief    bool     // skip the removal of everything in the end, which takes half of a short run
+	Untimed  bool     // see nemesis.Target
 	Keep     bool     // keep the data of a run that has passed, too
 	Env      []string // of the binaries
 	Command  string   // that repeats this run
@@ -97,7 +99,8 @@ type run struct {
 	needs   nemesis.Needs
 	cluster *cluster.Cluster
 	disks   []*lossy.FS
-	clocks  []string // files that set the nodes' clocks; nil when the binaries have none to set
+	drives  *slowdisk.Set // nil without
+	clocks  []string      // files that set the nodes' clocks; nil when the binaries have none to set
 	target  *nemesis.Target
 	mounts  []*cluster.Mount
 	clients []*client.Client
@@ -184,7 +187,7 @@ func (r *run) check() error {
 	switch {
 	case r.needs&nemesis.Network != 0 && (!root || r.o.Loopback):
 		return netns.ErrNoNamespaces
-	case r.needs&nemesis.Disks != 0 && !root:
+	case r.needs&(nemesis.Disks|nemesis.Drives) != 0 && !root:
 		return errors.New("harness: faults of disks need root")
 	case r.needs&nemesis.Many != 0 && r.o.Nodes < 3:
 		return errors.New("harness: these faults need three nodes or more")
@@ -193,7 +196,7 @@ func (r *run) check() error {
 	case r.needs&nemesis.Clocks != 0 && !HasClock(r.o.Bin):
 		return errors.New("harness: these binaries have no clock to set")
 	}
-	if err := r.checkStreams(); err != nil {
+	if err := errors.Join(r.checkStreams(), r.checkDrives()); err != nil {
 		return err
 	}
 	for _, name := range r.o.Workloads {
@@ -263,7 +266,7 @@ func (r *run) runFaults(ctx context.Context, steps []nemesis.Step) error {
 	}
 	faults := tctx
 	// Remedies and waits for progress can outlast the run's time, and a seed must get all its faults.
-	if nemesis.Mistakes(steps) || r.hasStreams() {
+	if nemesis.Mistakes(steps) || r.hasStreams() || r.hasDrives() {
 		faults = ctx
 	}
 	var err error
@@ -319,6 +322,9 @@ func (r *run) endWorkloads(ctx context.Context, ends []context.CancelFunc) {
 // close ends all clients and processes. It keeps the data of a failed run for whoever looks into it, and deletes that
 // of a passed one.
 func (r *run) close() {
+	if r.drives != nil {
+		_ = r.drives.Heal() // Close reports the same failure
+	}
 	for _, d := range r.disks {
 		d.SetFault(nil)
 	}
@@ -334,6 +340,11 @@ func (r *run) close() {
 	r.cluster.Close()
 	for _, d := range r.disks {
 		if err := d.Close(); err != nil {
+			r.say("%v", err)
+		}
+	}
+	if r.drives != nil {
+		if err := r.drives.Close(); err != nil {
 			r.say("%v", err)
 		}
 	}

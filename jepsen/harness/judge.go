@@ -62,6 +62,9 @@ func sufficient(total time.Duration, loads []report.Load, faults []nemesis.Injec
 	var all []check.Verdict
 	done := 0
 	for _, f := range faults {
+		if f.Reaction != "" {
+			all = append(all, check.Verdict{Check: f.Kind, OK: true, Text: f.Reaction})
+		}
 		switch {
 		case f.Err != "":
 			all = append(all, check.Verdict{Check: "fault", Text: fmt.Sprintf("%s (%s): %s", f.Kind, f.What, f.Err)})

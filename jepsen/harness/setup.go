@@ -39,7 +39,10 @@ func (r *run) setup(ctx context.Context, steps []nemesis.Step) error {
 	cfg := cluster.Config{
 		Bin: r.o.Bin, Dir: data, Nodes: r.o.Nodes, Env: r.o.Env,
 		Network: os.Getuid() == 0 && !r.o.Loopback,
-		Args:    []string{"--block-services", fmt.Sprint(r.disksPerNode()), "--gc-interval", "3s"}, Voters: r.o.Voters,
+		Args:    []string{"--gc-interval", "3s"}, Voters: r.o.Voters,
+	}
+	if !r.hasDrives() {
+		cfg.Args = append(cfg.Args, "--block-services", fmt.Sprint(r.disksPerNode()))
 	}
 	if HasClock(r.o.Bin) {
 		for i := range cluster.MaxNodes { // also for nodes that join later
@@ -66,6 +69,10 @@ func (r *run) setup(ctx context.Context, steps []nemesis.Step) error {
 			r.disks = append(r.disks, fs)
 		}
 	}
+	drives, err := r.startDrives(ctx, data)
+	if err != nil {
+		return err
+	}
 	if err := r.cluster.Start(ctx); err != nil {
 		return err
 	}
@@ -79,7 +86,7 @@ func (r *run) setup(ctx context.Context, steps []nemesis.Step) error {
 	}
 	r.target = &nemesis.Target{
 		Cluster: r.cluster, Client: r.clients[clients], Disks: r.disks, Mounts: r.mounts, Clocks: r.clocks,
-		Releasing: r.releasing,
+		Releasing: r.releasing, Drives: drives, Untimed: r.o.Untimed,
 	}
 	if r.hasStreams() {
 		r.target.AwaitProgress = r.awaitProgress

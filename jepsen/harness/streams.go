@@ -15,10 +15,10 @@ import (
 
 func (r *run) hasStreams() bool { return slices.Contains(r.o.Workloads, workload.Streams) }
 
-// disksPerNode leaves most runs of streams no spare disk, which would hide that a client has given up on a slow one.
-// Every fourth seed has spare disks, on which a client could crowd the blocks of a span.
+// disksPerNode leaves most runs of streams or on emulated disks no spare disk, which would hide how a client treats a
+// slow one. Every fourth seed has spare disks, on which a client could crowd the blocks of a span.
 func (r *run) disksPerNode() int {
-	if r.hasStreams() && r.o.Seed%4 != 0 {
+	if (r.hasStreams() || r.hasDrives()) && r.o.Seed%4 != 0 {
 		return 2
 	}
 	return 4

@@ -23,6 +23,7 @@ const (
 	Mounts  Needs = 8  // mounts
 	Many    Needs = 16 // three nodes or more
 	Five    Needs = 32 // five nodes or more: fewer hold more of a span than its parity, after an outage
+	Drives  Needs = 64 // emulated block devices below the data directories and the disks
 )
 
 // Kind is one way to break a cluster.
@@ -40,7 +41,7 @@ type injector func(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault
 // Counts reports whether the fault counts the packets or calls that met it. Others count
 // as met when operations were under way.
 func (k Kind) Counts() bool {
-	return k.class == "network" || k.class == "cable" || k.class == "disk"
+	return k.class == "network" || k.class == "cable" || k.class == "disk" || k.class == "drive"
 }
 
 // errSkipped is the error of a fault that cannot begin, since another one is in its way. The run can pass, if it has
@@ -55,6 +56,8 @@ type activeFault struct {
 	hold  func()        // returns when the fault may be healed after its time; may be nil
 	heal  func() error
 	met   func() uint64 // how many packets or calls it has hit; nil: the operations under way are counted
+	// observe checks and describes the cluster's reaction. The fault lasts until it returns. It may be nil.
+	observe func() (string, error)
 }
 
 // Injected is one fault as it happened.
@@ -67,12 +70,14 @@ type Injected struct {
 	End   int64  `json:"end"`
 	Met   uint64 `json:"met"` // packets, calls or operations that met it
 	Err   string `json:"err,omitempty"`
+	// Reaction describes the cluster's reaction, if the fault has checked it and found it right.
+	Reaction string `json:"reaction,omitempty"`
 }
 
 // Kinds are all faults, in the order of the help.
 func Kinds() []Kind {
-	return slices.Concat(processKinds, clientKinds, memberKinds, networkKinds, linkKinds, diskKinds, clockKinds,
-		operatorKinds)
+	return slices.Concat(processKinds, clientKinds, memberKinds, networkKinds, linkKinds, diskKinds, driveKinds,
+		clockKinds, operatorKinds)
 }
 
 func kindNamed(name string) *Kind {
@@ -172,8 +177,14 @@ func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under f
 		return in, fmt.Errorf("%s could not be injected: %w", s.Kind, err)
 	}
 	in.What, in.Mount, in.Begin = r.what, r.mount, in.Begin+int64(r.delay)
-	say("%s: %s for %s, %d operations under way", s.Kind, r.what, s.For.Round(100*time.Millisecond), under())
-	sleep(ctx, s.For)
+	var wrong error
+	if r.observe != nil {
+		say("%s: %s, %d operations under way", s.Kind, r.what, under())
+		in.Reaction, wrong = r.observe()
+	} else {
+		say("%s: %s for %s, %d operations under way", s.Kind, r.what, s.For.Round(100*time.Millisecond), under())
+		sleep(ctx, s.For)
+	}
 	if r.hold != nil {
 		r.hold()
 	}
@@ -181,7 +192,10 @@ func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under f
 		in.Met = r.met()
 	}
 	if err := r.heal(); err != nil {
-		in.Err = "heal: " + err.Error()
+		wrong = errors.Join(wrong, fmt.Errorf("heal: %w", err))
+	}
+	if wrong != nil {
+		in.Reaction, in.Err = "", wrong.Error()
 	}
 	in.End = clock()
 	say("%s: healed %s", s.Kind, in.Err)

@@ -23,6 +23,8 @@ type Target struct {
 	Cluster *cluster.Cluster
 	Client  *client.Client // to find leaders with; not one of the workloads'
 	Disks   []*lossy.FS    // by node; nil without
+	Drives  []NodeDrives   // by node; nil without
+	Untimed bool           // faults don't limit the duration of single operations
 	Mounts  []*cluster.Mount
 	Clocks  []string // files of clock offsets, by node; nil without
 	// Releasing is locked, by mount, to keep the workloads from releasing their locks and closing their files.
