@@ -46,8 +46,9 @@ func (e *env) diskSystems() []diskSystem {
 			about: "two copies, synced only at the end of a measurement; metadata on another device",
 		},
 		{
-			system: "cephfs", label: "CephFS", startPeer: e.cephOn, disks: slowdisk.Config{Raw: true},
-			about: "4+2 on BlueStore without its data cache, fsync(2) of each file; metadata pool on another device",
+			system: "cephfs", label: "CephFS", startPeer: e.cephOn,
+			disks: slowdisk.Config{Raw: true, Bytes: 500e9}, // the memory of an OSD grows with its disk
+			about: "4+2 on BlueStore of 500 GB, no data cache, fsync(2) of each file; metadata on another device",
 		},
 	}
 }

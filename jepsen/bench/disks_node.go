@@ -15,7 +15,10 @@ import (
 	"eggsfs/jepsen/slowdisk"
 )
 
-const repairedBytes = "eggsfs_upkeep_repaired_bytes_total"
+const (
+	repairedBytes = "eggsfs_upkeep_repaired_bytes_total"
+	exerciseLimit = 8 * time.Second // a node needs a few seconds to measure its disks and to announce that
+)
 
 // diskNode is a cluster of one node on emulated disks.
 type diskNode struct {
@@ -67,7 +70,35 @@ func (n *diskNode) restart(ctx context.Context) error {
 	if err := errors.Join(n.set.Dilate(0), n.stop()); err != nil {
 		return err
 	}
-	return n.startNode(ctx)
+	if err := n.startNode(ctx); err != nil || n.class != "" {
+		return err
+	}
+	return n.exercise(ctx)
+}
+
+// exercise reads from the devices until the node has measured them, as one that has run for a while has. Older nodes
+// never do, so it ends after exerciseLimit.
+func (n *diskNode) exercise(ctx context.Context) error {
+	c, err := n.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for end := time.Now().Add(exerciseLimit); time.Now().Before(end); {
+		measured := 0
+		for _, d := range c.Routes().GetDisks() {
+			if d.Seeks {
+				measured++
+			}
+		}
+		if measured == len(n.set.Disks) {
+			break
+		}
+		if err := n.set.ReadRandomSectors(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (n *diskNode) eggs(ctx context.Context, args ...string) error {

@@ -106,11 +106,11 @@ func serve() error {
 	}
 	images := make([]*image, cfg.Disks)
 	for i := range images {
-		store, err := createSparse(filepath.Join(cfg.memoryDir(), imageName(os.Getpid(), i)), diskBytes)
+		store, err := createSparse(filepath.Join(cfg.memoryDir(), imageName(os.Getpid(), i)), cfg.Bytes)
 		if err != nil {
 			return err
 		}
-		images[i] = &image{drive: newDrive(context.Background(), diskBytes), store: store, size: diskBytes}
+		images[i] = &image{drive: newDrive(context.Background(), cfg.Bytes), store: store, size: cfg.Bytes}
 	}
 	if err := mountImages(cfg.imageDir(), images); err != nil {
 		return err

@@ -1,11 +1,13 @@
 package slowdisk
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 )
 
@@ -25,8 +28,9 @@ const (
 type Config struct {
 	Dir      string // for the mount points
 	Disks    int
-	FlashLog bool // each XFS has its log on a device without delays
-	Raw      bool // the disks get no file system
+	Bytes    int64 // of each disk; default 20 TB. A seek's time depends on the fraction of the disk that it crosses
+	FlashLog bool  // each XFS has its log on a device without delays
+	Raw      bool  // the disks get no file system
 }
 
 func (c Config) memoryDir() string { return filepath.Join(c.Dir, "memory") }
@@ -58,6 +62,7 @@ type Disk struct {
 
 // Start makes a set of empty disks.
 func Start(ctx context.Context, cfg Config) (*Set, error) {
+	cfg.Bytes = cmp.Or(cfg.Bytes, diskBytes)
 	s := &Set{cfg: cfg, Memory: cfg.memoryDir()}
 	if err := s.startServer(); err != nil {
 		return nil, fmt.Errorf("slowdisk: start the server of %s: %w", cfg.Dir, err)
@@ -176,6 +181,20 @@ func (s *Set) Dilate(factor float64) error {
 func (s *Set) Park(radius float64) error {
 	_, err := s.sendAll(verbPark, radius)
 	return err
+}
+
+// ReadRandomSectors reads one sector of each device, as another user would.
+func (s *Set) ReadRandomSectors() error {
+	var g errgroup.Group
+	for _, d := range s.Disks {
+		g.Go(func() error {
+			return withFile("read", d.Device, func(fd int) error {
+				_, err := unix.Pread(fd, make([]byte, 1), rand.Int64N(s.cfg.Bytes))
+				return err
+			})
+		})
+	}
+	return g.Wait()
 }
 
 // Heal ends all hangs and delays, so that the disks' users can be killed.
