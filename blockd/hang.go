@@ -66,7 +66,7 @@ func hangCause(d time.Duration) string {
 // refuseIfHung fails a request that would only join the calls that hang. The Kind is Unavailable, as for a timeout, so
 // that a client that needs the disk keeps waiting for it.
 func (s *service) refuseIfHung(write bool) error {
-	if !s.hang.hung.Load() {
+	if !s.hang.reads.Load() && !s.hang.writes.Load() {
 		return nil
 	}
 	if reads, all := s.hang.times(s.diskDir.Activity()); reads > 0 || write && all > 0 {

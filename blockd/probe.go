@@ -29,16 +29,21 @@ func (s *Server) probeLoop() {
 			if d.serving(false) != nil {
 				continue
 			}
-			if hang, seeks := d.checkHang(), s.measure(d); hang || seeks {
-				select {
-				case s.changed <- struct{}{}:
-				default:
-				}
-			}
+			s.look(d)
 			if n%looksPerProbe == 0 {
 				d.probeDisk(0)
 				d.pingIfDue()
 			}
+		}
+	}
+}
+
+// look finds out whether a served disk hangs or seeks, and publishes a change.
+func (s *Server) look(d *service) {
+	if hang, seeks := d.checkHang(), s.measure(d); hang || seeks {
+		select {
+		case s.changed <- struct{}{}:
+		default:
 		}
 	}
 }

@@ -168,7 +168,9 @@ func (s *Server) Disks() []*wire.DiskStatus {
 	services := s.all()
 	out := make([]*wire.DiskStatus, len(services))
 	for i, d := range services {
-		out[i] = d.status(s.config.Stall)
+		if out[i] = d.status(s.config.Stall); out[i].HungNs > 0 {
+			s.look(d) // writers learn of it no later than the operator
+		}
 	}
 	return out
 }

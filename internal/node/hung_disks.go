@@ -10,15 +10,11 @@ import (
 	"eggsfs/wire"
 )
 
-// hangReportedAfter is how long a disk hangs before that is a problem. It was closed 5 s earlier, and gossip has
-// spread that since.
-const hangReportedAfter = 15 * time.Second
-
 // hangProblems reports the disks that hang and are not retired.
 func hangProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 	for _, d := range st.Disks {
 		hung := time.Duration(d.HungNs)
-		if hung < hangReportedAfter || d.Error != "" || clusterfacts.Disk(st.Facts, d.Id).GetRetired() {
+		if hung == 0 || d.Error != "" || clusterfacts.Disk(st.Facts, d.Id).GetRetired() {
 			continue
 		}
 		id := display.ShortID(d.Id)

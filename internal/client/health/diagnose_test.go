@@ -227,6 +227,9 @@ func TestDiagnosis(t *testing.T) {
 		{"one disk of six is full", 3, func(s scene) { s.disk(1, 0).Free = 1 << 20 }, Degraded, []string{
 			"there are 5 (1 full) → 'eggs gc --now', or add disks",
 		}},
+		{"one disk of six hangs", 3, func(s scene) {
+			s.disk(1, 0).Writable, s.disk(1, 0).HungNs = false, int64(time.Minute)
+		}, Degraded, []string{"there are 5 (1 not answering) → check the disks that don't answer, or add disks"}},
 		{"one disk of six is read-only", 3, func(s scene) {
 			s.disk(1, 0).Writable, s.disk(1, 0).ReadOnly = false, "input/output error"
 		}, Degraded, []string{"there are 5 (1 read-only) → repair the read-only disks, or add disks"}},

@@ -81,7 +81,7 @@ func (e *diagnosis) missing(f *wire.DiskFact, disk string, node uint64, why stri
 }
 
 // shortage counts the disks that a span cannot use, by reason.
-type shortage struct{ down, missing, readOnly, closed, full int }
+type shortage struct{ down, missing, silent, readOnly, closed, full int }
 
 func (s shortage) String() string {
 	var all []string
@@ -91,6 +91,7 @@ func (s shortage) String() string {
 	}{
 		{s.down, "on nodes that are down"},
 		{s.missing, "not served"},
+		{s.silent, "not answering"},
 		{s.readOnly, "read-only"},
 		{s.closed, "draining or closed for writing"},
 		{s.full, "full"},
@@ -109,6 +110,9 @@ func (s shortage) remedy() string {
 	var all []string
 	if s.down+s.missing > 0 {
 		all = append(all, "restore the missing disks")
+	}
+	if s.silent > 0 {
+		all = append(all, "check the disks that don't answer")
 	}
 	if s.readOnly > 0 {
 		all = append(all, "repair the read-only disks")
@@ -211,6 +215,7 @@ const (
 	diskOpen diskState = iota
 	diskDown
 	diskMissing
+	diskSilent
 	diskReadOnly
 	diskClosed
 	diskFull
@@ -234,6 +239,8 @@ func (e *diagnosis) diskStates(k eggs.SpanClass) map[*wire.DiskFact]diskState {
 			states[f] = diskReadOnly
 		case f.NoWrite || f.Draining || n.GetDraining():
 			states[f] = diskClosed
+		case d.HungNs > 0:
+			states[f] = diskSilent
 		case !d.Writable || d.Free < block:
 			states[f] = diskFull
 		default:
@@ -250,6 +257,8 @@ func (s *shortage) add(state diskState) {
 		s.down++
 	case diskMissing:
 		s.missing++
+	case diskSilent:
+		s.silent++
 	case diskReadOnly:
 		s.readOnly++
 	case diskClosed:

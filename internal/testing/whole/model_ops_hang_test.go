@@ -25,7 +25,9 @@ func (m *model) hangDisk() {
 	m.addDisk(d.server, d.class) // so that every policy still has enough disks
 	m.whileHung(d, func() {
 		m.await("the status names the disk", func() error {
-			problems := m.checkStatus().Problems
+			st, err := m.client.ClusterStatus(m.ctx)
+			m.must(err)
+			problems := st.Problems
 			if !slices.ContainsFunc(problems, func(p *wire.Problem) bool { return strings.Contains(p.What, d.path()) }) {
 				return fmt.Errorf("problems: %v", problems)
 			}
