@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -34,7 +33,7 @@ func (f *Dir) Ahead(file *os.File, off, n int64) {
 func (f *Dir) Sweep(file *os.File, off, n int64) {
 	piece := int64(defaultAdvice)
 	if n > piece { // the settings can change at any time, and reading them costs far less than a seek
-		piece = adviceLimit(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(f.device), unix.Minor(f.device)))
+		piece = adviceLimit(sysfsDir(f.device))
 	}
 	for end := off + n; off < end; off += piece {
 		f.Ahead(file, off, min(piece, end-off))
@@ -61,7 +60,9 @@ func adviceLimit(device string) int64 {
 // page that is still being read counts as missing, and so do all if the file system can't tell.
 func (f *Dir) Cached(file *os.File, first, end uint32) []bool {
 	cached := make([]bool, end-first)
-	if f.faulty("cached", file.Name()) != nil {
+	defer f.reads.begin(otherCall).end()
+	// Linux updates the access time in mmap(2) under the lock of the address space. A hanging disk would stop the node.
+	if f.faulty("cached", file.Name()) != nil || keepAccessTime(file) != nil {
 		return cached
 	}
 	page := int64(os.Getpagesize())
@@ -81,4 +82,13 @@ func (f *Dir) Cached(file *os.File, first, end uint32) []bool {
 		cached[p-first] = resident[(int64(p)*eggs.PageSize-from)/page]&1 != 0
 	}
 	return cached
+}
+
+// keepAccessTime sets O_NOATIME, which only the file's owner may.
+func keepAccessTime(file *os.File) error {
+	flags, err := unix.FcntlInt(file.Fd(), unix.F_GETFL, 0)
+	if err == nil {
+		_, err = unix.FcntlInt(file.Fd(), unix.F_SETFL, flags|unix.O_NOATIME)
+	}
+	return err
 }

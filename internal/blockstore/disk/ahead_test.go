@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
@@ -51,5 +54,21 @@ func TestAdviceLimit(t *testing.T) {
 				t.Errorf("%s with %+v: %d", device, c, got)
 			}
 		}
+	}
+}
+
+// An update of the access time in mmap(2) once froze a whole node behind one hanging disk.
+func TestCachedKeepsAccessTime(t *testing.T) {
+	f, err := Open(Options{Path: t.TempDir()})
+	require.NoError(t, err)
+	defer f.Close()
+	require.NoError(t, os.Chtimes(f.at(identityName), time.Unix(1, 0), time.Now()))
+	file, err := f.OpenFile(identityName, os.O_RDONLY)
+	require.NoError(t, err)
+	defer file.Close()
+	f.Cached(file, 0, 1)
+	var st unix.Stat_t
+	if err := unix.Fstat(int(file.Fd()), &st); err != nil || st.Atim.Sec != 1 {
+		t.Errorf("the access time is %v: %v", st.Atim, err)
 	}
 }
