@@ -23,6 +23,9 @@ const (
 	// bounds the probes take a thousandth of the device's time.
 	minIdleProbe, maxIdleProbe = 2 * time.Second, 10 * time.Second
 	idleProbeFactor            = 1000
+
+	// minProbePause is the least time between probes that follow each other. Each costs a pass of the monitor.
+	minProbePause = 10 * time.Millisecond
 )
 
 // logReport is what a node's pings say about its log, in four bits. The values from 1 to raftlog.RecentSyncs say that
@@ -76,8 +79,8 @@ func (h *Host) LogHealth() LogHealth {
 }
 
 // watchLog measures the log, and vacates leaderships while it stalls. It returns whether the peers must be told at
-// once.
-func (mon *monitor) watchLog(groups []*Group, peers []*peer, now int64) (urgent bool) {
+// once, and when it wants to be called again.
+func (mon *monitor) watchLog(groups []*Group, peers []*peer, now int64) (urgent bool, again int64) {
 	h, w, t := mon.host, &mon.log, &mon.host.cfg.Timers
 	latency := h.store.log.Latency()
 	latency.Waiting = min(latency.Waiting, time.Duration(now-w.runsSince))
@@ -91,7 +94,11 @@ func (mon *monitor) watchLog(groups []*Group, peers []*peer, now int64) (urgent 
 	changed := logReport(w.report.Swap(uint32(report))) != report
 	asked := slices.ContainsFunc(peers, func(p *peer) bool { return p.logReport() == logStalled })
 	wasQuarantined := w.quarantined.Load()
-	if len(groups) > 0 && latency.Age >= probeInterval(latency, asked || wasQuarantined, t) {
+	interval, pause := probeInterval(latency, asked || wasQuarantined, t), t.Ping
+	if asked && len(groups) > 0 && reportIsOutdated(latency, t) { // changes wait for a better one
+		interval, pause = 0, max(latency.Current, latency.Waiting, minProbePause)
+	}
+	if len(groups) > 0 && latency.Age >= interval {
 		h.store.log.Probe()
 	}
 	if stalled > 0 || wasQuarantined {
@@ -99,7 +106,7 @@ func (mon *monitor) watchLog(groups []*Group, peers []*peer, now int64) (urgent 
 	}
 	mon.logEvents(stalled, latency.Slow, now)
 	awaited := asked || stalled > 0
-	return (changed && awaited) || w.quarantined.Load() != wasQuarantined
+	return (changed && awaited) || w.quarantined.Load() != wasQuarantined, now + int64(pause)
 }
 
 func reportOf(l raftlog.Latency, t *Timers) logReport {
@@ -113,12 +120,18 @@ func reportOf(l raftlog.Latency, t *Timers) logReport {
 	return logReport(1 + raftlog.RecentSyncs*slowest/t.Silent)
 }
 
+// reportIsOutdated reports whether the log has become faster than its report says. At that speed, raftlog.RecentSyncs
+// probes correct the report.
+func reportIsOutdated(l raftlog.Latency, t *Timers) bool {
+	return reportOf(raftlog.Latency{Slowest: l.Current}, t) < reportOf(raftlog.Latency{Slowest: l.Slowest}, t)
+}
+
 // probeInterval returns how long the log may be idle before it is probed. needed says that a decision depends on it.
 func probeInterval(l raftlog.Latency, needed bool, t *Timers) time.Duration {
-	if needed && l.Last < t.Silent { // a probe that stalls would have the other nodes probe in turn, without end
+	if needed && l.Current < t.Silent { // a probe that stalls would have the other nodes probe in turn, without end
 		return t.Ping / 2
 	}
-	return min(max(idleProbeFactor*min(l.Last, maxIdleProbe), minIdleProbe), maxIdleProbe)
+	return min(max(idleProbeFactor*min(l.Current, maxIdleProbe), minIdleProbe), maxIdleProbe)
 }
 
 // logReport returns what p says about its log, or logUnproven without contact.

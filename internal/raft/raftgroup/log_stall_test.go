@@ -119,6 +119,69 @@ func testStalledLog(t *testing.T, stall time.Duration) {
 	}
 }
 
+// One slow sync of a follower delayed its next probe, and so the election, by ten seconds. The probes that correct its
+// report end when they have done so.
+func TestStallWithOneSlowSyncOfFollower(t *testing.T) {
+	needs.Time(t)
+	for _, slow := range []time.Duration{900 * time.Millisecond, 1200 * time.Millisecond, 2 * time.Second} {
+		inBubble(t, func(t *testing.T) {
+			c := startBalanced(t, 3, nil)
+			one, two := c.nodes[0], c.nodes[1]
+			time.Sleep(time.Second)
+			one.device.stall(4 * time.Second)
+			two.device.stall(slow)
+			began := time.Now()
+			if _, err := one.host.Group(0).Propose(t.Context(), []byte("k=v")); !errors.Is(err, eggs.Indeterminate) {
+				t.Errorf("the stalled leader answers %v", err)
+			}
+			c.writable()
+			// One pass notices the stall, one the probes of the followers, and the election takes less than a third.
+			if took := time.Since(began); took > max(slow, time.Second)+3*one.host.cfg.Timers.Ping {
+				t.Errorf("a sync of %v: changes were blocked for %v", slow, took)
+			}
+			before := two.device.syncs.Load()
+			one.device.awaitRecovery()
+			if n := two.device.syncs.Load() - before; n > 50 {
+				t.Errorf("a sync of %v: %d more during the stall", slow, n)
+			}
+		})
+	}
+}
+
+// Leases and registrations are renewed by a Read, and a successor waits for them from its election on. So a blocked
+// leader must confirm no Read after that, although its raft still leads.
+func TestBlockedLeaderConfirmsNoRead(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startBalanced(t, 3, nil)
+		one, two := c.nodes[0], c.nodes[1]
+		time.Sleep(time.Second)
+		one.device.stall(3 * time.Second)
+		proposed := make(chan error, 1)
+		go func() {
+			_, err := one.host.Group(0).Propose(t.Context(), []byte("k=v"))
+			proposed <- err
+		}()
+		time.Sleep(100 * time.Millisecond)
+		if v, err := one.get(0, "k", time.Second); v != "" || err != nil {
+			t.Errorf("before the election it reads %q, %v", v, err)
+		}
+		two.host.monitor.campaign(two.host.Group(0), 0, two.host.now())
+		wait.Until(t, "node 2 leads", two.host.Group(0).Leads)
+		if !one.host.Group(0).Leads() {
+			t.Error("the blocked leader has noticed the election")
+		}
+		if v, err := one.get(0, "k", time.Second); !errors.Is(err, eggs.Unavailable) {
+			t.Errorf("after the election it reads %q, %v", v, err)
+		}
+		if err := <-proposed; !errors.Is(err, eggs.Indeterminate) {
+			t.Errorf("its proposal ends with %v", err)
+		}
+		one.device.awaitRecovery()
+		c.writable()
+		c.sameState()
+	})
+}
+
 // An election needs more syncs than a change. So leaders stay while no majority without them is much faster.
 func TestStallWithoutFasterMajority(t *testing.T) {
 	stall := func(nodes []*testNode) {

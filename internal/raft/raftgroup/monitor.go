@@ -98,7 +98,7 @@ func (mon *monitor) pass() time.Duration {
 	mon.lastPass = now
 	changed := mon.detectFailures(peers, now)
 	groups := h.Groups()
-	logChanged := mon.watchLog(groups, peers, now)
+	logChanged, nextLogCheck := mon.watchLog(groups, peers, now)
 	if now >= mon.nextPing || changed || logChanged {
 		mon.nextPing = now + int64(t.Ping)
 		for _, p := range peers {
@@ -113,7 +113,7 @@ func (mon *monitor) pass() time.Duration {
 	h.sendUpdates(connected)
 	mon.relay(connected, 2*len(mon.downs) > len(peers), now >= mon.nextTable)
 	mon.markNoQuorum(peers)
-	again := min(mon.nextPing, mon.nextSilent(peers, now))
+	again := min(mon.nextPing, mon.nextSilent(peers, now), nextLogCheck)
 	for _, g := range groups {
 		if at := mon.runFailover(g, now); at != 0 {
 			again = min(again, at)

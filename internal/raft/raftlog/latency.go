@@ -17,11 +17,14 @@ const (
 	periodSyncs = 16                   // at least; an idle log has few
 )
 
+// probeRetry is the pause after a failed probe. Each attempt may cost a failing device an error recovery.
+const probeRetry = 10 * time.Second
+
 // Latency describes how fast the journal's device is. A sync is a commit or a probe.
 type Latency struct {
 	Waiting time.Duration // how long the sync in progress has taken; 0 without one
 	Age     time.Duration // since the last successful sync ended
-	Last    time.Duration // how long the last sync took
+	Current time.Duration // the shorter of the last two syncs, since a single slow one says little
 	Slowest time.Duration // the longest of the last RecentSyncs
 	Slow    time.Duration // the mean of the last period if syncs are persistently slow, otherwise 0
 }
@@ -29,20 +32,25 @@ type Latency struct {
 // Latency never waits for the device.
 func (l *Log) Latency() Latency { return l.latency.read() }
 
-// Probe has the journal written and synced in the background, unless a sync is in progress. It changes no content.
-// Latency has the result.
+// Probe has the journal written and synced in the background, unless a sync is in progress or a probe has just
+// failed. It changes no content. Latency has the result.
 func (l *Log) Probe() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.committing || l.closed || l.broken.Load() != nil {
+	if l.committing || l.closed || l.broken.Load() != nil || time.Now().Before(l.probeAfter) {
 		return
 	}
 	l.committing = true
 	go func() {
 		l.latency.begin()
-		if err := l.hooked(l.options.Commit, l.journal.probe); err != nil {
-			l.log.Debug("a probe of the journal failed", "dir", l.journal.dir, "err", err) // no record is affected
+		if err := l.hooked(l.options.Commit, l.journal.probe); err != nil { // no record is affected
+			if l.probeAfter.IsZero() {
+				l.log.Warn("a test write to the Raft journal failed; check its device",
+					"dir", l.journal.dir, "err", err)
+			}
+			l.probeAfter = time.Now().Add(probeRetry)
 		} else {
+			l.probeAfter = time.Time{}
 			l.latency.synced()
 		}
 		l.latency.end()
@@ -117,7 +125,9 @@ func (m *latencyMeter) synced() {
 func (m *latencyMeter) read() Latency {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	x := Latency{Age: time.Since(m.ended), Last: m.recent[0], Slowest: slices.Max(m.recent[:]), Slow: m.slow}
+	x := Latency{
+		Age: time.Since(m.ended), Current: slices.Min(m.recent[:2]), Slowest: slices.Max(m.recent[:]), Slow: m.slow,
+	}
 	if !m.began.IsZero() {
 		x.Waiting = time.Since(m.began)
 	}

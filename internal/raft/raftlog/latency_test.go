@@ -1,7 +1,9 @@
 package raftlog
 
 import (
+	"log/slog"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -61,6 +63,35 @@ func TestFailedProbe(t *testing.T) {
 		}
 		full = false
 		require.NoError(t, storeNumbered(l, 1, 100))
+	})
+}
+
+// Failing probes are repeated slowly, and cause one warning until one has succeeded.
+func TestFailingProbesBackOff(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		var logged strings.Builder
+		var result error
+		probes := 0
+		l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
+			NoSync: true, segment: 24 << 10, Commit: func(func() error) error { probes++; return result },
+			Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+		})
+		defer l.Close()
+		for _, step := range []struct {
+			result           error
+			probes, warnings int
+		}{{syscall.EIO, 3, 1}, {nil, 30, 0}, {syscall.EIO, 3, 1}} {
+			result, probes = step.result, 0
+			logged.Reset()
+			for range 30 {
+				l.Probe()
+				synctest.Wait()
+				time.Sleep(probeRetry / 10)
+			}
+			if probes != step.probes || strings.Count(logged.String(), "level=WARN") != step.warnings {
+				t.Errorf("%+v: %d probes, and the log %q", step, probes, logged.String())
+			}
+		}
 	})
 }
 

@@ -113,6 +113,7 @@ type Log struct {
 	committing bool      // a goroutine is the committer; see submit
 	halted     bool      // a commit failed: there will be no other
 	idle       sync.Cond // signalled when committing becomes false
+	probeAfter time.Time // when a failed probe may be repeated, or zero; the committer's while there is one
 
 	broken atomic.Pointer[error]
 	bytes  atomic.Int64 // of the records that count

@@ -267,7 +267,7 @@ func TestLogVoteIsOnePair(t *testing.T) {
 	step := ""
 	l = openTestLog(t, path, Options{NoSync: true, Commit: func(f func() error) error {
 		if term, voteTerm, vote := during(); fmt.Sprintf("%d %d %s", term, voteTerm, vote) != step {
-			t.Errorf("before the Commit: %d %d %q, want %q", term, voteTerm, vote, step)
+			t.Errorf("before the commit: %d %d %q, want %q", term, voteTerm, vote, step)
 		}
 		return f()
 	}})
