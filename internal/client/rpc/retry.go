@@ -22,6 +22,10 @@ const (
 // node that takes it and never answers would be repeated without end.
 const maxTransfers = 3
 
+// successorAfter is how long an attempt may make no progress before the election of another leader ends it. A former
+// leader that works replies sooner, and can tell whether the request was applied.
+const successorAfter = time.Second
+
 // retrier chooses the node and the backoff for each attempt of one call.
 type retrier struct {
 	c         *Client
@@ -39,10 +43,11 @@ type retrier struct {
 }
 
 // attempt sends one request to the node that the retrier chooses.
-func (c *Client) attempt(ctx context.Context, r *retrier, m wire.Method, req wire.Message,
+func (c *Client) attempt(call context.Context, r *retrier, m wire.Method, req wire.Message,
 	reply func() wire.Message,
 ) (wire.Message, error) {
-	ctx = r.observe(ctx)
+	ctx, cancel := c.attemptContext(r.observe(call))
+	defer cancel()
 	r.changed = c.cfg.Router.Changed()
 	cluster := c.Map()
 	r.routedBy = cluster
@@ -58,7 +63,32 @@ func (c *Client) attempt(ctx context.Context, r *retrier, m wire.Method, req wir
 		return nil, eggs.E("client.Route", eggs.Unavailable, "no node of the cluster is known")
 	}
 	r.lastNode = node
-	return c.CallNode(ctx, node, m, req, reply)
+	group, moved := r.group, r.moved
+	watch := time.AfterFunc(successorAfter, func() {
+		c.awaitSuccessor(ctx, group, node, cluster, moved)
+		cancel()
+	})
+	defer watch.Stop()
+	return c.callNode(ctx, node, m, req, reply)
+}
+
+// awaitSuccessor returns when an attempt at node has ended, or is stuck while another node has been elected since the
+// map routedBy. A former leader can't reply while the request hangs in a read of its stalled disk.
+func (c *Client) awaitSuccessor(ctx context.Context, g eggs.GroupID, node eggs.NodeID, routedBy *Map,
+	moved *progress.Meter,
+) {
+	_, routedIn := routedBy.leader(g)
+	for {
+		leader, term := c.Map().leader(g)
+		if term > routedIn && leader != 0 && leader != node && moved.Idle() >= successorAfter {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(maxBackoff):
+		}
+	}
 }
 
 // observe returns the context of the next attempt.
@@ -87,8 +117,19 @@ func (c *Client) whomToAsk(m *Map, n int) eggs.NodeID {
 func (c *Client) CallNode(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message,
 	reply func() wire.Message,
 ) (wire.Message, error) {
-	ctx, cancel := progress.WithTimeout(ctx, min(attemptTimeout, c.cfg.Timeout))
+	ctx, cancel := c.attemptContext(ctx)
 	defer cancel()
+	return c.callNode(ctx, node, m, req, reply)
+}
+
+func (c *Client) attemptContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return progress.WithTimeout(ctx, min(attemptTimeout, c.cfg.Timeout))
+}
+
+// callNode is CallNode without its timeout.
+func (c *Client) callNode(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message,
+	reply func() wire.Message,
+) (wire.Message, error) {
 	if node == c.cfg.Self && c.cfg.Local != nil {
 		msg, err := c.cfg.Local(ctx, m, req)
 		if err != nil && eggs.KindOf(err) == eggs.Other && ctx.Err() != nil {

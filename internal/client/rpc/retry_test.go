@@ -46,6 +46,37 @@ func TestRejectionAfterLostReply(t *testing.T) {
 	}
 }
 
+// TestStuckRequestFollowsSuccessor: a request that hung in a former leader was repeated only after attemptTimeout.
+func TestStuckRequestFollowsSuccessor(t *testing.T) {
+	const elected, stuck = 1500 * time.Millisecond, 4 * time.Second
+	for successor, retries := range map[uint64]uint64{3: 1, 2: 0, 0: 0} {
+		bubble.Run(t, func(t *testing.T) {
+			w := startMapNodes(t, 0)
+			w.onChange = func(node uint64) {
+				if node == 2 {
+					time.Sleep(stuck)
+				}
+			}
+			c, watcher := w.connect(t, "10.0.1.1")
+			time.AfterFunc(elected, func() {
+				watcher.mu.Lock()
+				defer watcher.mu.Unlock()
+				watcher.routes = &wire.Routes{
+					Cluster: 1, Nodes: watcher.routes.Nodes, Leaders: []uint64{successor}, Terms: []uint64{2},
+				}
+			})
+			began := time.Now()
+			_, err := c.CallIdempotent(t.Context(), 0, wire.MethodShard, &wire.ShardRequest{},
+				func() wire.Message { return &wire.ShardReply{} })
+			took := time.Since(began)
+			if err != nil || c.Retries() != retries || (retries > 0 && took > elected+2*maxBackoff) {
+				t.Errorf("successor %d: %v after %v and %d retries", successor, err, took, c.Retries())
+			}
+			time.Sleep(stuck)
+		})
+	}
+}
+
 // clientWithErrors returns a client of the leader, whose attempts fail with these kinds in turn.
 func clientWithErrors(t *testing.T, kinds ...eggs.Kind) *Client {
 	host := startMapNodes(t, 0).network.Host("10.0.1.1")

@@ -19,10 +19,12 @@ import (
 	"eggsfs/wire"
 )
 
-// mapNodes are nodes that serve only the cluster map and pings.
+// mapNodes are nodes that serve only the cluster map, pings and empty changes.
 type mapNodes struct {
 	network *memnet.Network
 	largest atomic.Int64 // bytes of a frame
+
+	onChange func(node uint64) // called before a change is acknowledged
 }
 
 func nodeAddr(id uint64) string { return fmt.Sprintf("10.0.0.%d:1", id) }
@@ -44,6 +46,10 @@ func startMapNodes(t *testing.T, maxConns int) *mapNodes {
 		})
 		s.Handle(wire.MethodPing, func(context.Context, []byte, *wire.Hello) (wire.Message, error) {
 			return &wire.Pong{}, nil
+		})
+		s.Handle(wire.MethodShard, func(context.Context, []byte, *wire.Hello) (wire.Message, error) {
+			w.onChange(id)
+			return &wire.ShardReply{}, nil
 		})
 		s.HandleStream(wire.MethodWatchRoutes,
 			func(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
