@@ -782,12 +782,13 @@ type NodeStatus struct {
 	MembersOmitted bool             `protobuf:"varint,26,opt,name=members_omitted,json=membersOmitted,proto3" json:"members_omitted,omitempty"` // the live members are those of the request; members lists them only if tcp_only
 	Rebalance      *RebalanceStatus `protobuf:"bytes,30,opt,name=rebalance,proto3" json:"rebalance,omitempty"`                                  // absent while the disks are evenly full
 	// Since version 14.
-	Anchors       uint64           `protobuf:"varint,31,opt,name=anchors,proto3" json:"anchors,omitempty"`                        // in the shards that it leads: files with hard links, as in ShardStatAnswer
-	OldClients    *OldClients      `protobuf:"bytes,32,opt,name=old_clients,json=oldClients,proto3" json:"old_clients,omitempty"` // absent if there are none
-	Volumes       *VolumeList      `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                         // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
-	Snapshots     *SnapshotSummary `protobuf:"bytes,34,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                     // on the CDC's leader, if there are named snapshots or schedules. Since version 16
-	Mirrors       *MirrorSummary   `protobuf:"bytes,35,opt,name=mirrors,proto3" json:"mirrors,omitempty"`                         // on the CDC's leader, if it has something to report. Since version 17
-	Notes         []string         `protobuf:"bytes,36,rep,name=notes,proto3" json:"notes,omitempty"`                             // warnings that do not affect the health; optional
+	Anchors       uint64           `protobuf:"varint,31,opt,name=anchors,proto3" json:"anchors,omitempty"`                            // in the shards that it leads: files with hard links, as in ShardStatAnswer
+	OldClients    *OldClients      `protobuf:"bytes,32,opt,name=old_clients,json=oldClients,proto3" json:"old_clients,omitempty"`     // absent if there are none
+	Volumes       *VolumeList      `protobuf:"bytes,33,opt,name=volumes,proto3" json:"volumes,omitempty"`                             // on the CDC's leader, if there are volumes: the fullest ones. Since version 15
+	Snapshots     *SnapshotSummary `protobuf:"bytes,34,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                         // on the CDC's leader, if there are named snapshots or schedules. Since version 16
+	Mirrors       *MirrorSummary   `protobuf:"bytes,35,opt,name=mirrors,proto3" json:"mirrors,omitempty"`                             // on the CDC's leader, if it has something to report. Since version 17
+	Notes         []string         `protobuf:"bytes,36,rep,name=notes,proto3" json:"notes,omitempty"`                                 // warnings that do not affect the health; optional
+	DataStalled   bool             `protobuf:"varint,37,opt,name=data_stalled,json=dataStalled,proto3" json:"data_stalled,omitempty"` // it is not ready since its data directory is stalled; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1051,6 +1052,13 @@ func (x *NodeStatus) GetNotes() []string {
 		return x.Notes
 	}
 	return nil
+}
+
+func (x *NodeStatus) GetDataStalled() bool {
+	if x != nil {
+		return x.DataStalled
+	}
+	return false
 }
 
 // MirrorSummary describes the mirrors whose replicas are in this cluster, and the abandoned ones whose source is.
@@ -3799,7 +3807,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
-	"\amembers\x18\x03 \x01(\fR\amembers\"\xf2\t\n" +
+	"\amembers\x18\x03 \x01(\fR\amembers\"\x95\n" +
+	"\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -3838,7 +3847,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\avolumes\x18! \x01(\v2\x15.eggs.wire.VolumeListR\avolumes\x128\n" +
 	"\tsnapshots\x18\" \x01(\v2\x1a.eggs.wire.SnapshotSummaryR\tsnapshots\x122\n" +
 	"\amirrors\x18# \x01(\v2\x18.eggs.wire.MirrorSummaryR\amirrors\x12\x14\n" +
-	"\x05notes\x18$ \x03(\tR\x05notes\"\xe9\x01\n" +
+	"\x05notes\x18$ \x03(\tR\x05notes\x12!\n" +
+	"\fdata_stalled\x18% \x01(\bR\vdataStalled\"\xe9\x01\n" +
 	"\rMirrorSummary\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +

@@ -30,7 +30,7 @@ type nodeRow struct {
 	Host     string `json:"host,omitempty"`
 	Address  string `json:"address"`
 	Domain   string `json:"failure_domain"`
-	State    string `json:"state"` // ready, starting, down, draining, drained, lost or removed
+	State    string `json:"state"` // ready, starting, stalled, down, draining, drained, lost or removed
 	Replicas int    `json:"replicas"`
 	Leads    int    `json:"leads"`
 	Disks    int    `json:"disks"`
@@ -55,10 +55,10 @@ func nodeListCommand(o *options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "list", Short: "list nodes with their state, replicas and blocks", Args: args(cobra.NoArgs),
-		Long: `list shows every node: its state (ready, starting, down, draining, drained, lost), the
-replicas that it holds and leads, the blocks on its disks, its software version, and the
-newest protocol that it supports ('eggs status' shows the cluster's protocol). --all
-includes removed nodes.
+		Long: `list shows every node: its state (ready, starting, stalled, down, draining, drained,
+lost), the replicas that it holds and leads, the blocks on its disks, its software version,
+and the newest protocol that it supports ('eggs status' shows the cluster's protocol).
+--all includes removed nodes.
 
 ` + exitCodes,
 		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, _ []string) error {

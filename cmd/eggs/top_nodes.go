@@ -25,7 +25,7 @@ type topReport struct {
 type topNode struct {
 	ID             string    `json:"id"`
 	Address        string    `json:"address"`
-	State          string    `json:"state"` // ready, starting, down
+	State          string    `json:"state"` // ready, starting, stalled, down
 	Queries        float64   `json:"queries_per_second"`
 	Changes        float64   `json:"changes_per_second"`
 	Failed         float64   `json:"failed_per_second"`

@@ -95,7 +95,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	}
 	st.Lineage, st.Backup, st.Snapshots = id.Lineage.Message(), n.backupStatus(), n.snapshotSummary()
 	st.Mirrors = abridgeMirrors(n.mirrorSummary())
-	st.Problems = n.problems(st)
+	st.Problems, st.DataStalled = n.problems(st), n.replicas.stalled()
 	st.Notes = dataNotes(n.id.String()[:8], n.cfg.Data, n.replicas.host.LogHealth())
 	return st
 }

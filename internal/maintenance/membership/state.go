@@ -13,11 +13,13 @@ import (
 // shard is down.
 const drainCheckTime = 5 * time.Second
 
-// Liveness returns "ready", "starting" or "down" by a node's report, which is nil if it does not respond.
+// Liveness returns "ready", "starting", "stalled" or "down" by a node's report, which is nil if it does not respond.
 func Liveness(n *wire.NodeStatus) string {
 	switch {
 	case n == nil:
 		return "down"
+	case n.DataStalled:
+		return "stalled"
 	case n.Ready:
 		return "ready"
 	}

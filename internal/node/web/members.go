@@ -92,6 +92,8 @@ func (m *members) state(id uint64) (state, left string, bad bool) {
 		return "drained", "holds nothing", false
 	case f.GetDraining():
 		return "draining", fmt.Sprintf("%d replicas and %d blocks left", replicas, blocks), false
+	case report.DataStalled:
+		return "stalled", "", true
 	case !report.Ready:
 		return "starting", "", true
 	}
