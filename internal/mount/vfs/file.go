@@ -229,7 +229,7 @@ func (f *file) beginChange(by origin, e event) error {
 	if f.orphan == movedAway {
 		return f.staleError(errMovedAway)
 	}
-	if transitions[f.state][e] == erofs {
+	if transitions[f.stateFor(by.h)][e] == erofs {
 		return f.fs.refuseChange("fuse.write", f.info().at, "the file is finished, and can only be truncated to 0")
 	}
 	if by.h != nil {

@@ -30,13 +30,14 @@ type Handle struct {
 	direct    atomic.Bool
 	closed    atomic.Int64 // when one of its descriptors was last closed, in ns since 1970; or releasing
 
-	file      *file  // nil for a reader of a write-once file
-	publishes bool   // its close may publish
-	counted   bool   // it is counted in file.unclosed; under file.io
-	opener    uint32 // the thread that opened it
-	uid       uint32 // of that thread
-	left      bool   // its opener has closed it, but a child may hold it still; under file.io
-	changed   uint64 // the number of the publish that its last change belongs to; under file.io
+	file          *file  // nil for a reader of a write-once file
+	publishes     bool   // its close may publish
+	counted       bool   // it is counted in file.unclosed; under file.io
+	opener        uint32 // the thread that opened it
+	uid           uint32 // of that thread
+	left          bool   // its opener has closed it, but a child may hold it still; under file.io
+	changed       uint64 // the number of the publish that its last change belongs to; under file.io
+	foundFinished uint64 // the number of the next publish, if it was opened after the last close; under file.io
 
 	reader  *lazyReader          // of a finished file
 	version eggs.InodeID         // what its node was when the reader was opened; 0: it bypasses the node's pages

@@ -234,6 +234,11 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 	}
 	t.mu.Unlock()
 	h.publishes = true
+	f.io.Lock()
+	if a.Size > 0 && f.state == clean && f.unclosed == 0 {
+		h.foundFinished = f.publishes + 1
+	}
+	f.io.Unlock()
 	if err := f.truncateAndAttach(by, h.truncates() && a.Size > 0); err != nil {
 		return err
 	}

@@ -46,6 +46,15 @@ var transitions = [publish][events]state{
 	acknowledged: {acknowledged, acknowledged, acknowledged, acknowledged, publish, publish},
 }
 
+// stateFor returns the state as a handle sees it, which may be nil. A closed write-once file stays clean until RELEASE,
+// for children that have inherited a descriptor. For a handle that was opened meanwhile it is finished. io is held.
+func (f *file) stateFor(h *Handle) state {
+	if f.state == clean && h != nil && h.foundFinished > f.publishes && !f.isChangeable() {
+		return finished
+	}
+	return f.state
+}
+
 // on moves the file to its next state, and reports whether it is to be published now. io is held.
 func (f *file) on(e event) (publishNow bool) {
 	next := transitions[f.state][e]
