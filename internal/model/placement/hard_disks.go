@@ -1,6 +1,13 @@
 package placement
 
-import "eggsfs/wire"
+import (
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// Spinning reports whether a disk is a hard disk, by its declared class or by its node's measurement. It decides read
+// sizes, span sizes and scheduling. Layouts and pools follow only the declared class. d may be nil.
+func Spinning(d *wire.RouteDisk) bool { return d.GetClass() == uint32(eggs.ClassHDD) || d.GetSeeks() }
 
 // OnHardDisks reports whether most large spans of a storage class get a block on a hard disk. They do if hard disks
 // have a quarter of the writable capacity that the class allows.
