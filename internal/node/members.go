@@ -196,8 +196,8 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 		if d.Error != "" || d.Id == 0 || !recorded {
 			continue
 		}
-		if n.cfg.TestDiskSpace != nil {
-			n.cfg.TestDiskSpace(d)
+		if n.cfg.TestDisks.Space != nil {
+			n.cfg.TestDisks.Space(d)
 		}
 		info.Disks = append(info.Disks, diskInfo(n.blocks, d))
 	}

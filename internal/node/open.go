@@ -231,7 +231,7 @@ func (n *Node) openDisks() (err error) {
 		Adopt: n.diskAdopter(), Ancestor: id.Lineage.First(), RepairRate: n.cfg.RepairRate, Scrub: n.scrubConfig(),
 		Segments: func() bool { return mayUseSegments(n.writes()) && !n.cfg.TestBlockFiles },
 		Logger:   n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return outdated(n.key, c) == nil },
-		TestFault: n.cfg.TestDiskFault,
+		TestFault: n.cfg.TestDisks.Fault,
 	})
 	return err
 }

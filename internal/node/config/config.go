@@ -96,11 +96,7 @@ type Config struct {
 	TestBlockFiles bool
 	// TestMaxConns replaces the limit of RPC connections, which follows from the limit of open files.
 	TestMaxConns int
-	// TestDiskSpace changes the capacity and the free space that gossip reports, for tests whose disks share a file
-	// system.
-	TestDiskSpace func(*wire.DiskStatus)
-	// TestDiskFault is blockd.Config.TestFault.
-	TestDiskFault func(disk, op string) error
+	TestDisks    TestDisks
 
 	// ScrubRate is how many bytes/s the node's disks read together to find rot; negative: no limit. By default each
 	// disk finds its rate: see package scrub.
@@ -240,4 +236,12 @@ func (c *Config) checkBackups() error {
 		return Invalid("--backup-keep %d: must be at least 1", c.BackupKeep)
 	}
 	return nil
+}
+
+// TestDisks holds the hooks by which tests change what disks do.
+type TestDisks struct {
+	// Space changes the capacity and the free space that gossip reports, for disks that share a file system.
+	Space func(*wire.DiskStatus)
+	// Fault is blockd.Config.TestFault.
+	Fault func(disk, op string) error
 }

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/node"
+	"eggsfs/internal/node/config"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/wire"
 )
@@ -58,7 +59,7 @@ type Cluster struct {
 	blockFiles bool // no segments, so that a test can remove single blocks
 	maxConns   int  // of each node; 0: the default
 
-	diskSpace func(*wire.DiskStatus) // see node.Config.TestDiskSpace
+	diskSpace func(*wire.DiskStatus) // see node.Config.TestDisks.Space
 	hung      sync.Map               // by the path of a disk: a channel that is closed when it answers again
 }
 
@@ -115,8 +116,8 @@ func (s *Server) config() node.Config {
 		BlockServices: s.disks, Disks: s.paths, Reserve: 1 << 20, GCInterval: gcInterval,
 		Network: s.host, Roles: s.roles,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
-		TestDiskSpace: s.c.diskSpace, TestDiskFault: s.c.diskFault,
-		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
+		TestDisks: config.TestDisks{Space: s.c.diskSpace, Fault: s.c.diskFault},
+		Logger:    slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
 }
 
