@@ -128,7 +128,10 @@ func Open(c Config) (*Server, error) {
 	s.stop = s.ctx.Done()
 	var opening sync.WaitGroup
 	for i, dc := range c.Disks {
-		opening.Go(func() { s.services[i] = openService(c, dc, s.cache, s.report) })
+		opening.Go(func() {
+			defer time.AfterFunc(c.Stall, func() { s.log.Warn("the start waits for a disk", "path", dc.Path) }).Stop()
+			s.services[i] = openService(c, dc, s.cache, s.report)
+		})
 	}
 	opening.Wait()
 	s.mu.Lock() // scrubbers start meanwhile

@@ -11,6 +11,7 @@ import (
 	"eggsfs/blockd"
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/wire"
@@ -35,14 +36,16 @@ type diskSet struct {
 	gossip *gossip.Gossip
 	facts  func() *wire.Facts
 
-	mu     sync.Mutex       // held while disks are opened after the start; guards copies
+	mu     sync.Mutex // held while disks are opened after the start; guards the following
+	pings  diskPings
 	copies map[string]error // by path: disks that another node serves
 }
 
 // find records which disk is at which path, and which of them another node serves.
 func (s *diskSet) find(ctx context.Context) error {
 	id := s.dir.Identity()
-	found := id.ReadDiskIDs(id.DiskPaths())
+	s.pings = pingDisks(ctx, id.DiskPaths(), disk.PingAt)
+	found := id.ReadDiskIDs(s.pings.answering(id.DiskPaths()))
 	view := s.peers.atStart
 	if view == nil && !id.LogExists && len(found) > 0 {
 		view = s.peers.askView(ctx)
@@ -65,11 +68,14 @@ func (s *diskSet) find(ctx context.Context) error {
 
 // configOf returns how to open a disk.
 func (s *diskSet) configOf(d datadir.Disk) blockd.DiskConfig {
+	want, _ := eggs.ParseNodeID(d.ID)
+	if s.pings.hangs(d.Path) {
+		return blockd.DiskConfig{Path: d.Path, Class: d.Class, Want: eggs.DiskID(want), Refuse: errHangsAtStart}
+	}
 	c := blockd.DiskConfig{
 		Path: d.Path, Class: d.Class, Device: datadir.DeviceOf(s.dir.Path(), d.Path), Refuse: s.copies[d.Path],
 	}
 	if c.Refuse == nil {
-		want, _ := eggs.ParseNodeID(d.ID)
 		c.Want, c.Refuse = eggs.DiskID(want), d.Refusal(s.dir.Path())
 	}
 	return c
@@ -126,7 +132,7 @@ func (s *diskSet) openLate(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	paths := slices.DeleteFunc(s.blocks.Unopened(), func(path string) bool { return s.copies[path] != nil })
-	if len(paths) == 0 {
+	if paths = s.pings.answering(paths); len(paths) == 0 {
 		return nil
 	}
 	disks, err := s.identify(ctx, paths)

@@ -4,9 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -39,4 +42,27 @@ func TestHangProblems(t *testing.T) {
 	if all := hangProblems("n", st); len(all) != 1 || !strings.Contains(all[0].What, "/hung") {
 		t.Errorf("got %v", all)
 	}
+}
+
+// One hanging disk used to keep its whole node from starting.
+func TestStartLeavesOutHungDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begin, answers := time.Now(), make(chan struct{})
+		s := &diskSet{pings: pingDisks(t.Context(), []string{"good", "hung"}, func(path string) {
+			if path == "hung" {
+				<-answers
+			}
+		})}
+		got := s.pings.answering([]string{"good", "hung"})
+		if !slices.Equal(got, []string{"good"}) || time.Since(begin) != startPingLimit {
+			t.Errorf("%v answer after %v", got, time.Since(begin))
+		}
+		if c := s.configOf(datadir.Disk{Path: "hung", ID: eggs.DiskID(7).String()}); c.Refuse == nil || c.Want != 7 {
+			t.Errorf("it would be opened as %+v", c)
+		}
+		close(answers)
+		if synctest.Wait(); len(s.pings.answering([]string{"hung"})) == 0 {
+			t.Error("it is left out although it answers")
+		}
+	})
 }

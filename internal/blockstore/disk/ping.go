@@ -2,6 +2,7 @@ package disk
 
 import (
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -10,10 +11,16 @@ import (
 // disk does. Errors are left to Check, and to the reads that matter.
 func (f *Dir) Ping() {
 	defer f.reads.begin(otherCall).end()
-	if f.faulty("ping", identityName) != nil {
-		return
+	if f.faulty("ping", identityName) == nil {
+		readUncached(f.fd, identityName)
 	}
-	fd, err := unix.Openat(f.fd, identityName, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+}
+
+// PingAt is Ping for a directory that is not open.
+func PingAt(path string) { readUncached(unix.AT_FDCWD, filepath.Join(path, identityName)) }
+
+func readUncached(dir int, name string) {
+	fd, err := unix.Openat(dir, name, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return
 	}
