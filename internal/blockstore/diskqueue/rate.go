@@ -21,8 +21,8 @@ const (
 // The time of all disks together for each rebuilt MiB, by block size, as measured on emulated hard disks. The charges
 // for repair, the repair simulation and the sizing guide follow from these.
 const (
-	Rebuild8MiB  = 35 * time.Millisecond  // with 4+2
-	Rebuild4MiB  = 45 * time.Millisecond  // with 4+2
+	Rebuild8MiB  = 34 * time.Millisecond  // with 4+2
+	Rebuild4MiB  = 42 * time.Millisecond  // with 4+2
 	Rebuild1MiB  = 105 * time.Millisecond // with 4+2
 	Rebuild110KB = 255 * time.Millisecond // from a copy
 )
