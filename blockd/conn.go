@@ -92,7 +92,8 @@ func (s *Server) ServeConn(nc net.Conn) {
 			}
 			return
 		}
-		c.began, c.failed, c.queued.accepted = time.Now(), false, req.AcceptsQueued
+		c.began, c.failed = time.Now(), false
+		c.queued.expect(&req)
 		err = c.serve(&req)
 		s.count(methodOf(&req), time.Since(c.began), c.failed)
 		if err != nil {

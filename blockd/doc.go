@@ -31,6 +31,7 @@
 //
 // A request that has a slot may wait for seconds behind others. If its sender accepts that, it gets a frame for each
 // second in which the device has completed any work. A disk hangs if its calls wait while it completes none.
+// The put of such a sender then fails at once, and its connection can't be used again.
 //
 // Idle connections take no slot. Beyond Config.MaxConns, a new connection replaces the one that has been idle longest.
 // It is refused with Busy only if every connection has a request.

@@ -70,9 +70,13 @@ func (s *service) refuseIfHung(write bool) error {
 		return nil
 	}
 	if reads, all := s.hang.times(s.diskDir.Activity()); reads > 0 || write && all > 0 {
-		return &eggs.Error{Op: "blockd.Disk", Name: s.name(), Err: eggs.E("", eggs.Unavailable, hangCause(all))}
+		return s.hangError(all)
 	}
 	return nil
+}
+
+func (s *service) hangError(d time.Duration) error {
+	return &eggs.Error{Op: "blockd.Disk", Name: s.name(), Err: eggs.E("", eggs.Unavailable, hangCause(d))}
 }
 
 // pingIfDue gives the disk a call in the background, so that it also hangs while it is idle.

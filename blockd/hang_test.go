@@ -83,6 +83,30 @@ func TestHungWritesCloseTheDisk(t *testing.T) {
 	})
 }
 
+// A put in progress fails as soon as its disk counts as hung, and gets no second answer.
+func TestHangFailsPutInProgress(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		var delay atomic.Int64
+		r := newBubbleRig(t, 1, inFiles, delays(&delay, "write"))
+		p, data, begin := r.dial(), pattern(1, pageSize), time.Now()
+		cert := certFor(r.disk(0).id, 1, data)
+		req := putRequest(onWire(cert, p.keys.WriteMAC(cert)))
+		req.AcceptsQueued = true
+		delay.Store(int64(20 * time.Second))
+		reply, err := p.call(req, sumsOf(data), data)
+		for reply.GetQueued() {
+			reply, err = p.receive()
+		}
+		if wantKind(t, err, eggs.Unavailable); time.Since(begin) > hungAfter+2*queuedEvery {
+			t.Errorf("it has failed after %v", time.Since(begin))
+		}
+		delay.Store(0)
+		if reply, _ := p.receive(); reply != nil {
+			t.Errorf("a second answer: %v", reply)
+		}
+	})
+}
+
 // A disk that hangs while it is idle is found within a minute. It later counts as lost, until it answers.
 func TestIdleDiskHangs(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {

@@ -18,16 +18,18 @@ const (
 )
 
 // queuedSender tells a peer that its request waits for a disk that is working. Only the node can know that, since the
-// disk may be busy with other clients.
+// disk may be busy with other clients. It also fails a put whose disk has begun to hang.
 type queuedSender struct {
 	nc        net.Conn
 	accepted  bool        // by the present request
+	put       bool        // the present request has a payload
 	receiving atomic.Bool // the request waits for the peer, not for the disk
 
-	mu    sync.Mutex
-	disk  *service // nil while it is stopped
-	sent  int
-	timer *time.Timer
+	mu      sync.Mutex
+	disk    *service // nil while it is stopped
+	sent    int
+	refused bool // it has answered the request, so the connection can't go on
+	timer   *time.Timer
 }
 
 // Read reads from the connection.
@@ -35,6 +37,11 @@ func (q *queuedSender) Read(p []byte) (int, error) {
 	q.receiving.Store(true)
 	defer q.receiving.Store(false)
 	return q.nc.Read(p)
+}
+
+// expect notes what a new request accepts.
+func (q *queuedSender) expect(req *wire.BlockRequest) {
+	q.accepted, q.put = req.AcceptsQueued, req.GetPut() != nil || req.GetPuts() != nil
 }
 
 func (q *queuedSender) start(disk *service) {
@@ -58,6 +65,9 @@ func (q *queuedSender) stop() {
 		q.disk = nil
 		q.timer.Stop()
 	}
+	if q.refused {
+		q.nc.Close()
+	}
 }
 
 func (q *queuedSender) send() {
@@ -67,12 +77,21 @@ func (q *queuedSender) send() {
 		return
 	}
 	activity := q.disk.diskDir.Activity()
-	if _, hung := q.disk.hang.times(activity); hung == 0 && activity.Silence <= queuedEvery && !q.receiving.Load() {
-		q.nc.SetWriteDeadline(time.Now().Add(DefaultStall))
-		if q.sent++; wire.WriteBlockFrame(q.nc, &wire.BlockReply{Queued: true}) != nil {
-			q.nc.Close() // no reply may follow half a frame
-			return
-		}
+	switch _, hung := q.disk.hang.times(activity); {
+	case hung > 0 && q.put: // on a full link its sender would need much longer to find out
+		q.refused = true
+		q.write(&wire.BlockReply{Error: wire.ErrorOf(q.disk.hangError(hung))})
+		return
+	case hung == 0 && activity.Silence <= queuedEvery && !q.receiving.Load():
+		q.sent++
+		q.write(&wire.BlockReply{Queued: true})
 	}
 	q.timer.Reset(queuedEvery)
+}
+
+func (q *queuedSender) write(frame *wire.BlockReply) {
+	q.nc.SetWriteDeadline(time.Now().Add(DefaultStall))
+	if wire.WriteBlockFrame(q.nc, frame) != nil {
+		q.nc.Close() // no reply may follow half a frame
+	}
 }

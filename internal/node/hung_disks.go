@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
@@ -28,24 +29,21 @@ func hangProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 	return all
 }
 
-// awaitedClasses returns the storage classes that have no more working disks than hung ones, as during the reset of
-// a small cluster's controller. Their hung disks stay writable in the routes. Clients then wait for them, whereas
+// awaitedClasses returns the storage classes with too few working disks for any span with parity, as during the reset
+// of a single node's controller. Their hung disks stay writable in the routes. Clients then wait for them, whereas
 // they would take closed disks for a lack of space.
 func awaitedClasses(view *gossip.View, closed map[uint64]bool) (awaited [256]bool) {
-	var hung, working [len(awaited)]int
+	var working [len(awaited)]int
 	for i := range view.Nodes {
 		for _, d := range view.Nodes[i].Disks {
-			switch {
-			case closed[uint64(d.ID)] || view.Nodes[i].State != gossip.Alive:
-			case d.Hung:
-				hung[d.Class]++
-			case d.Writable && d.Free > 0:
+			if view.Nodes[i].State == gossip.Alive && d.Writable && d.Free >= eggs.MaxBlock && !closed[uint64(d.ID)] {
 				working[d.Class]++
 			}
 		}
 	}
 	for class := range awaited {
-		awaited[class] = hung[class] > 0 && working[class] <= hung[class]
+		_, fits := eggs.Parity{D: 1, P: 1}.Fit(working[class])
+		awaited[class] = !fits
 	}
 	return awaited
 }

@@ -14,11 +14,11 @@ import (
 	"eggsfs/wire"
 )
 
-// Hung disks are closed while most disks work. Otherwise clients would fail with "no space" instead of waiting.
+// Hung disks are closed while others can take the spans. Otherwise clients would fail with "no space" instead of waiting.
 func TestHungDisksInRoutes(t *testing.T) {
 	in := madeUpCluster(seed.Rand(t, 1), 3)
 	var b routeBuilder
-	for node, want := range []int{40, 0, 0} {
+	for node, want := range []int{40, 80, 0} {
 		in.view = &gossip.View{Nodes: slices.Clone(in.view.Nodes)}
 		disks := slices.Clone(in.view.Nodes[node].Disks)
 		for i := range disks {
