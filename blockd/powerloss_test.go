@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockstore/disk"
@@ -421,19 +422,21 @@ func TestFailureAtEachCall(t *testing.T) {
 	stride := seed.Sample(byLayout(90, 200), 1)
 	for _, errno := range []error{syscall.ENOSPC, syscall.EIO} {
 		for n, reached := int64(1+rng.IntN(stride)), true; reached; n += int64(stride) {
-			var calls atomic.Int64
-			h := openTiny(t, path, func(op, name string) error {
-				if calls.Add(1) != n {
-					return nil
-				}
-				when = fmt.Sprint(errno, " at call ", n, ": ", op, " ", name)
-				return errno
+			synctest.Test(t, func(t *testing.T) { // each erase of a hard disk waits for others
+				var calls atomic.Int64
+				h := openTiny(t, path, func(op, name string) error {
+					if calls.Add(1) != n {
+						return nil
+					}
+					when = fmt.Sprint(errno, " at call ", n, ": ", op, " ", name)
+					return errno
+				})
+				h.run(func() {})
+				h.server.Close()
+				runs[errno]++
+				reached = calls.Load() >= n
+				checkDisk(t, path, h.promises)
 			})
-			h.run(func() {})
-			h.server.Close()
-			runs[errno]++
-			reached = calls.Load() >= n
-			checkDisk(t, path, h.promises)
 		}
 	}
 }
