@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -36,7 +35,9 @@ type Verifier struct {
 	log   *slog.Logger
 	limit *throttle
 
-	reporting sync.Mutex // serializes the calls of cfg.Bad, and the changes of bad
+	// reporting serializes the calls of cfg.Bad, and the changes of bad. cfg.Bad may wait for the network, during which
+	// a mutex would stop the fake clock of a test.
+	reporting chan struct{}
 
 	files, blocks, bytes, bad, skipped, passes atomic.Uint64
 }
@@ -55,7 +56,10 @@ func NewVerifier(c client.Operator, cfg VerifierConfig) *Verifier {
 		cfg.Bad = func(*wire.BadBlock) {}
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	return &Verifier{c: c, cfg: cfg, log: cfg.Logger, limit: newThrottle(cmp.Or(cfg.Rate, defaultVerifyRate))}
+	return &Verifier{
+		c: c, cfg: cfg, log: cfg.Logger, limit: newThrottle(cmp.Or(cfg.Rate, defaultVerifyRate)),
+		reporting: make(chan struct{}, 1),
+	}
 }
 
 // Stats returns what was done.
@@ -171,8 +175,8 @@ func (v *Verifier) check(ctx context.Context, b blockCheck) error {
 }
 
 func (v *Verifier) report(b blockCheck, found finding) {
-	v.reporting.Lock()
-	defer v.reporting.Unlock()
+	v.reporting <- struct{}{}
+	defer func() { <-v.reporting }()
 	if found == damaged {
 		v.bad.Add(1)
 	}
