@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/cmd/eggs/internal/load"
+	"eggsfs/internal/settings/unitflag"
 )
 
 func benchCommand(o *options) *cobra.Command {
@@ -51,7 +52,7 @@ MiB (write, read, reread) or 4 KiB reads (random).
 	f := cmd.Flags()
 	f.IntVar(&b.Callers, "callers", 16, "number of concurrent callers")
 	f.IntVar(&b.Count, "count", 5000, "number of files")
-	f.IntVar(&b.Size, "size", 1024, "size of each file in bytes")
+	unitflag.Size(f, &b.Size, "size", 1024, "size of each file")
 	f.IntVar(&b.Dirs, "dirs", 0, "number of directories for the files (default 64, 1 with --dir)")
 	f.Int64Var(&b.StreamMiB, "stream", 0, "size of each large file in MiB, 0 for none")
 	f.IntVar(&b.Streams, "streams", 1, "number of concurrent large files")
@@ -59,7 +60,7 @@ MiB (write, read, reread) or 4 KiB reads (random).
 	f.StringVar(&b.Dir, "dir", "", "benchmark this directory through the operating system")
 	f.StringVar(&b.Keep, "keep", "", "create a directory with this name and keep it afterwards")
 	f.StringVar(&b.Reuse, "reuse", "", "reuse a directory left by --keep; requires --only")
-	f.DurationVar(&b.Limit, "limit", 0, "time limit for each operation type, 0 for none")
+	unitflag.Duration(f, &b.Limit, "limit", 0, "time limit for each operation type, 0 for none")
 	f.BoolVar(&b.Cold, "cold", false, "drop the machine's page cache before read and random (root)")
 	f.BoolVar(&b.Sync, "fsync", false, "with --dir: fsync large files before close")
 	f.StringVar(&pids, "pids", "", "ids of processes whose CPU time is included")
@@ -72,8 +73,8 @@ func checkBenchFlags(b *load.Config) error {
 	if b.Callers < 1 || b.Count < 1 || b.Streams < 1 || b.RandomReads < 1 {
 		return errors.New("--callers, --count, --streams and --random must be positive")
 	}
-	if b.Size < 0 || b.StreamMiB < 0 || b.Dirs < 0 || b.Limit < 0 {
-		return errors.New("--size, --stream, --dirs and --limit must not be negative")
+	if b.StreamMiB < 0 || b.Dirs < 0 || b.Limit < 0 {
+		return errors.New("--stream, --dirs and --limit must not be negative")
 	}
 	for _, name := range b.Only {
 		if !slices.Contains(strings.Split(load.Actions, ", "), name) {

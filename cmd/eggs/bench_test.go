@@ -80,7 +80,8 @@ func TestBenchReuse(t *testing.T) {
 func TestBenchUsage(t *testing.T) {
 	for _, c := range []struct{ args, say string }{
 		{"--callers 0", "must be positive"},
-		{"--size -1", "must not be negative"},
+		{"--size -1", "it is negative"},
+		{"--limit -1s", "must not be negative"},
 		{"--only create,fly", "fly"},
 		{"--reuse x", "--reuse needs --only"},
 		{"--pids 1,x", "is not a process id"},

@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/membership"
+	"eggsfs/internal/settings/units"
 	"eggsfs/wire"
 )
 
@@ -91,8 +92,11 @@ func parseCluster(list []string) (*wire.PutCluster, error) {
 				put.RetireAfterNs = -1
 				continue
 			}
-			d, ok := eggs.ParseDuration(value)
-			if !ok || d < time.Second {
+			d, err := units.ParseDuration(value)
+			if err != nil {
+				return nil, usageError{fmt.Errorf("%s: %w; retire-after=never turns it off", key, err)}
+			}
+			if d < time.Second {
 				return nil, usageError{fmt.Errorf("%s: must be a duration of at least 1s, such as 1h, or never", s)}
 			}
 			put.RetireAfterNs = int64(d)

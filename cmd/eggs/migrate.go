@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/settings/units"
 )
 
 func migrateCommand(o *options) *cobra.Command {
@@ -85,9 +86,12 @@ func addRateFlag(cmd *cobra.Command, limit *int64, what string) {
 			*limit = -1
 			return nil
 		}
-		n, err := humanize.ParseBytes(*rate)
-		if err != nil || n == 0 || n > 1<<50 {
-			return usageError{fmt.Errorf("--rate %s: not a number of bytes", *rate)}
+		n, err := units.ParseRate(*rate)
+		if err != nil {
+			return usageError{fmt.Errorf("--rate: %w", err)}
+		}
+		if n == 0 || n > 1<<50 {
+			return usageError{fmt.Errorf("--rate %s: must be from 1 B/s to 1 PiB/s", *rate)}
 		}
 		*limit = int64(n)
 		return nil

@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/settings/unitflag"
 )
 
 // options are the flags of every command.
@@ -44,7 +45,8 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 	o.output = "table"
 	f.VarP((*outputFlag)(&o.output), "output", "o", "table or json")
 	f.BoolVarP(&o.quiet, "quiet", "q", false, "suppress progress and informational output")
-	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "timeout of each request, including retries during a failover")
+	unitflag.Duration(f, &o.timeout, "timeout", 30*time.Second,
+		"timeout of each request, including retries during a failover")
 }
 
 // outputFlag is the flag --output.

@@ -44,7 +44,7 @@ func TestSettingsForms(t *testing.T) {
 func TestSettingsErrors(t *testing.T) {
 	dir := t.TempDir()
 	for text, want := range map[string]string{
-		"cluster: a\nclustr: b":       "line 2: clustr: unknown key",
+		"cluster: a\nclustr: b":       `line 2: unknown key "clustr"; did you mean "cluster"?`,
 		"cluster: a\n\ncluster: b":    "line 3: cluster is already set on line 1",
 		"cluster: a\n---\ncluster: b": "line 3: cluster is already set on line 1",
 		"#\ncluster=a":                `line 2: expected "KEY: VALUE"`,
@@ -52,8 +52,9 @@ func TestSettingsErrors(t *testing.T) {
 		"cluster: a\nkey-file: \xe9t": "line 2: ",
 		"cluster:\n":                  "line 1: cluster: expected a value",
 		"cluster: []":                 "line 1: cluster: it names no node",
-		"key-file: [a, b]":            "line 1: key-file: expected a value",
-		"timeout: 30":                 `line 1: timeout: "30" is not a positive duration`,
+		"key-file: [a, b]":            "line 1: key-file: expected a plain value",
+		"timeout: 30":                 `line 1: timeout: "30" is not a duration`,
+		"timeout: 0":                  `line 1: timeout: "0" is not a positive duration`,
 	} {
 		path := writeSettings(t, dir, text)
 		code, out := runCommand(t, []string{"ls", "--settings", path, "--key-file", os.DevNull})

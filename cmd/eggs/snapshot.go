@@ -13,6 +13,7 @@ import (
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/settings/units"
 )
 
 // snapshotDirHelp describes how the directory of an existing snapshot is named.
@@ -118,8 +119,11 @@ func (f *expiryFlag) String() string {
 }
 
 func (f *expiryFlag) Set(text string) error {
-	d, ok := eggs.ParseDuration(text)
-	if !ok || d == 0 {
+	d, err := units.ParseDuration(text)
+	if err != nil {
+		return err
+	}
+	if d == 0 {
 		return errors.New("must be a positive duration, such as 12h or 7d")
 	}
 	*f = expiryFlag(d)

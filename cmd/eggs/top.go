@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/settings/unitflag"
 )
 
 func topCommand(o *options) *cobra.Command {
@@ -41,7 +42,7 @@ With --mount it shows the FUSE operations of a mount that was started with --met
 		},
 	}
 	cmd.Flags().Var((*targetFlag)(&mount), "mount", "the mount's --metrics address, HOST:PORT")
-	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "sampling interval")
+	unitflag.Duration(cmd.Flags(), &every, "every", 2*time.Second, "sampling interval")
 	return cmd
 }
 

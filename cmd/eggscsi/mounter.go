@@ -8,12 +8,12 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"eggsfs/cmd/eggscsi/mounter"
 	"eggsfs/cmd/eggscsi/plugin"
 	"eggsfs/eggs"
+	"eggsfs/internal/settings/units"
 )
 
 type mounterFlags struct{ stateDir, keyDir, cacheDir, cacheMax string }
@@ -38,9 +38,12 @@ a minute, with 1 if a mount has lost data.
 }
 
 func (f *mounterFlags) serve(ctx context.Context, log *slog.Logger) error {
-	cacheMax, err := humanize.ParseBytes(f.cacheMax)
-	if err != nil || cacheMax > 1<<62 {
-		return usageError{fmt.Errorf("--cache-max: %q is not a size such as 100GiB", f.cacheMax)}
+	cacheMax, err := units.ParseSize(f.cacheMax)
+	if err != nil {
+		return usageError{fmt.Errorf("--cache-max: %w", err)}
+	}
+	if cacheMax > 1<<62 {
+		return usageError{fmt.Errorf("--cache-max: %q is more than 4 EiB", f.cacheMax)}
 	}
 	cacheDir := cmp.Or(f.cacheDir, filepath.Join(f.stateDir, "cache"))
 	for _, dir := range []string{f.stateDir, f.keyDir, cacheDir} {

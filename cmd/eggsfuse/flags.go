@@ -13,12 +13,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/fuse"
+	"eggsfs/internal/settings/unitflag"
 )
 
 const long = `eggsfuse mounts EggsFS, or its directory SUBDIR, at MOUNTPOINT. It returns once the
@@ -111,19 +111,19 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.BoolVar(&s.writeBehind, "write-behind", false,
 		"acknowledge metadata changes and small files before they are durable; fsync(2) waits")
 	f.BoolVar(&m.LocalLocks, "local-locks", false, "keep flock(2) and fcntl(2) locks within this mount")
-	f.DurationVar(&m.FileTimeout, "file-timeout", 0,
+	unitflag.Duration(f, &m.FileTimeout, "file-timeout", 0,
 		"how long the kernel caches names and attributes of files")
-	f.DurationVar(&m.NegativeTimeout, "negative-timeout", 0, "how long the kernel caches failed lookups")
-	f.DurationVar(&m.DirTimeout, "dir-timeout", time.Second,
+	unitflag.Duration(f, &m.NegativeTimeout, "negative-timeout", 0, "how long the kernel caches failed lookups")
+	unitflag.Duration(f, &m.DirTimeout, "dir-timeout", time.Second,
 		"how long the kernel caches names and attributes of directories")
-	f.Var(size(&m.ReadAhead, 1<<20), "read-ahead", "kernel read-ahead size (root only)")
+	unitflag.Size(f, &m.ReadAhead, "read-ahead", 1<<20, "kernel read-ahead size (root only)")
 	f.IntVar(&m.MaxBackground, "max-background", 1024, "maximum kernel read-ahead and writeback requests in flight")
-	f.Var(size(&m.FileMemory, 4<<20), "file-memory", "memory buffer limit for each file being written")
-	f.Var(size(&m.TotalMemory, 96<<20), "memory", "memory buffer limit for all files being written")
+	unitflag.Size(f, &m.FileMemory, "file-memory", 4<<20, "memory buffer limit for each file being written")
+	unitflag.Size(f, &m.TotalMemory, "memory", 96<<20, "memory buffer limit for all files being written")
 	f.StringVar(&m.SpillDir, "spill-dir", fuse.SpillFolder(),
 		"directory for files that exceed the memory limits and can't be streamed")
-	f.Var(size(&m.SpillMax, 64<<30), "spill-max", "total size limit of spilled files")
-	f.Var(size(new(int64), 256<<20), "change-max", "ignored: changeable files have no size limit")
+	unitflag.Size(f, &m.SpillMax, "spill-max", 64<<30, "total size limit of spilled files")
+	unitflag.Size(f, new(int64), "change-max", 256<<20, "ignored: changeable files have no size limit")
 	f.BoolVar(&m.NoLinks, "no-links", false, "make link(2) fail with EPERM")
 	f.BoolVar(&m.CrossVolumes, "cross-volumes", false,
 		"allow entering the volumes below the mounted directory; this trusts all their keys")
@@ -132,10 +132,10 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 		"close(2) skips a program's long-lived descriptors; with dup(2) it may publish early")
 	f.StringVar(&m.CacheDir, "cache-dir", "",
 		"local directory for caching files that are read repeatedly (default: none)")
-	f.Var(size(&m.CacheSize, 16<<30), "cache-size", "size limit of the cache")
-	f.DurationVar(&s.timeout, "timeout", 0,
+	unitflag.Size(f, &m.CacheSize, "cache-size", 16<<30, "size limit of the cache")
+	unitflag.Duration(f, &s.timeout, "timeout", 0,
 		"fail a request that has waited this long for the cluster (default: wait without limit)")
-	f.DurationVar(&s.wait, "wait", 0,
+	unitflag.Duration(f, &s.wait, "wait", 0,
 		"how long mounting waits for the cluster (default: --timeout or 30s; from mount(8) 5m)")
 	f.StringVar(&s.blockTLS, "block-tls", "auto", "TLS for blocks: auto (all but loopback), on, off")
 	f.StringVar(&s.logFile, "log-file", "", "log file of the daemon (default: syslog)")
@@ -299,30 +299,4 @@ func (s *settings) logger() (*slog.Logger, error) {
 		w = sys
 	}
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})), nil
-}
-
-// sizeValue is a flag in bytes, such as 4MiB.
-type sizeValue[T int | int64] struct{ to *T }
-
-func (v sizeValue[T]) Type() string { return "size" }
-
-func (v sizeValue[T]) String() string {
-	if v.to == nil {
-		return ""
-	}
-	return humanize.IBytes(uint64(*v.to))
-}
-
-func (v sizeValue[T]) Set(text string) error {
-	n, err := humanize.ParseBytes(text)
-	if err != nil || n > 1<<62 {
-		return fmt.Errorf("%q is not a size such as 4MiB", text)
-	}
-	*v.to = T(n)
-	return nil
-}
-
-func size[T int | int64](to *T, def T) sizeValue[T] {
-	*to = def
-	return sizeValue[T]{to}
 }

@@ -282,7 +282,7 @@ func TestFailures(t *testing.T) {
 		{"memory", "-o bogus " + dir, exitUsage, "not an option"},
 		{"memory", "-o key-file " + dir, exitUsage, "needs a value"},
 		{"memory", "host:x " + dir, exitUsage, "HOST[:PORT]"},
-		{"memory", "--snapshot 1day " + dir, exitUsage, "not a time"},
+		{"memory", "--snapshot 1dya " + dir, exitUsage, "not a time"},
 		{"memory", "--snapshot a/b " + dir, exitUsage, "bad snapshot name"},
 		{"memory", "--snapshot someday " + dir, exitFailure, "there is no snapshot someday"},
 		{"memory", "--snapshot 1h host/sub " + dir, exitFailure, "does not exist"},

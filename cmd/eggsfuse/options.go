@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/fuse"
+	"eggsfs/internal/settings/units"
 )
 
 // accepted are options that need no action.
@@ -150,9 +151,7 @@ func (s *settings) flagOption(f *pflag.FlagSet, name, value string, valued bool)
 		return fmt.Errorf("-o %s: not an option of mount(8), nor a flag", name)
 	}
 	if strings.HasSuffix(flag, "timeout") {
-		if _, err := strconv.ParseFloat(value, 64); err == nil {
-			value += "s"
-		}
+		value = units.WithSeconds(value)
 	}
 	if !valued {
 		if f.Lookup(flag).Value.Type() != "bool" {

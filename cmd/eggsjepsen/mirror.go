@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/internal/settings/unitflag"
 	"eggsfs/jepsen/harness"
 )
 
@@ -34,7 +35,7 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.Uint64Var(&f.o.Seed, "seed", 1, "seed of the faults and the operations")
 	l.StringVar(&f.o.Out, "out", "run/mirror", "folder of the report")
 	addBinFlag(cmd, &f.o.Bin)
-	l.DurationVar(&f.o.Pace, "pace", 60*time.Millisecond, "mean pause of each writer between operations")
+	unitflag.Duration(l, &f.o.Pace, "pace", 60*time.Millisecond, "mean pause of each writer between operations")
 	l.BoolVar(&f.o.Keep, "keep", false, "keep the data of a run that has passed")
 	l.IntVar(&f.jobs, "jobs", 1, "concurrent runs")
 	l.IntVar(&f.runs, "runs", 1, "runs, each with the next seed, in folders by seed below --out")

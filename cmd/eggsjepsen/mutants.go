@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/internal/settings/unitflag"
 	"eggsfs/internal/testing/mutants"
 	"eggsfs/internal/testing/patch"
 	"eggsfs/jepsen/harness"
@@ -74,7 +75,7 @@ Exit codes: 0 every bug was found, 1 one was not, 2 it could not run.`,
 			return testMutants(cmd.Context(), o, only, tries, cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().DurationVar(&o.Time, "time", 40*time.Second, "duration of fault injection in each run")
+	unitflag.Duration(cmd.Flags(), &o.Time, "time", 40*time.Second, "duration of fault injection in each run")
 	cmd.Flags().IntVar(&tries, "tries", 3, "runs, each with another seed, until a bug counts as not found")
 	cmd.Flags().StringVar(&o.Out, "out", "run/mutants", "folder of the reports")
 	cmd.Flags().Uint64Var(&o.Seed, "seed", 1, "seed of the first run")

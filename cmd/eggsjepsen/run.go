@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/internal/settings/unitflag"
 	"eggsfs/jepsen/harness"
 	"eggsfs/jepsen/history"
 	"eggsfs/jepsen/nemesis"
@@ -70,7 +71,7 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.SortFlags = false
 	l.IntVar(&f.o.Nodes, "nodes", 5, "servers, 1 to 9")
 	l.IntVar(&f.o.Voters, "replicas", 3, "voters of each group, 3 or 5")
-	l.DurationVar(&f.o.Time, "time", 2*time.Minute, "how long clients work under faults")
+	unitflag.Duration(l, &f.o.Time, "time", 2*time.Minute, "how long clients work under faults")
 	l.StringSliceVar(&f.workloads, "workload", []string{"all"},
 		"names from list, all (but for datasets, copies, hardlinks, snapshots, streams and sharing), or sharing")
 	l.StringSliceVar(&f.nemeses, "nemesis", []string{"mixed"},
@@ -86,14 +87,14 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 		"the mounts write behind; with links none of them is killed, as names may be lost then")
 	l.BoolVar(&f.o.OneBehind, "one-write-behind", false, "only the first mount writes behind")
 	l.BoolVar(&f.o.Cache, "cache", false, "enable the mounts' disk cache")
-	l.DurationVar(&f.o.Pace, "pace", 40*time.Millisecond, "mean pause of each worker between operations")
+	unitflag.Duration(l, &f.o.Pace, "pace", 40*time.Millisecond, "mean pause of each worker between operations")
 	l.BoolVar(&f.o.Loopback, "loopback", false, "no network namespaces: no faults of the network")
 	l.BoolVar(&f.o.Keep, "keep", false, "keep the data of a run that has passed")
 	l.BoolVar(&f.o.Brief, "brief", false, "skip the removal of all files at the end of a run")
 	l.BoolVar(&f.o.Untimed, "untimed", false, "on emulated disks, operations must complete, but not within 3 s")
 	l.IntVar(&f.jobs, "jobs", 1, "concurrent runs")
 	l.IntVar(&f.runs, "runs", 1, "runs, each with the next seed, in folders by seed below --out")
-	l.DurationVar(&f.soak, "soak", 0, "repeat runs for this long, or until one fails")
+	unitflag.Duration(l, &f.soak, "soak", 0, "repeat runs for this long, or until one fails")
 	return cmd
 }
 

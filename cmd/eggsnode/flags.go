@@ -19,6 +19,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/node"
+	"eggsfs/internal/settings/units"
 )
 
 const long = `eggsnode is the EggsFS server. The first node creates a cluster; the others
@@ -150,7 +151,7 @@ func (s *settings) config() (node.Config, error) {
 		}
 	}
 	if s.given["reserve"] != nil {
-		cfg.Reserve = max(r.size("reserve", false), 1) // 0 is the default in node.Config
+		cfg.Reserve = max(quantity(r, "reserve", units.ParseSize), 1) // 0 is the default in node.Config
 	}
 	cfg.RepairRate, cfg.ScrubRate = r.rate("repair-rate"), r.rate("scrub-rate")
 	if r.err != nil {
@@ -177,7 +178,7 @@ func (r *reader) rate(name string) int64 {
 	if r.given[name] == nil {
 		return 0
 	}
-	if n := r.size(name, true); n > 0 {
+	if n := quantity(r, name, units.ParseRate); n > 0 {
 		return int64(n)
 	}
 	return -1

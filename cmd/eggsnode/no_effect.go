@@ -1,12 +1,14 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
 
 	"eggsfs/internal/node"
+	"eggsfs/internal/settings/units"
 )
 
 // noteZero notes a setting that was given as 0, which node.Config would replace by the default.
@@ -28,8 +30,8 @@ func (s *settings) noteReplicas(replicas int, remembered string) {
 // bitsUnit matches a size whose unit is written like one of bits, such as "100 Mb/s".
 var bitsUnit = regexp.MustCompile(`[KMGTP]i?b(/s)?$`)
 
-// unitWarnings returns a warning for each size that is probably not read as it was meant. They are not refused, since
-// releases accepted them.
+// unitWarnings returns a warning for each size or duration that is probably not read as it was meant. They are not
+// refused, since releases accepted them.
 func (s *settings) unitWarnings() (warnings []string) {
 	const plausible = 64 << 10 // bytes; a smaller number without a unit was meant as MiB, GiB or per cent
 	r := &reader{settings: s}
@@ -45,7 +47,12 @@ func (s *settings) unitWarnings() (warnings []string) {
 				"unit, such as \"%g MiB\"", name, text, s.given[name].from, n, per, n))
 		case bitsUnit.MatchString(text):
 			warnings = append(warnings, fmt.Sprintf("%s %s (%s) is read as bytes, not bits: %s%s", name, text,
-				s.given[name].from, sizeText(r.size(name, per != "")), per))
+				s.given[name].from, sizeText(quantity(r, name, units.ParseRate)), per))
+		}
+	}
+	for _, name := range []string{"gc-interval", "backup-interval"} {
+		if d, err := units.ParseDuration(r.text(name)); errors.Is(err, units.ErrAmbiguous) {
+			warnings = append(warnings, fmt.Sprintf("%s (%s) is read as %s, but %v", name, s.given[name].from, d, err))
 		}
 	}
 	return warnings

@@ -14,6 +14,7 @@ func TestUnitWarnings(t *testing.T) {
 		"reserve: 10":          "10 B;",
 		"scrub-rate: 100 Mb/s": "not bits: 95 MiB/s",
 		"scrub-rate: 100 MB/s": "",
+		"gc-interval: 5M":      "read as 5m0s",
 		"repair-rate: 0":       "",
 		"reserve: 1048576":     "",
 		"reserve: 10 B":        "",

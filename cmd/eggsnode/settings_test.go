@@ -164,11 +164,11 @@ func TestSettingsRefused(t *testing.T) {
 		{"disks: /d1", "", "", []string{"line 1", `unknown key "disks"`, `did you mean "disk"?`}},
 		{"lisen: a:1", "", "", []string{`did you mean "listen"?`}},
 		{"restore: x", "", "", []string{"only", "as a flag"}},
-		{"listen: a:1\nLISTEN: b:2", "", "", []string{"line 2", "n.yaml:1"}},
-		{"http: off\n---\nlisten: a:1", "", "", []string{"second document"}},
+		{"listen: a:1\nLISTEN: b:2", "", "", []string{"line 2", "already set on line 1"}},
+		{"http: off\n---\nhttp: a:1", "", "", []string{"line 3", "already set on line 1"}},
 		{"log: &log\n  more: *log", "", "", []string{"line 2", "alias"}},
 		{"#" + strings.Repeat(" ", 1<<20), "", "", []string{"larger than 1048576 bytes"}},
-		{"listen = a:1", "", "", []string{"line 1", "listen: 10.0.0.1:3447"}},
+		{"listen = a:1", "", "", []string{"line 1", "KEY: VALUE"}},
 		{"", "EGGS_DISKS=/d1", "", []string{"EGGS_DISKS", "EGGS_DISK?"}},
 	} {
 		var environ, args []string

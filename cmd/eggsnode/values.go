@@ -1,8 +1,8 @@
 package main
 
 import (
+	"errors"
 	"fmt"
-	"math"
 	"net"
 	"net/netip"
 	"os"
@@ -12,9 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"eggsfs/internal/node"
+	"eggsfs/internal/settings/units"
 )
 
 // value is a flag's value as it was typed. It is read with those of the other places,
@@ -64,14 +63,16 @@ func (r *reader) word(name string) string { return strings.ToLower(strings.TrimS
 
 // refuse sets the error of a setting: its name, its value, where it was given, and what is expected.
 func (r *reader) refuse(name, text, want string) {
-	if r.err != nil {
-		return
+	if r.err == nil {
+		r.err = fmt.Errorf("%s: expected %s", r.describe(name, text), want)
 	}
-	where := ""
+}
+
+func (r *reader) describe(name, text string) string {
 	if from := r.given[name].from; from != "--"+name {
-		where = " (" + from + ")"
+		return fmt.Sprintf("--%s %s (%s)", name, text, from)
 	}
-	r.err = fmt.Errorf("--%s %s%s: expected %s", name, text, where, want)
+	return fmt.Sprintf("--%s %s", name, text)
 }
 
 // path returns a path. "~/" is the home directory, which no shell replaces in a file or behind "=",
@@ -132,68 +133,26 @@ func (r *reader) switched(name string) string {
 	return "off"
 }
 
-var thousands = regexp.MustCompile(`^\d{1,3}(,\d{3})+(\D|$)`)
-
-// size returns a number of bytes. rate allows for "/s".
-func (r *reader) size(name string, rate bool) uint64 {
+// quantity parses a size, a rate or a duration, which is 0 if it was not given. It accepts an ambiguous unit, which
+// unitWarnings reports.
+func quantity[T uint64 | time.Duration](r *reader, name string, parse func(string) (T, error)) T {
 	text := strings.TrimSpace(r.text(name))
-	plain := strings.ReplaceAll(text, "_", "")
-	if rate {
-		plain = strings.TrimSuffix(plain, "/s")
+	if text == "" {
+		return 0
 	}
-	n, err := humanize.ParseBytes(plain)
-	if err != nil || n > math.MaxInt64 || strings.Contains(plain, ",") && !thousands.MatchString(plain) {
-		want := `a size such as "1.5 GiB" or "500 MB"`
-		if rate {
-			want += ", in a second"
-		}
-		r.refuse(name, text, want)
+	n, err := parse(text)
+	if err != nil && !errors.Is(err, units.ErrAmbiguous) && r.err == nil {
+		r.err = fmt.Errorf("%s: %w", r.describe(name, text), err)
 	}
 	return n
 }
 
-var (
-	durationPart = regexp.MustCompile(`^(\d+(?:\.\d+)?)\s*([a-zµ]+)[\s,]*`)
-	units        = map[string]time.Duration{
-		"ns": 1, "us": time.Microsecond, "µs": time.Microsecond, "ms": time.Millisecond,
-		"s": time.Second, "sec": time.Second, "second": time.Second,
-		"m": time.Minute, "min": time.Minute, "minute": time.Minute,
-		"h": time.Hour, "hr": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour,
-	}
-)
-
-// duration returns a time such as 90s, "5 minutes" or 1h30m. A number without a unit is refused, since
-// it may mean anything. One of a million and more can only be nanoseconds, as other programs write them.
+// duration also accepts a bare number of a million or more, which can only be nanoseconds, as Go programs write them.
 func (r *reader) duration(name string) time.Duration {
-	text := strings.TrimSpace(r.text(name))
-	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
-		return d
-	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= int64(time.Millisecond) {
+	if n, err := strconv.ParseInt(r.word(name), 10, 64); err == nil && n >= int64(time.Millisecond) {
 		return time.Duration(n)
 	}
-	sum, rest := 0.0, strings.ToLower(text)
-	for rest != "" {
-		part := durationPart.FindStringSubmatch(rest)
-		if part == nil {
-			break
-		}
-		unit, ok := units[part[2]]
-		if !ok {
-			unit, ok = units[strings.TrimSuffix(part[2], "s")]
-		}
-		n, err := strconv.ParseFloat(part[1], 64)
-		if !ok || err != nil {
-			break
-		}
-		sum += n * float64(unit)
-		rest = rest[len(part[0]):]
-	}
-	if rest != "" || sum > math.MaxInt64 {
-		r.refuse(name, text, `a time with its unit, such as 90s, 5m or "2 hours"`)
-		return 0
-	}
-	return time.Duration(sum)
+	return quantity(r, name, units.ParseDuration)
 }
 
 // lists are the settings that may have several values.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"eggsfs/cmd/eggss3/smallfile"
+	"eggsfs/internal/settings/configfile"
 )
 
 // onlyFlags can't be set by the environment or the file: they select an action.
@@ -31,40 +31,31 @@ func (s *settings) readFile(flags *pflag.FlagSet) error {
 	if path == "" {
 		path = systemFile
 	}
-	text, err := smallfile.Read(path)
+	schema := configfile.OfFlags("eggss3", flags, onlyFlags)
+	schema.Lists = schema.Keys
+	schema.Item = emptyItem
+	err := schema.Read(path, func(e configfile.Entry) error {
+		values := slices.DeleteFunc(e.Values, func(v string) bool { return v == "" })
+		if len(values) == 0 {
+			return nil
+		}
+		return set(flags.Lookup(e.Name), strings.Join(values, ","))
+	})
 	if s.config == "" && errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("--config: %w", err)
-	}
-	var lines map[string]yaml.Node
-	if err := yaml.Unmarshal(text, &lines); err != nil {
 		return fmt.Errorf("--config %s: %w", path, err)
 	}
-	for key, value := range lines {
-		f := flags.Lookup(key)
-		at := fmt.Sprintf("%s:%d: %s", path, value.Line, key)
-		switch {
-		case f == nil || slices.Contains(onlyFlags, key):
-			return fmt.Errorf("%s is no setting; they are the flags of 'eggss3 --help' without \"--\"", at)
-		case value.Kind == yaml.SequenceNode:
-			var all []string
-			if err := value.Decode(&all); err != nil {
-				return fmt.Errorf("%s: %w", at, err)
-			}
-			value.Value = strings.Join(all, ",")
-		case value.Kind != yaml.ScalarNode:
-			return fmt.Errorf("%s: expected a plain value", at)
-		}
-		if value.Value == "" {
-			continue
-		}
-		if err := set(f, value.Value); err != nil {
-			return fmt.Errorf("%s: %w", at, err)
-		}
-	}
 	return nil
+}
+
+// emptyItem accepts an item without a value, which a template may leave in a list.
+func emptyItem(_ string, item *yaml.Node) (string, error) {
+	if item.Kind != yaml.ScalarNode {
+		return "", configfile.ErrItem
+	}
+	return "", nil
 }
 
 // variable is the name of a flag in the environment. Two are those that all programs of EggsFS know.

@@ -16,6 +16,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/spellings"
 )
 
 var update = flag.Bool("update", false, "rewrite packaging/eggss3.yaml")
@@ -53,6 +54,7 @@ func TestSettings(t *testing.T) {
 		{"listen: 0.0.0.0:80", "EGGS_S3_LISTEN=:81", "", ":81 [127.0.0.1:3447] /"},
 		{"listen: 0.0.0.0:80", "EGGS_S3_LISTEN=:81", "--listen=fd00::1", "[fd00::1]:9000 [127.0.0.1:3447] /"},
 		{"cluster: [n1, 'n2:99']\nlisten:", "", "", "127.0.0.1:9000 [n1:3447 n2:99] /"},
+		{"cluster:\n- n1\n-\ndir: ~", "", "", "127.0.0.1:9000 [n1:3447] /"},
 		{"cluster: n1", "EGGS_CLUSTER='n2, n3'", "", "127.0.0.1:9000 [n2:3447 n3:3447] /"},
 	} {
 		var environ, args []string
@@ -77,10 +79,10 @@ func TestSettings(t *testing.T) {
 // TestSettingsRefused: what can't be meant as it is written is refused before anything starts, with its place.
 func TestSettingsRefused(t *testing.T) {
 	for _, x := range []struct{ yaml, flag, says string }{
-		{"lisen: a:1", "", "s3.yaml:1: lisen is no setting"},
-		{"config: x", "", "config is no setting"},
+		{"lisen: a:1", "", `s3.yaml: line 1: unknown key "lisen"`},
+		{"config: x", "", "only be given as a flag"},
 		{"listen: {a: 1}", "", "plain value"},
-		{"\nmax-requests: many", "", "s3.yaml:2: max-requests"},
+		{"\nmax-requests: many", "", "s3.yaml: line 2: max-requests"},
 		{"listen = a:1", "", "--config"},
 		{strings.Repeat("#\n", 1<<20), "", "larger than 1048576 bytes"},
 		{"", "--listen=9000", "--listen 9000: must be HOST:PORT"},
@@ -101,6 +103,15 @@ func TestSettingsRefused(t *testing.T) {
 			t.Errorf("%.80q %s: %v, want %q", x.yaml, x.flag, err, x.says)
 		}
 	}
+}
+
+// TestFileSpellings: the gateway reads its file as the other programs do. It once refused key_file, and ignored a second
+// document.
+func TestFileSpellings(t *testing.T) {
+	spellings.Files(t, func(text string) (string, error) {
+		s, err := given(t, text, nil, nil)
+		return s.keyFile, err
+	})
 }
 
 const exampleHead = `# Settings of eggss3. Remove the "#" before a setting to change it; a restart applies it.

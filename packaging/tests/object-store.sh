@@ -149,6 +149,7 @@ mknod odd/device c 1 3
 step "a destination that is not empty is refused"
 echo foreign | rclone rcat store:backups/used/tree/file
 with DESTINATION=store:backups/used run 3 "is not empty"
+with $'DESTINATION=store:backups/crlf\r' run 1 "carriage returns"
 run 1 "no complete copy" --status
 
 step "the first run copies everything"

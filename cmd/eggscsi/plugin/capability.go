@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
-	"github.com/dustin/go-humanize"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"eggsfs/internal/settings/units"
 )
 
 // FSType is the only fsType that a volume may name.
@@ -109,31 +108,22 @@ func parseOptions(flags []string) (map[string]string, error) {
 }
 
 func checkSize(value string) error {
-	if n, err := humanize.ParseBytes(value); err != nil || n == 0 || n > 1<<62 {
-		return fmt.Errorf("%q is not a size such as 100GiB", value)
+	n, err := units.ParseSize(value)
+	if err == nil && (n == 0 || n > 1<<62) {
+		return fmt.Errorf("%q is not a size from 1 B to 4 EiB", value)
 	}
-	return nil
+	return err
 }
 
 func checkDuration(value string) error {
-	if d, ok := parseDuration(value); !ok || d < 0 {
-		return fmt.Errorf("%q is not a duration such as 5s", value)
-	}
-	return nil
+	_, err := units.ParseDuration(units.WithSeconds(value))
+	return err
 }
 
 func checkPositiveDuration(value string) error {
-	if d, ok := parseDuration(value); !ok || d <= 0 {
+	d, err := units.ParseDuration(units.WithSeconds(value))
+	if err == nil && d == 0 {
 		return fmt.Errorf("%q is not a positive duration such as 30s", value)
 	}
-	return nil
-}
-
-// parseDuration takes a bare number as seconds, as eggsfuse does.
-func parseDuration(value string) (time.Duration, bool) {
-	if _, err := strconv.ParseFloat(value, 64); err == nil {
-		value += "s"
-	}
-	d, err := time.ParseDuration(value)
-	return d, err == nil
+	return err
 }

@@ -23,6 +23,8 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"eggsfs/internal/settings/units"
 )
 
 // load is one run.
@@ -60,7 +62,11 @@ func run(ctx context.Context) error {
 	flag.IntVar(&l.size, "size", 1024, "bytes of an object")
 	flag.IntVar(&l.callers, "callers", 1, "requests at a time")
 	flag.IntVar(&l.count, "count", 1000, "objects at most")
-	flag.DurationVar(&l.limit, "limit", time.Hour, "how long one action takes at most")
+	l.limit = time.Hour
+	flag.Func("limit", "how long one action takes at most (default 1h)", func(text string) (err error) {
+		l.limit, err = units.ParseDuration(text)
+		return err
+	})
 	flag.StringVar(&l.pids, "pids", "", "processes whose CPU counts")
 	flag.BoolVar(&l.cold, "cold", false, "drop the page cache before get and read, but not reget and reread (as root)")
 	flag.Parse()

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// maxBytes is far more than settings, a secret or a certificate chain need, and stops at /dev/zero.
+// maxBytes is far more than a secret or a certificate chain needs, and stops at /dev/zero.
 const maxBytes = 1 << 20
 
 // Read is os.ReadFile, but fails for a file above 1 MiB.

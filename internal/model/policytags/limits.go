@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/dustin/go-humanize"
-
+	"eggsfs/internal/settings/units"
 	"eggsfs/wire"
 )
 
@@ -18,7 +17,10 @@ func parseLimit(tag, value string) (n uint64, err error) {
 	switch {
 	case value == "none":
 	case tag != "files":
-		n, err = humanize.ParseBytes(value)
+		n, err = units.ParseSize(value)
+		if err != nil {
+			return 0, fmt.Errorf("policy: %s: %w; %[1]s=none means no limit", tag, err)
+		}
 	default:
 		n, err = strconv.ParseUint(value, 10, 63)
 	}

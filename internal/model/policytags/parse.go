@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/settings/units"
 	"eggsfs/wire"
 )
 
@@ -67,12 +68,15 @@ func Parse(list []string) (p *wire.Policies, clear uint32, limit Limits, err err
 // parseSnapshot reads DURATION[+VERSIONS].
 func parseSnapshot(p *wire.Policies, value string) error {
 	keep, versions, more := strings.Cut(value, "+")
-	d, ok := eggs.ParseDuration(keep)
-	n, err := uint64(0), error(nil)
+	d, err := units.ParseDuration(keep)
+	if err != nil {
+		return err
+	}
+	var n uint64
 	if more {
 		n, err = strconv.ParseUint(versions, 10, 32)
 	}
-	if !ok || err != nil {
+	if err != nil {
 		return fmt.Errorf("%q cannot be read; write 0, 12h, 30d, or 30d+5 to keep 5 versions for longer", value)
 	}
 	p.Snapshot = &wire.SnapshotPolicy{KeepForNs: int64(d), KeepVersions: uint32(n)}
@@ -98,8 +102,11 @@ func parseSpan(p *wire.Policies, value string) error {
 	for _, s := range strings.Split(value, ",") {
 		f := strings.Split(s, ":")
 		c := &wire.SpanClass{}
-		size, err := humanize.ParseBytes(f[0])
-		if err == nil && len(f) > 1 {
+		size, err := units.ParseSize(f[0])
+		if len(f) > 1 {
+			if err != nil {
+				return err
+			}
 			_, err = fmt.Sscanf(f[1], "%d+%d", &c.D, &c.P)
 		}
 		if err != nil || len(f) < 2 || len(f) > 3 || fmt.Sprintf("%d+%d", c.D, c.P) != f[1] {
@@ -124,8 +131,11 @@ func parseSpan(p *wire.Policies, value string) error {
 }
 
 func parseInline(p *wire.Policies, value string) error {
-	size, err := humanize.ParseBytes(value)
-	if err != nil || size > eggs.MaxInline {
+	size, err := units.ParseSize(value)
+	if err != nil {
+		return err
+	}
+	if size > eggs.MaxInline {
 		return fmt.Errorf("%q is no size of at most %s", value, humanize.IBytes(eggs.MaxInline))
 	}
 	p.Inline = &wire.InlinePolicy{MaxSize: uint32(size)}
@@ -133,8 +143,11 @@ func parseInline(p *wire.Policies, value string) error {
 }
 
 func parseCell(p *wire.Policies, value string) error {
-	size, err := humanize.ParseBytes(value)
-	if err != nil || size == 0 || size%eggs.CellAlign != 0 || size > eggs.MaxSpan {
+	size, err := units.ParseSize(value)
+	if err != nil {
+		return err
+	}
+	if size == 0 || size%eggs.CellAlign != 0 || size > eggs.MaxSpan {
 		return fmt.Errorf("%q is no multiple of %d of at most %s", value, eggs.CellAlign, humanize.IBytes(eggs.MaxSpan))
 	}
 	p.Stripe = &wire.StripePolicy{CellSize: uint32(size)}

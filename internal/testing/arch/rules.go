@@ -82,13 +82,14 @@ var Layers = []Layer{
 		[]string{
 			"internal/backoff", "internal/coredump", "internal/display", "internal/metrics/...", "internal/procs",
 			"internal/gate", "internal/lru", "internal/spill", "internal/timerslack",
+			"internal/settings/configfile", "internal/settings/unitflag",
 		},
-		[]string{"eggs"},
+		[]string{"eggs", "internal/settings/units"},
 		"a library knows no subsystem and no message",
 	},
 	{
 		"protocol",
-		[]string{"eggs", "wire", "internal/mtu", "internal/progress"},
+		[]string{"eggs", "wire", "internal/mtu", "internal/progress", "internal/settings/units"},
 		nil,
 		"ids, errors, messages and their deadlines are below everything else",
 	},
