@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -101,7 +102,8 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	if e := validate(r); e != nil {
 		return applied{reply: &wire.CdcReply{Error: e}}
 	}
-	if _, ok := r.Op.(*wire.CdcRequest_PutKey); ok && a.version < wire.KeyRolesVersion { // unknown to older nodes
+	row := verbs.OperationOf(r)
+	if !row.Protocol.Known(a.version, a.state.Version) { // the leader checks all operations but PutKey
 		return applied{reply: refused("cdc.PutKey", eggs.Version, 0, "",
 			"some nodes don't know keys with less power yet: upgrade them first")}
 	}
@@ -128,16 +130,16 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	if t := a.m.find(requestKey{r.Session, r.Sequence}); t != nil {
 		return applied{txn: t}
 	}
-	if isTransaction(r) {
+	if row.Kind == verbs.Transaction {
 		return a.beginTransaction(r)
 	}
 	var reply *wire.CdcReply
 	switch {
 	case r.GetMakeSnapshot() != nil && a.committed == 0: // the answer is not kept, so it may be tried again
 		return applied{reply: refused("cdc.MakeSnapshot", eggs.Busy, 0, "", "its epoch was not committed")}
-	case r.GetPutMirror() != nil:
+	case row.Kind == verbs.Mirror:
 		reply = a.putMirror(r.GetPutMirror())
-	case aboutSnapshots(r):
+	case row.Kind == verbs.Catalog:
 		reply = a.snapshotRequest(r)
 	default:
 		reply = a.fact(r)

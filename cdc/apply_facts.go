@@ -31,6 +31,8 @@ func (a *applier) fact(r *wire.CdcRequest) *wire.CdcReply {
 		e = a.putCluster(op.PutCluster)
 	case *wire.CdcRequest_PutKey:
 		e = a.putKey(op.PutKey)
+	default:
+		e = refusal("cdc.Facts", eggs.Unsupported, 0, "", "the operation has no handler")
 	}
 	if a.facts != nil {
 		a.raiseProtocol()

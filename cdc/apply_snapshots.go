@@ -26,17 +26,7 @@ const (
 	maxSnapshots = 20_000
 )
 
-// aboutSnapshots reports whether a request changes the catalog.
-func aboutSnapshots(r *wire.CdcRequest) bool {
-	switch r.GetOp().(type) {
-	case *wire.CdcRequest_MakeSnapshot, *wire.CdcRequest_RemoveSnapshot, *wire.CdcRequest_HoldSnapshot,
-		*wire.CdcRequest_ScheduleSnapshots:
-		return true
-	}
-	return false
-}
-
-// validateSnapshot is validate for such a request.
+// validateSnapshot validates a request that changes the catalog.
 func validateSnapshot(r *wire.CdcRequest) *wire.Error {
 	switch op := r.Op.(type) {
 	case *wire.CdcRequest_MakeSnapshot:
@@ -236,13 +226,4 @@ func (a *applier) checkVolumeSnapshots(op *wire.Rmdir) *wire.Error {
 		return nil
 	}
 	return refusal("cdc.Rmdir", eggs.Conflict, op.Dir, op.Name, text)
-}
-
-// checkSnapshotsVersion is checkRegistrationVersion for named snapshots.
-func checkSnapshotsVersion(r *wire.CdcRequest, version uint32) error {
-	if !aboutSnapshots(r) || version >= wire.SnapshotsVersion {
-		return nil
-	}
-	return eggs.E("cdc.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", wire.SnapshotsVersion, version))
 }

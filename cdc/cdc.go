@@ -1,7 +1,6 @@
 package cdc
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -179,10 +178,7 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 	if err != nil {
 		return nil, err
 	}
-	version := c.machine.Facts().GetProtocol()
-	err = cmp.Or(checkRegistrationVersion(r, version), checkLinkVersion(r, version), checkVolumesVersion(r, version),
-		checkSnapshotsVersion(r, version), checkMirrorsVersion(r, version))
-	if err != nil {
+	if err := checkProtocol(r, c.machine.Facts().GetProtocol()); err != nil {
 		return nil, err
 	}
 	if r = c.withVolume(r); r.Holder != 0 {

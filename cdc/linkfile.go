@@ -1,8 +1,6 @@
 package cdc
 
 import (
-	"fmt"
-
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -37,20 +35,4 @@ func validateLink(op *wire.LinkFile) *wire.Error {
 		return refusal("cdc.LinkFile", eggs.Invalid, op.Dir, op.Name, "it takes the id of a file, and no cookie")
 	}
 	return nil
-}
-
-// checkLinkVersion is checkRegistrationVersion for LinkFile and for hard links.
-func checkLinkVersion(r *wire.CdcRequest, version uint32) error {
-	var needed uint32
-	switch r.GetOp().(type) {
-	case *wire.CdcRequest_LinkFile:
-		needed = wire.SharingVersion
-	case *wire.CdcRequest_AnchorFile, *wire.CdcRequest_AddLink:
-		needed = wire.LinksVersion
-	}
-	if version >= needed {
-		return nil
-	}
-	return eggs.E("cdc.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", needed, version))
 }

@@ -2,9 +2,9 @@ package cdc
 
 import (
 	"context"
-	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -114,7 +114,7 @@ func checkMirrorToken(state statestore.Reader, r *wire.CdcRequest, volume uint64
 
 // checkReplica refuses a transaction that changes a mirror's volume without its token. The collector goes on.
 func (a *applier) checkReplica(r *wire.CdcRequest, volume uint64) *wire.Error {
-	if a.state.Version < wire.MirrorsVersion || r.GetHardUnlink() != nil {
+	if a.state.Version < wire.MirrorsVersion || verbs.OperationOf(r).AllowedInReplica() {
 		return nil
 	}
 	if r.MirrorToken == 0 && mirrorOf(a.tx, volume) != nil {
@@ -131,13 +131,4 @@ func awaitsRound(state statestore.Reader, c *wire.SnapshotCatalog, volume uint64
 	}
 	s := findSnapshot(c, volume, round)
 	return s == nil || s.Key != 0 // any client key can take the name
-}
-
-// checkMirrorsVersion is checkRegistrationVersion for mirrors.
-func checkMirrorsVersion(r *wire.CdcRequest, version uint32) error {
-	if r.GetPutMirror() == nil && r.MirrorToken == 0 || version >= wire.MirrorsVersion {
-		return nil
-	}
-	return eggs.E("cdc.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", wire.MirrorsVersion, version))
 }

@@ -1,7 +1,6 @@
 package cdc
 
 import (
-	"fmt"
 	"slices"
 
 	"eggsfs/eggs"
@@ -18,17 +17,6 @@ func checkRegistrations(r *wire.CdcRequest) *wire.Error {
 		}
 	}
 	return nil
-}
-
-// checkRegistrationVersion fails while some member would store a request's new fields differently. Clients check the
-// cluster's version first, so they should retry.
-func checkRegistrationVersion(r *wire.CdcRequest, version uint32) error {
-	uses := r.Client != 0 || len(r.Registrations) > 0 || r.GetMkdir().GetDelegate() != nil
-	if !uses || version >= wire.RegistrationVersion {
-		return nil
-	}
-	return eggs.E("cdc.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", wire.RegistrationVersion, version))
 }
 
 // request returns the client's request that the steps serve, or nil.

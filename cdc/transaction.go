@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/wire"
 )
 
@@ -100,7 +101,7 @@ func resources(r *wire.CdcRequest, id uint64) []resource {
 }
 
 // isTransaction reports whether the request needs steps in shards.
-func isTransaction(r *wire.CdcRequest) bool { return len(resources(r, 0)) > 0 }
+func isTransaction(r *wire.CdcRequest) bool { return verbs.OperationOf(r).Kind == verbs.Transaction }
 
 // refusal returns an error for a reply.
 func refusal(op string, kind eggs.Kind, dir uint64, name, text string) *wire.Error {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/wire"
 )
 
@@ -13,8 +14,11 @@ func validate(r *wire.CdcRequest) *wire.Error {
 	if r.SizeVT() > maxRequest {
 		return refusal("cdc.Do", eggs.TooLarge, 0, "", "no operation needs so many bytes")
 	}
-	if aboutSnapshots(r) {
+	switch verbs.OperationOf(r).Kind {
+	case verbs.Catalog:
 		return validateSnapshot(r)
+	case verbs.Fact:
+		return validateFact(r)
 	}
 	switch op := r.GetOp().(type) {
 	case *wire.CdcRequest_OpenSession:
@@ -45,9 +49,6 @@ func validate(r *wire.CdcRequest) *wire.Error {
 	case *wire.CdcRequest_SetObjectLock:
 		v := op.SetObjectLock
 		return validateVersion("cdc.SetObjectLock", v.GetDir(), v.GetName(), v.GetEdge())
-	case *wire.CdcRequest_PutNode, *wire.CdcRequest_PutDisk, *wire.CdcRequest_PutReplicas,
-		*wire.CdcRequest_RemoveNode, *wire.CdcRequest_PutCluster, *wire.CdcRequest_PutKey:
-		return validateFact(r)
 	}
 	return refusal("cdc.Do", eggs.Invalid, 0, "", "no operation, or one of a later version")
 }

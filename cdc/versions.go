@@ -2,7 +2,6 @@ package cdc
 
 import (
 	"context"
-	"fmt"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/retention"
@@ -39,13 +38,6 @@ func validateVersion(op string, dir uint64, name string, edge *wire.EdgeRef) *wi
 // Shards can't check it, as they don't know what a directory inherits. An error means that the leader could not decide.
 func (c *CDC) checkVersionsPolicy(ctx context.Context, r *wire.CdcRequest) (*wire.Error, error) {
 	remove, lock := r.GetDeleteVersion(), r.GetSetObjectLock()
-	if remove == nil && lock == nil && r.GetRenameFile().GetObjectLock() == nil {
-		return nil, nil
-	}
-	if v := c.machine.Facts().GetProtocol(); v < wire.ObjectLockVersion { // clients check it first, and retry
-		return nil, eggs.E("cdc.Do", eggs.Unavailable, fmt.Sprintf(
-			"the request needs protocol %d, and this leader still uses %d", wire.ObjectLockVersion, v))
-	}
 	op, dir, name := "cdc.DeleteVersion", remove.GetDir(), remove.GetName()
 	if lock.GetRelease() {
 		op, dir, name = "cdc.SetObjectLock", lock.Dir, lock.Name

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -118,14 +119,13 @@ func (m *Machine) resurrects(dir uint64) bool {
 // the directory's shard knows what a LinkFile adds: see steps.confinement.
 func checkVolumeLimits(r *wire.CdcRequest, at resource) *wire.Error {
 	c, text := r.Confinement, ""
-	addsBytes := r.GetAddLink() != nil
-	addsName := addsBytes || r.GetMkdir() != nil || r.GetResurrectDirectory() != nil
+	row := verbs.OperationOf(r)
 	switch {
-	case c.GetOverBytes() && addsBytes:
+	case c.GetOverBytes() && row.Counts(verbs.Bytes):
 		text = wire.OverBytes
-	case c.GetOverFiles() && addsName:
+	case c.GetOverFiles() && row.Counts(verbs.Files):
 		text = wire.OverFiles
-	case c.GetOverStored() && (r.GetMkdir() != nil || r.GetAddLink() != nil || r.GetAnchorFile() != nil):
+	case c.GetOverStored() && row.Counts(verbs.Stored):
 		text = wire.OverStored
 	default:
 		return nil
@@ -197,17 +197,6 @@ func (m *Machine) anyUnfinished(matches func(*wire.CdcRequest) bool) bool {
 		}
 	}
 	return false
-}
-
-// checkVolumesVersion is checkRegistrationVersion for volumes and ACLs.
-func checkVolumesVersion(r *wire.CdcRequest, version uint32) error {
-	uses := r.Confinement != nil || r.GetMkdir().GetNewVolume() != nil || r.GetRmdir().GetVolume() ||
-		r.GetPutKey().GetKey().GetVolume() != 0 || len(r.GetMkdir().GetXattrs()) > 0
-	if !uses || version >= wire.VolumesVersion {
-		return nil
-	}
-	return eggs.E("cdc.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", wire.VolumesVersion, version))
 }
 
 // withVolume returns a request as it is logged. A mkdir names the volume of its parent, since its inode may be created

@@ -49,15 +49,6 @@ func (at *attributes) setACL(id eggs.InodeID, v *wire.SetXattr) error {
 	return nil
 }
 
-// removesACL reports whether SetXattr sets an ACL that is not stored: an empty one, or one that a mode can express.
-func removesACL(v *wire.SetXattr) bool {
-	if !acl.IsName(v.GetName()) {
-		return false
-	}
-	l, err := acl.Parse(v.Value)
-	return err == nil && (l == nil || v.Name == acl.Access && l.Extended() == nil)
-}
-
 // chmod sets the mode as programs see it.
 func (at *attributes) chmod(mode uint32) {
 	if l := at.accessACL(); l != nil {

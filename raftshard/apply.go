@@ -1,7 +1,6 @@
 package raftshard
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -364,108 +363,11 @@ func (a *apply) verbs(reply *wire.ShardReply) error {
 
 var emptyResult = &wire.Result_Empty{Empty: &wire.Empty{}}
 
-// do runs one verb. A nil result is Empty.
-func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
-	if v == nil {
-		return nil, "Apply", fail(eggs.Invalid, 0, "", "a verb is missing")
-	}
-	if a.req.Fence != nil {
-		return a.doStep(v)
-	}
-	if x, ok := v.Verb.(*wire.Verb_OpenSession); ok {
-		return a.openSession(x.OpenSession), "OpenSession", nil
-	}
-	if a.req.Session == 0 {
-		return nil, "Apply", fail(eggs.BadSession, 0, "", "only OpenSession needs none")
-	}
-	if err := cmp.Or(a.checkGuards(v), a.checkStored(v)); err != nil {
-		return nil, "Apply", err
-	}
-	switch x := v.Verb.(type) {
-	case *wire.Verb_LeaseIds:
-		return verb("LeaseIds", x.LeaseIds, a.leaseIDs)
-	case *wire.Verb_Construct:
-		return verb("Construct", x.Construct, a.construct)
-	case *wire.Verb_AddInline:
-		return verb("AddInline", x.AddInline, a.addInline)
-	case *wire.Verb_InitiateSpan:
-		return verb("InitiateSpan", x.InitiateSpan, a.initiateSpan)
-	case *wire.Verb_CertifySpan:
-		return verb("CertifySpan", x.CertifySpan, a.certifySpan)
-	case *wire.Verb_LeaseBlocks, *wire.Verb_AddLeasedSpan, *wire.Verb_EndBlockLease:
-		if a.entry.Version >= wire.SmallFilesVersion {
-			return a.doBlockLease(v)
-		}
-	case *wire.Verb_AdoptSpan:
-		if a.entry.Version >= wire.LeaseVersion { // before, it is unknown
-			return verb("AdoptSpan", x.AdoptSpan, a.adoptSpan)
-		}
-	case *wire.Verb_JoinFile:
-		if a.entry.Version >= wire.NameOrderVersion {
-			return verb("JoinFile", x.JoinFile, a.joinFile)
-		}
-	case *wire.Verb_OrderNames:
-		if a.entry.Version >= wire.NameOrderVersion {
-			return verb("OrderNames", x.OrderNames, a.orderNames)
-		}
-	case *wire.Verb_LinkFile:
-		return verb("LinkFile", x.LinkFile, a.linkFile)
-	case *wire.Verb_Reserve:
-		return verb("Reserve", x.Reserve, a.reserve)
-	case *wire.Verb_Release:
-		return verb("Release", x.Release, a.release)
-	case *wire.Verb_Scrap:
-		return verb("Scrap", x.Scrap, a.scrap)
-	case *wire.Verb_SetAttr:
-		return verb("SetAttr", x.SetAttr, a.setAttr)
-	case *wire.Verb_Symlink:
-		return verb("Symlink", x.Symlink, a.symlink)
-	case *wire.Verb_Unlink:
-		return verb("Unlink", x.Unlink, a.unlink)
-	case *wire.Verb_Rename:
-		return verb("Rename", x.Rename, a.rename)
-	case *wire.Verb_SetPolicy:
-		return verb("SetPolicy", x.SetPolicy, a.setPolicy)
-	case *wire.Verb_SetXattr:
-		return verb("SetXattr", x.SetXattr, a.setXattr)
-	case *wire.Verb_Undelete:
-		return verb("Undelete", x.Undelete, a.undelete)
-	case *wire.Verb_AddDeleteMarker:
-		if a.knowsVersions() {
-			return verb("AddDeleteMarker", x.AddDeleteMarker, a.addDeleteMarker)
-		}
-	case *wire.Verb_ShareSpans:
-		if a.knowsSharing() {
-			return verb("ShareSpans", x.ShareSpans, a.shareSpans)
-		}
-	case *wire.Verb_CompleteFile:
-		if a.knowsSharing() {
-			return verb("CompleteFile", x.CompleteFile, a.completeFile)
-		}
-	}
-	if res, op, err := (registrar{a}).do(v); op != "" {
-		return res, op, err
-	}
-	if res, op, err := a.doLink(v); op != "" {
-		return res, op, err
-	}
-	return a.doSweep(v)
-}
-
-// verb runs f on v, which is nil when the request leaves it out.
-func verb[V any](op string, v *V, f func(*V) (*wire.Result, error)) (*wire.Result, string, error) {
-	if v == nil {
-		v = new(V)
-	}
-	res, err := f(v)
-	return res, op, err
-}
-
-func (a *apply) openSession(v *wire.OpenSession) *wire.Result {
+func (a *apply) openSession(v *wire.OpenSession) (*wire.Result, error) {
 	id := sessions.Of(a.confinedTo()).Open(a.tx, a.now, v.GetClient())
 	return &wire.Result{Result: &wire.Result_SessionOpened{
 		SessionOpened: &wire.SessionOpened{Session: id},
-	}}
+	}}, nil
 }
 
 // fail makes the error of a verb; its Op is filled in by verbs.

@@ -19,24 +19,6 @@ type registrar struct{ a *apply }
 // entry that was prepared just before an upgrade may be applied after the first registration.
 func (g registrar) known() bool { return g.a.version() >= wire.RegistrationVersion }
 
-// do runs a verb of registrations. It returns no op for any other.
-func (g registrar) do(v *wire.Verb) (res *wire.Result, op string, err error) {
-	if !g.known() {
-		return nil, "", nil
-	}
-	switch x := v.Verb.(type) {
-	case *wire.Verb_Register:
-		return verb("Register", x.Register, g.register)
-	case *wire.Verb_Unregister:
-		return verb("Unregister", x.Unregister, g.unregister)
-	case *wire.Verb_SetLocks:
-		return verb("SetLocks", x.SetLocks, g.setLocks)
-	case *wire.Verb_Evict:
-		return verb("Evict", x.Evict, g.evict)
-	}
-	return nil, "", nil
-}
-
 // checkFence fails with Evicted unless all registrations that the request relies on exist.
 func (g registrar) checkFence() error {
 	if !g.known() {

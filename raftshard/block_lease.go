@@ -93,16 +93,6 @@ func (l *blockLease) freeSlotAt(shard eggs.ShardID, block uint64) int {
 	return -1
 }
 
-func (a *apply) doBlockLease(v *wire.Verb) (*wire.Result, string, error) {
-	switch x := v.Verb.(type) {
-	case *wire.Verb_LeaseBlocks:
-		return verb("LeaseBlocks", x.LeaseBlocks, a.leaseBlocks)
-	case *wire.Verb_AddLeasedSpan:
-		return verb("AddLeasedSpan", x.AddLeasedSpan, a.addLeasedSpan)
-	}
-	return verb("EndBlockLease", v.GetEndBlockLease(), a.endBlockLease)
-}
-
 // blockLease returns a stored lease, or nil. A confined request knows only those of its session.
 func (a *apply) blockLease(id uint64) *blockLease {
 	v, _ := a.tx.Get(key1(tableBlockLease, id))

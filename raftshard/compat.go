@@ -1,6 +1,30 @@
 package raftshard
 
-import "eggsfs/wire"
+import (
+	"fmt"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
+	"eggsfs/wire"
+)
+
+// checkProtocol refuses a request that an entry of the leader's protocol would refuse, or drop in part. Clients check
+// the cluster's version first, but a leader learns of an upgrade a moment later. So they should retry.
+func checkProtocol(r *wire.ShardRequest, current uint32) error {
+	needed := verbs.MissingProtocol(r, current)
+	if needed == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("needs protocol %d, and this leader still uses %d", needed, current)
+	for _, v := range r.Verbs {
+		if set := v.GetSetPolicy(); needed == wire.ChangeableVersion && set.GetPolicies().GetFiles() != nil {
+			err := eggs.E("raftshard.SetPolicy", eggs.Unavailable, "a files policy "+text)
+			err.Inode = eggs.InodeID(set.Dir)
+			return err
+		}
+	}
+	return eggs.E("raftshard.Do", eggs.Unavailable, "the request "+text)
+}
 
 // dropVolumeFields clears what replicas of protocol 14 ignore in a request. A leader of that protocol logs fields that
 // it does not know, and all replicas must apply its entries alike.

@@ -1,11 +1,9 @@
 package raftshard
 
 import (
-	"fmt"
 	"slices"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/model/acl"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -84,23 +82,4 @@ func (s scope) registeredByOthers(client uint64) bool {
 		g := loadRegistration(view, dir, client)
 		return g != nil && g.rec.Volume != s.volume
 	})
-}
-
-// checkVolumesVersion is checkObjectLockVersion for volumes and ACLs.
-func (p *preparation) checkVolumesVersion() error {
-	if p.entry.Version >= wire.VolumesVersion || !usesVolumesVersion(p.req) {
-		return nil
-	}
-	return eggs.E("raftshard.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", wire.VolumesVersion, p.entry.Version))
-}
-
-func usesVolumesVersion(r *wire.ShardRequest) bool {
-	return r.GetConfinement() != nil || slices.ContainsFunc(r.GetSteps(), usesVolumesVersion) ||
-		slices.ContainsFunc(r.GetVerbs(), func(v *wire.Verb) bool {
-			return v.GetReportStored() != nil || v.GetSetPolicy().GetPolicies().GetStored() != nil ||
-				v.GetCreateDirectory().GetVolume()|v.GetBeginLink().GetVolume()|v.GetMakeStub().GetVolume() != 0 ||
-				v.GetLockDirectory().GetVolume() != 0 || len(v.GetCreateDirectory().GetXattrs()) > 0 ||
-				acl.IsName(v.GetSetXattr().GetName())
-		})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/wire"
 )
 
@@ -14,8 +15,8 @@ const (
 	tagSpan     = 2
 	tagStripe   = 4
 	tagInline   = 8
-	tagFiles    = 16 // since wire.ChangeableVersion
-	tagVersions = 32 // since wire.ObjectLockVersion
+	tagFiles    = verbs.TagFiles
+	tagVersions = verbs.TagVersions
 	tagAll      = tagSnapshot | tagSpan | tagStripe | tagInline | tagFiles | tagVersions
 )
 

@@ -2,11 +2,10 @@ package raftshard
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/lease"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -79,7 +78,8 @@ func (a *apply) checkGuards(v *wire.Verb) error {
 	if !a.knowsMirrors() || token == 0 && !a.m.guards.Load() {
 		return nil
 	}
-	for _, id := range a.guardedInodes(v) {
+	guarded := verbs.Guarded(v, verbs.Context{Request: a.req, Denied: a.listed(a.entry.Denied)})
+	for _, id := range lease.Inodes(guarded) {
 		volume, exists := a.volumeOfLinked(eggs.InodeID(id))
 		if !exists {
 			continue
@@ -108,41 +108,6 @@ func (a *apply) checkGuardOfRemoved(v *wire.Verb) error {
 	return nil
 }
 
-// guardedInodes returns the inodes that a verb changes, or announces to change. The collector goes on, and all policies
-// but files are the replica's own.
-func (a *apply) guardedInodes(v *wire.Verb) []uint64 {
-	switch x := v.Verb.(type) {
-	case *wire.Verb_GuardVolume, *wire.Verb_RemoveDirectory:
-		return nil
-	case *wire.Verb_SetPolicy:
-		mirrored := x.SetPolicy.GetPolicies().GetFiles() != nil || x.SetPolicy.GetClear()&tagFiles != 0
-		if !mirrored && a.req.MirrorToken == 0 {
-			return nil
-		}
-	case *wire.Verb_DropLink:
-		if !a.listed(a.entry.Denied) {
-			return nil
-		}
-	case *wire.Verb_ResizeLink:
-		return []uint64{x.ResizeLink.GetDir()}
-	case *wire.Verb_Register:
-		if announcesFile(x.Register, len(a.req.Verbs)) {
-			return []uint64{x.Register.GetId().GetDir()}
-		}
-	}
-	return lease.Inodes(lease.Touched([]*wire.Verb{v}))
-}
-
-// announcesFile reports whether a Register, one of so many verbs, is for a file that will be written. Its refusal is
-// how open(2) fails in mounts that know no replicas. A registration for locks comes with SetLocks. The return of a
-// delegation must not be refused, since its client would lose its locks.
-func announcesFile(r *wire.Register, verbs int) bool {
-	if r.GetDelegation() == wire.Register_RETURN {
-		return false
-	}
-	return len(r.GetWriting())+len(r.GetReserve()) > 0 || r.GetCreate() && verbs == 1 && len(r.Release) == 0
-}
-
 // volumeOfLinked returns the volume of a directory or a linked file, if it exists for the request.
 func (a *apply) volumeOfLinked(id eggs.InodeID) (volume uint64, exists bool) {
 	if id.IsDir() {
@@ -151,14 +116,4 @@ func (a *apply) volumeOfLinked(id eggs.InodeID) (volume uint64, exists bool) {
 	}
 	f := a.files.get(a.tx, id)
 	return f.GetVolume(), f != nil
-}
-
-// checkMirrorsVersion is checkObjectLockVersion for guards and tokens.
-func (p *preparation) checkMirrorsVersion() error {
-	guards := slices.ContainsFunc(p.req.Verbs, func(v *wire.Verb) bool { return v.GetGuardVolume() != nil })
-	if p.entry.Version >= wire.MirrorsVersion || !guards && p.req.MirrorToken == 0 {
-		return nil
-	}
-	return eggs.E("raftshard.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", wire.MirrorsVersion, p.entry.Version))
 }

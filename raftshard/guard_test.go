@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
@@ -124,8 +125,8 @@ func TestEveryVerbIsClassified(t *testing.T) {
 				m.Set(f, protoreflect.ValueOfUint64(s.dir))
 			}
 		}
-		a := &apply{entry: &wire.ShardEntry{}, req: &wire.ShardRequest{}}
-		if slices.Contains(strings.Fields(unguardedVerbs["they are maintenance"]), name) && len(a.guardedInodes(v)) > 0 {
+		checked := verbs.Guarded(v, verbs.Context{Request: &wire.ShardRequest{}})
+		if slices.Contains(strings.Fields(unguardedVerbs["they are maintenance"]), name) && len(checked) > 0 {
 			t.Errorf("a guard would stop %s", name)
 		}
 	}

@@ -26,26 +26,6 @@ func refuseStub(id eggs.InodeID, f *FileRecord) error {
 
 func stubResult(s *wire.Stub) *wire.Result { return &wire.Result{Result: &wire.Result_Stub{Stub: s}} }
 
-// doLink runs a client's verb of hard links. It returns no op for any other.
-func (a *apply) doLink(v *wire.Verb) (*wire.Result, string, error) {
-	if !a.knowsLinks() {
-		return nil, "", nil
-	}
-	switch x := v.Verb.(type) {
-	case *wire.Verb_AnchorFile:
-		return verb("AnchorFile", x.AnchorFile, a.anchorFile)
-	case *wire.Verb_AddLink:
-		return verb("AddLink", x.AddLink, a.addLink)
-	case *wire.Verb_DropLink:
-		return verb("DropLink", x.DropLink, a.dropLink)
-	case *wire.Verb_ForgetLink:
-		return verb("ForgetLink", x.ForgetLink, a.forgetLink)
-	case *wire.Verb_ResizeLink:
-		return verb("ResizeLink", x.ResizeLink, a.resizeLink)
-	}
-	return nil, "", nil
-}
-
 // anchorFile does all steps of the CDC's AnchorFile, for a file in the shard of its directory.
 func (a *apply) anchorFile(v *wire.AnchorFile) (*wire.Result, error) {
 	p, _, err := a.linkSource(v) // before makeStub, whose errors do not name the source

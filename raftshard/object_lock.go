@@ -101,31 +101,3 @@ func (a *apply) setObjectLock(v *wire.SetObjectLock) (*wire.Result, error) {
 	a.rescan(&p)
 	return nil, nil
 }
-
-// checkObjectLockVersion refuses what the leader's entry would drop silently. Clients check the cluster's version
-// first, but a leader learns of an upgrade a moment later. So they should retry.
-func (p *preparation) checkObjectLockVersion() error {
-	if p.entry.Version >= wire.ObjectLockVersion || !usesObjectLockVersion(p.req) {
-		return nil
-	}
-	return eggs.E("raftshard.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", wire.ObjectLockVersion, p.entry.Version))
-}
-
-func usesObjectLockVersion(r *wire.ShardRequest) bool {
-	for _, step := range r.GetSteps() {
-		if usesObjectLockVersion(step) {
-			return true
-		}
-	}
-	for _, v := range r.GetVerbs() {
-		link, policy := v.GetLinkFile(), v.GetSetPolicy()
-		if v.GetAddDeleteMarker() != nil || v.GetDeleteVersion() != nil || v.GetSetObjectLock() != nil ||
-			link.GetObjectLock() != nil || link.GetOrigin() != 0 || v.GetRename().GetObjectLock() != nil ||
-			v.GetCreateEdge().GetObjectLock() != nil ||
-			policy.GetPolicies().GetVersions() != nil || policy.GetClear()&tagVersions != 0 {
-			return true
-		}
-	}
-	return false
-}

@@ -1,7 +1,6 @@
 package raftshard
 
 import (
-	"fmt"
 	"slices"
 
 	"eggsfs/eggs"
@@ -135,28 +134,13 @@ func claimedDirs(verbs []*wire.Verb) (all []lease.Touch) {
 	return all
 }
 
-// prepareRegistrations lists the directories that are not to be delegated. While the leader writes entries of an
-// earlier version it refuses what they would drop silently: clients check the cluster's version first, but a leader may
-// learn of an upgrade a moment later. So they should retry.
-func (p *preparation) prepareRegistrations(t *leaseTable) error {
-	needed := len(p.req.Registrations) > 0
+// prepareRegistrations lists the directories that are not to be delegated.
+func (p *preparation) prepareRegistrations(t *leaseTable) {
 	for _, v := range p.req.Verbs {
-		switch x := v.GetVerb().(type) {
-		case *wire.Verb_Register:
-			needed = true
-			dir := x.Register.GetId().GetDir()
-			if x.Register.GetDelegation() == wire.Register_WANT && t.liveness.isContended(eggs.InodeID(dir)) {
-				p.entry.Contended = append(p.entry.Contended, dir)
-			}
-		case *wire.Verb_Unregister, *wire.Verb_SetLocks, *wire.Verb_Evict:
-			needed = true
-		case *wire.Verb_LinkFile:
-			needed = needed || x.LinkFile.GetArchive()
+		r := v.GetRegister()
+		dir := r.GetId().GetDir()
+		if r.GetDelegation() == wire.Register_WANT && t.liveness.isContended(eggs.InodeID(dir)) {
+			p.entry.Contended = append(p.entry.Contended, dir)
 		}
 	}
-	if needed && p.entry.Version < wire.RegistrationVersion {
-		return eggs.E("raftshard.Do", eggs.Unavailable, fmt.Sprintf(
-			"the request needs protocol %d, and this leader still uses %d", wire.RegistrationVersion, p.entry.Version))
-	}
-	return nil
 }

@@ -1,7 +1,6 @@
 package raftshard
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -360,14 +359,10 @@ func (s *Shard) prepare(
 	if reply := s.sessionAnswer(&p.view, req); reply != nil {
 		return reply, nil, nil
 	}
-	err := cmp.Or(p.checkFilesPolicy(), p.checkObjectLockVersion(), p.checkSharingVersion(), p.checkLinksVersion(),
-		p.checkVolumesVersion(), p.checkMirrorsVersion())
-	if err != nil {
+	if err := checkProtocol(req, p.entry.Version); err != nil {
 		return nil, nil, err
 	}
-	if err := p.prepareRegistrations(t); err != nil {
-		return nil, nil, err
-	}
+	p.prepareRegistrations(t)
 	if p.guarded { // the cluster's own key may destroy anything
 		if err := p.checkJoins(); err != nil {
 			return nil, nil, err

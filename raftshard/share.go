@@ -2,7 +2,6 @@ package raftshard
 
 import (
 	"fmt"
-	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -235,22 +234,4 @@ func (a *apply) endLink(v *wire.EndLink) (*wire.Result, error) {
 		f.FirstDir = a.firstDir(v.Dir)
 	}
 	return nil, nil
-}
-
-// checkSharingVersion is checkObjectLockVersion for these verbs. The CDC sends its own only after the client's
-// CompleteFile, but the shard of the directory may not have learned of the upgrade yet.
-func (p *preparation) checkSharingVersion() error {
-	if p.entry.Version >= wire.SharingVersion || !usesSharingVersion(p.req) {
-		return nil
-	}
-	return eggs.E("raftshard.Do", eggs.Unavailable, fmt.Sprintf(
-		"the request needs protocol %d, and this leader still uses %d", wire.SharingVersion, p.entry.Version))
-}
-
-func usesSharingVersion(r *wire.ShardRequest) bool {
-	return slices.ContainsFunc(r.GetSteps(), usesSharingVersion) ||
-		slices.ContainsFunc(r.GetVerbs(), func(v *wire.Verb) bool {
-			return v.GetShareSpans() != nil || v.GetCompleteFile() != nil || v.GetBeginLink() != nil ||
-				v.GetEndLink() != nil || v.GetLinkFile() != nil && r.Fence != nil
-		})
 }

@@ -6,67 +6,6 @@ import (
 	"eggsfs/wire"
 )
 
-// doSweep runs a verb of the collector, of repair or of the usage reports.
-func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
-	switch x := v.Verb.(type) {
-	case *wire.Verb_RemoveSnapshotEdge:
-		return verb("RemoveSnapshotEdge", x.RemoveSnapshotEdge, a.removeSnapshotEdge)
-	case *wire.Verb_CondemnSpan:
-		return verb("CondemnSpan", x.CondemnSpan, a.condemnSpan)
-	case *wire.Verb_RemoveSpan:
-		return verb("RemoveSpan", x.RemoveSpan, a.removeSpan)
-	case *wire.Verb_RemoveFile:
-		return verb("RemoveFile", x.RemoveFile, a.removeFile)
-	case *wire.Verb_RemoveDirectory:
-		return verb("RemoveDirectory", x.RemoveDirectory, a.removeDirectory)
-	case *wire.Verb_ReleaseDirectory:
-		return verb("ReleaseDirectory", x.ReleaseDirectory, a.releaseDirectory)
-	case *wire.Verb_LeaveDirectory:
-		return verb("LeaveDirectory", x.LeaveDirectory, a.leaveDirectory)
-	case *wire.Verb_SwapSpan:
-		return verb("SwapSpan", x.SwapSpan, a.swapSpan)
-	case *wire.Verb_ReportUsage:
-		return verb("ReportUsage", x.ReportUsage, a.reportUsage)
-	case *wire.Verb_UsageReported:
-		return verb("UsageReported", x.UsageReported, a.usageReported)
-	case *wire.Verb_RecountUsage:
-		return verb("RecountUsage", x.RecountUsage, a.recountUsage)
-	case *wire.Verb_ReportStored:
-		if a.knowsVolumes() {
-			return verb("ReportStored", x.ReportStored, a.reportStored)
-		}
-	case *wire.Verb_GuardVolume:
-		if a.knowsMirrors() {
-			return verb("GuardVolume", x.GuardVolume, a.guardVolume)
-		}
-	case *wire.Verb_WidenSpan:
-		if a.entry.Version >= wire.NarrowSpanVersion { // before, it is unknown
-			return verb("WidenSpan", x.WidenSpan, a.widenSpan)
-		}
-	case *wire.Verb_RewriteSpan:
-		if a.countsSafety() {
-			return verb("RewriteSpan", x.RewriteSpan, a.rewriteSpan)
-		}
-	case *wire.Verb_MarkDamaged:
-		if a.countsSafety() {
-			return verb("MarkDamaged", x.MarkDamaged, a.markDamaged)
-		}
-	case *wire.Verb_AssessSpans:
-		if a.countsSafety() {
-			return verb("AssessSpans", x.AssessSpans, a.assessSpans)
-		}
-	case *wire.Verb_RecordSearch:
-		if a.entry.Version >= wire.LabelVersion {
-			return verb("RecordSearch", x.RecordSearch, a.recordSearch)
-		}
-	case *wire.Verb_RelocateSpan:
-		if a.entry.Version >= wire.LabelVersion {
-			return verb("RelocateSpan", x.RelocateSpan, a.relocateSpan)
-		}
-	}
-	return nil, "Apply", fail(eggs.Invalid, 0, "", "the verb needs a fence, or is unknown")
-}
-
 // snapshotNameIn returns a name whose snapshot edges are to be changed, in a directory that may be removed. removedAt
 // is when the directory was removed according to the caller, who selected the edges by that, or 0. It fails with
 // Conflict if the directory has been resurrected since, or is being resurrected.

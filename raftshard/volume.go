@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/wire"
 )
 
@@ -111,17 +112,7 @@ func joinVolume(id eggs.InodeID, f *FileRecord, volume uint64) error {
 
 // checkStored refuses a verb that stores more in a volume that has exceeded its limit stored.
 func (a *apply) checkStored(v *wire.Verb) error {
-	if !a.req.Confinement.GetOverStored() {
-		return nil
-	}
-	switch x := v.Verb.(type) {
-	case *wire.Verb_SetXattr:
-		if x.SetXattr.GetRemove() || removesACL(x.SetXattr) {
-			return nil
-		}
-	case *wire.Verb_Construct, *wire.Verb_AddInline, *wire.Verb_InitiateSpan, *wire.Verb_LeaseBlocks,
-		*wire.Verb_AddLeasedSpan, *wire.Verb_ShareSpans, *wire.Verb_Symlink, *wire.Verb_AnchorFile, *wire.Verb_AddLink:
-	default:
+	if !a.req.Confinement.GetOverStored() || !verbs.Stores(v) {
 		return nil
 	}
 	return fail(eggs.Quota, eggs.InodeID(a.confinedTo()), "", wire.OverStored)

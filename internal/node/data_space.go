@@ -3,12 +3,10 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/spill"
-	"eggsfs/wire"
 )
 
 // noDataSpace is the operation of the error that data directories are full. Disks for blocks have others.
@@ -62,29 +60,6 @@ func (n *Node) shortNodes() map[uint64]bool {
 		}
 	}
 	return short
-}
-
-// coordinatorGrows reports whether a request makes a name, a snapshot or a schedule.
-func coordinatorGrows(r *wire.CdcRequest) bool {
-	return r.GetMkdir() != nil || r.GetAddLink() != nil || r.GetMakeSnapshot() != nil ||
-		len(r.GetScheduleSnapshots().GetPeriods()) > 0
-}
-
-// shardGrows reports whether a request makes names, small files or spans. Requests that complete a file are not among
-// them. The first step of an epoch is, since removals would free nothing after it. That also stops schedules.
-func shardGrows(r *wire.ShardRequest) bool {
-	if r.Epoch != nil {
-		return r.Epoch.Kind == wire.EpochStep_FLUSH
-	}
-	return slices.ContainsFunc(r.Verbs, func(v *wire.Verb) bool {
-		switch v.Verb.(type) {
-		case *wire.Verb_Construct, *wire.Verb_AddInline, *wire.Verb_InitiateSpan, *wire.Verb_Symlink,
-			*wire.Verb_SetXattr, *wire.Verb_LeaseBlocks, *wire.Verb_AddLeasedSpan, *wire.Verb_AnchorFile,
-			*wire.Verb_AddLink:
-			return true
-		}
-		return false
-	})
 }
 
 // diskEvery is the time between reports of free space.

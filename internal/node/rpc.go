@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/node/authz"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
@@ -161,7 +162,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		if err != nil {
 			return nil, err
 		}
-		if err := n.refuseWithoutSpace(eggs.GroupID(r.Shard), shardGrows(r)); err != nil {
+		if err := n.refuseWithoutSpace(eggs.GroupID(r.Shard), verbs.Grows(r)); err != nil {
 			return answered(s.Reject(ctx, r, err))
 		}
 		return answered(s.Do(ctx, r))
@@ -176,7 +177,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		if c == nil {
 			return nil, n.replicas.NotHere(eggs.CDCGroup)
 		}
-		if err := n.refuseWithoutSpace(eggs.CDCGroup, coordinatorGrows(r)); err != nil {
+		if err := n.refuseWithoutSpace(eggs.CDCGroup, verbs.OperationGrows(r)); err != nil {
 			return answered(c.Reject(ctx, r, err))
 		}
 		return answered(c.Do(ctx, r))

@@ -65,7 +65,7 @@ func (c *testCache) attr(inode uint64, want State, version uint64) {
 	}
 }
 
-var ownName = []Touch{{modelDirs[0], "name"}}
+var ownName = []Touch{{Inode: modelDirs[0], Name: "name"}}
 
 // outcome is the result of a change that gave the name another file.
 func outcome(version uint64) *Outcome[attr] {
@@ -132,7 +132,7 @@ func TestTwoLocalChanges(t *testing.T) {
 func TestChangeWithoutOutcome(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
-	first, second := c.Change(ownName), c.Change([]Touch{{modelDirs[0], "other"}})
+	first, second := c.Change(ownName), c.Change([]Touch{{Inode: modelDirs[0], Name: "other"}})
 	second.End(nil)
 	first.End(outcome(2))
 	c.attr(modelDirs[0], Miss, 0)
@@ -238,7 +238,7 @@ func TestObservedAttributes(t *testing.T) {
 			exclusive := reply(1)
 			exclusive.Exclusive = true
 			c.Granted(c.Begin(), firstLease, exclusive)
-			first, second := c.Change(ownName), c.Change([]Touch{{dir, "other"}})
+			first, second := c.Change(ownName), c.Change([]Touch{{Inode: dir, Name: "other"}})
 			answer(c, c.Begin())
 			if a, state, _ := c.Attr(dir); state != Miss && a.version < 4 {
 				t.Errorf("version %d is known after a caller has seen 4", a.version)
@@ -309,7 +309,7 @@ func TestMarksOfStuckChange(t *testing.T) {
 	c.lease(1)
 	stuck, asked := c.Change(ownName), c.Begin()
 	for i := range uint64(10 * maxMarks) {
-		c.Change([]Touch{{modelDirs[0], fmt.Sprint(i)}}).End(nil)
+		c.Change([]Touch{{Inode: modelDirs[0], Name: fmt.Sprint(i)}}).End(nil)
 	}
 	if n := len(c.marks); n > 2*maxMarks {
 		t.Errorf("%d marks are kept", n)

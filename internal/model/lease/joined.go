@@ -38,16 +38,16 @@ func Displaced(verbs []*wire.Verb) (name Touch, ok bool) {
 	for _, v := range verbs {
 		switch x := v.GetVerb().(type) {
 		case *wire.Verb_Unlink:
-			return Touch{x.Unlink.GetDir(), x.Unlink.GetName()}, true
+			return Touch{Inode: x.Unlink.GetDir(), Name: x.Unlink.GetName()}, true
 		case *wire.Verb_LinkFile:
 			l := x.LinkFile
 			restores := verbs[len(verbs)-1].GetUndelete() != nil // it archives a file as older nodes can
-			return Touch{l.GetDir(), l.GetName()}, !l.GetIfAbsent() && !l.GetArchive() && !restores
+			return Touch{Inode: l.GetDir(), Name: l.GetName()}, !l.GetIfAbsent() && !l.GetArchive() && !restores
 		case *wire.Verb_Rename:
 			r := x.Rename
-			return Touch{r.GetDir(), r.GetTo()}, !r.GetNoReplace() && !r.GetExchange()
+			return Touch{Inode: r.GetDir(), Name: r.GetTo()}, !r.GetNoReplace() && !r.GetExchange()
 		case *wire.Verb_Undelete:
-			return Touch{x.Undelete.GetDir(), x.Undelete.GetTo()}, x.Undelete.GetReplace()
+			return Touch{Inode: x.Undelete.GetDir(), Name: x.Undelete.GetTo()}, x.Undelete.GetReplace()
 		}
 	}
 	return Touch{}, false
@@ -56,8 +56,8 @@ func Displaced(verbs []*wire.Verb) (name Touch, ok bool) {
 // DisplacedByCDC is Displaced for an operation of the coordinator.
 func DisplacedByCDC(r *wire.CdcRequest) (name Touch, ok bool) {
 	if l := r.GetLinkFile(); l != nil {
-		return Touch{l.Dir, l.Name}, !l.IfAbsent && !l.Archive
+		return Touch{Inode: l.Dir, Name: l.Name}, !l.IfAbsent && !l.Archive
 	}
 	move := r.GetRenameFile()
-	return Touch{move.GetToDir(), move.GetTo()}, move != nil && !move.NoReplace
+	return Touch{Inode: move.GetToDir(), Name: move.GetTo()}, move != nil && !move.NoReplace
 }

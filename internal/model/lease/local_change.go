@@ -116,7 +116,7 @@ func (o *LocalChange[A]) end(out *Outcome[A]) {
 		d.exclusive = d.exclusive || out.Exclusive
 		d.writeBehind = d.writeBehind || out.WriteBehind
 		for _, e := range out.Names {
-			if !unraced[Touch{out.Dir, e.Name}] {
+			if !unraced[Touch{Inode: out.Dir, Name: e.Name}] {
 				continue
 			}
 			if e.Attr != nil && c.staleAttr(o.Request, e.Target, unraced) {

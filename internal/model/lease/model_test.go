@@ -187,7 +187,7 @@ func (c *modelClient) read(dir uint64, name string) {
 	_, cache := c.present()
 	m.mu.Lock()
 	m.reads++
-	r := m.reg(Touch{dir, name})
+	r := m.reg(Touch{Inode: dir, Name: name})
 	least := r.seen
 	m.mu.Unlock()
 	for range 3 {
@@ -315,11 +315,11 @@ func (c *modelClient) ask(dir uint64, name string, least uint64) {
 		cache.End(q)
 		return
 	}
-	r := m.reg(Touch{dir, name})
+	r := m.reg(Touch{Inode: dir, Name: name})
 	got := r.version
 	for n := range modelNames {
 		of := fmt.Sprint(n)
-		v := m.reg(Touch{dir, of}).version
+		v := m.reg(Touch{Inode: dir, Name: of}).version
 		if reply.Only && of != name || v == 0 && !reply.Only {
 			continue
 		}
@@ -350,7 +350,7 @@ func (c *modelClient) ask(dir uint64, name string, least uint64) {
 func (c *modelClient) change(dir uint64, name string, attributes bool) {
 	m := c.m
 	holder, cache := c.present()
-	t := Touch{dir, name}
+	t := Touch{Inode: dir, Name: name}
 	if attributes {
 		m.mu.Lock()
 		v := m.reg(t).version

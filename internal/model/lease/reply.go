@@ -156,7 +156,7 @@ func (c *Cache[A]) Granted(q Request, s Epoch, reply Reply[A]) {
 		c.reconcile(q, d, &reply)
 	}
 	for _, e := range reply.Names {
-		if c.stale(q, Touch{reply.Dir, e.Name}) {
+		if c.stale(q, Touch{Inode: reply.Dir, Name: e.Name}) {
 			continue // it stays invalid
 		}
 		if e.Attr != nil && (c.stale(q, Touch{Inode: e.Target}) || c.stale(q, recalled(e.Target))) {
@@ -196,7 +196,7 @@ func (c *Cache[A]) reconcile(q Request, d *directory[A], reply *Reply[A]) {
 		return
 	}
 	for of, n := range d.names {
-		if n.unknown && n.Hash > reply.After && n.Hash <= reply.To && !c.stale(q, Touch{reply.Dir, of}) {
+		if n.unknown && n.Hash > reply.After && n.Hash <= reply.To && !c.stale(q, Touch{Inode: reply.Dir, Name: of}) {
 			c.unset(d, of)
 		}
 	}
@@ -204,9 +204,9 @@ func (c *Cache[A]) reconcile(q Request, d *directory[A], reply *Reply[A]) {
 
 // recalled is the mark of an inode that was recalled, timesOf that of a directory whose names this client changes. No
 // valid name contains a slash.
-func recalled(inode uint64) Touch { return Touch{inode, "/recalled"} }
+func recalled(inode uint64) Touch { return Touch{Inode: inode, Name: "/recalled"} }
 
-func timesOf(dir uint64) Touch { return Touch{dir, "/times"} }
+func timesOf(dir uint64) Touch { return Touch{Inode: dir, Name: "/times"} }
 
 func isName(s string) bool { return s != "" && s[0] != '/' }
 

@@ -27,7 +27,7 @@ func (c *Cache[A]) ApplyLocally(
 	}
 	now, touched := make([]Entry[A], len(names)), make([]Touch, len(names))
 	for i, of := range names {
-		now[i], touched[i] = Entry[A]{Name: of, Hash: eggs.NameHash(of)}, Touch{dir, of}
+		now[i], touched[i] = Entry[A]{Name: of, Hash: eggs.NameHash(of)}, Touch{Inode: dir, Name: of}
 		switch n := d.names[of]; {
 		case n != nil && n.unknown, n == nil && now[i].Hash > d.listed:
 			return nil, Miss
@@ -181,7 +181,7 @@ func (o *LocalChange[A]) endApplied(out *Outcome[A], unraced map[Touch]bool) {
 	}
 	if d, _ := c.dir(out.Dir); d != nil && !c.stale(o.Request, recalled(out.Dir)) {
 		for _, e := range out.Names {
-			if !unraced[Touch{out.Dir, e.Name}] && !last(Touch{out.Dir, e.Name}) {
+			if !unraced[Touch{Inode: out.Dir, Name: e.Name}] && !last(Touch{Inode: out.Dir, Name: e.Name}) {
 				continue
 			}
 			n := d.names[e.Name]

@@ -63,8 +63,7 @@ var linkCountRaces = []Race{
 	},
 	{
 		"a link moves to a shard whose leader has not learned of the upgrade", "raftshard", "TestLinkWaitsForUpgrade",
-		"checkLinksVersion has the coordinator retry",
-		cut("raftshard/prepare_links.go", "return v.GetCreateEdge().GetAnchor() != 0",
-			"return v.GetCreateEdge().GetAnchor() != 0 && !OFF"),
+		"checkProtocol has the coordinator retry",
+		cut("internal/model/verbs/shard_cells.go", "m.GetAnchor() != 0", "m.GetAnchor() != 0 && !OFF"),
 	},
 }

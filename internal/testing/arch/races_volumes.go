@@ -15,8 +15,8 @@ var volumeRaces = []Race{
 	},
 	{
 		"a step for a volume reaches a leader that writes an older version", "raftshard", "TestLeaderBehindVolumes",
-		"checkVolumesVersion answers Unavailable",
-		cut("raftshard/confine.go", "|| !usesVolumesVersion(p.req) {", "|| !usesVolumesVersion(p.req) || OFF {"),
+		"checkProtocol answers Unavailable",
+		cut("raftshard/compat.go", "if needed == 0 {", "if needed == 0 || OFF && needed == wire.VolumesVersion {"),
 	},
 	{
 		"a confined key sends the heartbeats of a silent client", "raftshard", "TestHeartbeatUnderBorrowedID",

@@ -41,6 +41,7 @@ var linkCounts = []patch.Patch{
 	},
 	{
 		Name: "link-count-cached", // DropLink does not recall the leases of the anchor
-		Cuts: patch.Skip("internal/model/lease/touch.go", "names(x.DropLink.GetAnchor(), eggs.AnchorName)"),
+		Cuts: patch.Replace("internal/model/verbs/shard.go", "all = Of(v).touches(v, all)",
+			"if !OFF || v.GetDropLink() == nil {\nall = Of(v).touches(v, all)\n}"),
 	},
 }

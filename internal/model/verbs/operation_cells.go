@@ -1,0 +1,59 @@
+package verbs
+
+import (
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// The column fields.
+
+func noOpFields(request) protocols { return 0 }
+
+func mkdirFields(r request) protocols {
+	m := r.GetMkdir()
+	return needs(wire.RegistrationVersion, m.GetDelegate() != nil) |
+		needs(wire.VolumesVersion, m.GetNewVolume() != nil || len(m.GetXattrs()) > 0)
+}
+
+func rmdirFields(r request) protocols { return needs(wire.VolumesVersion, r.GetRmdir().GetVolume()) }
+
+func moveFields(r request) protocols {
+	return needs(wire.ObjectLockVersion, r.GetRenameFile().GetObjectLock() != nil)
+}
+
+func keyFields(r request) protocols {
+	return needs(wire.VolumesVersion, r.GetPutKey().GetKey().GetVolume() != 0)
+}
+
+// The column touches.
+
+func noNames(request) (touches, bool) { return nil, true }
+
+func anyName(request) (touches, bool) { return nil, false }
+
+func newName[M named](get func(request) M) func(request) (touches, bool) {
+	return func(r request) (touches, bool) { return touches{}.entry(get(r)), true }
+}
+
+func removedDir(r request) (touches, bool) {
+	m := r.GetRmdir()
+	return touches{}.entry(m).inode(m.GetTarget()), m.GetTarget() != 0
+}
+
+func movedFile(r request) (touches, bool) {
+	m := r.GetRenameFile()
+	return touches{{m.GetFromDir(), m.GetFrom()}, {m.GetToDir(), m.GetTo()}}, true
+}
+
+func newLink(r request) (touches, bool) {
+	m := r.GetAddLink()
+	return touches{{m.GetDir(), m.GetName()}, {m.GetAnchor(), eggs.AnchorName}}, true
+}
+
+// The column grows.
+
+func opGrows(request) bool { return true }
+
+func noOpSpace(request) bool { return false }
+
+func addsSchedule(r request) bool { return len(r.GetScheduleSnapshots().GetPeriods()) > 0 }

@@ -1,0 +1,115 @@
+package verbs
+
+import "eggsfs/wire"
+
+// shardRows has the columns of Verb: type, InSession, InStep, fields, touches, space, stores and replica.
+var shardRows = []Verb{
+	// Sessions, and files under construction.
+	{&wire.Verb_OpenSession{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_LeaseIds{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_Construct{}, always, never, noFields, nothing, grows, counts, allowed},
+	{&wire.Verb_AddInline{}, always, never, noFields, nothing, grows, counts, allowed},
+	{&wire.Verb_InitiateSpan{}, always, never, noFields, nothing, grows, counts, allowed},
+	{&wire.Verb_CertifySpan{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_Scrap{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_AdoptSpan{}, byEntry(wire.LeaseVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_LeaseBlocks{}, byEntry(wire.SmallFilesVersion), never, noFields, nothing, grows, counts, allowed},
+	{&wire.Verb_AddLeasedSpan{}, byEntry(wire.SmallFilesVersion), never, noFields, nothing, grows, counts, allowed},
+	{&wire.Verb_EndBlockLease{}, byEntry(wire.SmallFilesVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_ShareSpans{}, since(wire.SharingVersion), never, noFields, nothing, noSpace, counts, allowed},
+	{&wire.Verb_CompleteFile{}, since(wire.SharingVersion), never, noFields, nothing, noSpace, exempt, allowed},
+
+	// Names and attributes. Reserve touches its name, so that others may not reserve it meanwhile.
+	{
+		&wire.Verb_LinkFile{}, always, since(wire.SharingVersion), linkFields,
+		name(verb.GetLinkFile), noSpace, exempt, refused,
+	},
+	{&wire.Verb_JoinFile{}, byEntry(wire.NameOrderVersion), never, noFields, joinedFile, noSpace, exempt, refused},
+	{&wire.Verb_OrderNames{}, byEntry(wire.NameOrderVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_Reserve{}, always, never, noFields, name(verb.GetReserve), noSpace, exempt, refused},
+	{&wire.Verb_Release{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_Symlink{}, always, never, noFields, name(verb.GetSymlink), grows, counts, refused},
+	{&wire.Verb_Unlink{}, always, never, noFields, name(verb.GetUnlink), noSpace, exempt, refused},
+	{&wire.Verb_Rename{}, always, never, renameFields, bothNames, noSpace, exempt, refused},
+	{&wire.Verb_Undelete{}, always, never, noFields, restoredName, noSpace, exempt, refused},
+	{
+		&wire.Verb_AddDeleteMarker{}, since(wire.ObjectLockVersion), never, noFields,
+		name(verb.GetAddDeleteMarker), noSpace, exempt, refused,
+	},
+	{&wire.Verb_SetAttr{}, always, never, noFields, inode(verb.GetSetAttr), noSpace, exempt, refused},
+	{&wire.Verb_SetXattr{}, always, never, xattrFields, inode(verb.GetSetXattr), grows, unlessRemoval, refused},
+	{&wire.Verb_SetPolicy{}, always, never, policyFields, dir(verb.GetSetPolicy), noSpace, exempt, ownPolicies},
+
+	// Registrations.
+	{&wire.Verb_Register{}, since(wire.RegistrationVersion), never, noFields, nothing, noSpace, exempt, locksOnly},
+	{&wire.Verb_Unregister{}, since(wire.RegistrationVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_SetLocks{}, since(wire.RegistrationVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_Evict{}, since(wire.RegistrationVersion), never, noFields, nothing, noSpace, exempt, allowed},
+
+	// Hard links.
+	{&wire.Verb_AnchorFile{}, since(wire.LinksVersion), never, noFields, anchoredFile, grows, counts, refused},
+	{&wire.Verb_AddLink{}, since(wire.LinksVersion), never, noFields, addedLink, grows, counts, refused},
+	{
+		&wire.Verb_DropLink{}, since(wire.LinksVersion), never, noFields,
+		linkCount(verb.GetDropLink), noSpace, exempt, collectorOnly,
+	},
+	{&wire.Verb_ForgetLink{}, since(wire.LinksVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_ResizeLink{}, since(wire.LinksVersion), never, noFields, nothing, noSpace, exempt, refusedResize},
+
+	// The collector, repair, usage reports and mirrors.
+	{&wire.Verb_RemoveSnapshotEdge{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_CondemnSpan{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RemoveSpan{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RemoveFile{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RemoveDirectory{}, always, never, noFields, dir(verb.GetRemoveDirectory), noSpace, exempt, allowed},
+	{&wire.Verb_ReleaseDirectory{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_LeaveDirectory{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_SwapSpan{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_WidenSpan{}, byEntry(wire.NarrowSpanVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RewriteSpan{}, byState(wire.SafetyVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_MarkDamaged{}, byState(wire.SafetyVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_AssessSpans{}, byState(wire.SafetyVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RecordSearch{}, byEntry(wire.LabelVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RelocateSpan{}, byEntry(wire.LabelVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_ReportUsage{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_UsageReported{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RecountUsage{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_ReportStored{}, since(wire.VolumesVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_GuardVolume{}, since(wire.MirrorsVersion), never, noFields, volumeRoot, noSpace, exempt, allowed},
+
+	// Steps of transactions. LockEdge touches its name, so that pending changes are flushed before it is locked.
+	{&wire.Verb_CreateDirectory{}, never, always, directoryFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_UncreateDirectory{}, never, always, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_CreateEdge{}, never, always, edgeFields, createdEdge, noSpace, exempt, refused},
+	{&wire.Verb_LockEdge{}, never, always, noFields, name(verb.GetLockEdge), noSpace, exempt, refused},
+	{&wire.Verb_UnlockEdge{}, never, always, noFields, movedEdge, noSpace, exempt, refused},
+	{&wire.Verb_RemoveOwner{}, never, always, noFields, dir(verb.GetRemoveOwner), noSpace, exempt, refused},
+	{&wire.Verb_RestoreOwner{}, never, always, noFields, dir(verb.GetRestoreOwner), noSpace, exempt, refused},
+	{&wire.Verb_SetOwner{}, never, always, noFields, dir(verb.GetSetOwner), noSpace, exempt, refused},
+	{&wire.Verb_LockDirectory{}, never, always, volumeField(verb.GetLockDirectory), nothing, noSpace, exempt, allowed},
+	{&wire.Verb_UnlockDirectory{}, never, always, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RemoveEdge{}, never, always, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_MakeTransient{}, never, always, noFields, nothing, noSpace, exempt, allowed},
+	{
+		&wire.Verb_DeleteVersion{}, never, since(wire.ObjectLockVersion), noFields,
+		name(verb.GetDeleteVersion), noSpace, exempt, refused,
+	},
+	{
+		&wire.Verb_SetObjectLock{}, never, since(wire.ObjectLockVersion), noFields,
+		name(verb.GetSetObjectLock), noSpace, exempt, refused,
+	},
+	{
+		&wire.Verb_BeginLink{}, never, since(wire.SharingVersion), volumeField(verb.GetBeginLink),
+		nothing, noSpace, exempt, allowed,
+	},
+	{&wire.Verb_EndLink{}, never, since(wire.SharingVersion), noFields, nothing, noSpace, exempt, allowed},
+	{
+		&wire.Verb_MakeStub{}, never, since(wire.LinksVersion), volumeField(verb.GetMakeStub),
+		nothing, noSpace, exempt, allowed,
+	},
+	{&wire.Verb_Retarget{}, never, since(wire.LinksVersion), noFields, retargetedName, noSpace, exempt, refused},
+	{
+		&wire.Verb_SettleStub{}, never, since(wire.LinksVersion), noFields,
+		linkCount(verb.GetSettleStub), noSpace, exempt, refused,
+	},
+}
