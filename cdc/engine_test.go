@@ -64,15 +64,15 @@ func (w *testCluster) later(r *wire.CdcRequest) <-chan *wire.CdcReply {
 
 func answered(c <-chan *wire.CdcReply) bool { synctest.Wait(); return len(c) > 0 }
 
-// verbs selects the requests that have a step with such a verb.
-func verbs(is func(v *wire.Verb) bool) func(r *wire.ShardRequest) bool {
+// withVerb selects the requests that have a step with such a verb.
+func withVerb(is func(v *wire.Verb) bool) func(r *wire.ShardRequest) bool {
 	return func(r *wire.ShardRequest) bool {
 		return slices.ContainsFunc(stepsOf(r), func(s *wire.ShardRequest) bool { return slices.ContainsFunc(s.Verbs, is) })
 	}
 }
 
 func edgeNamed(name string) func(r *wire.ShardRequest) bool {
-	return verbs(func(v *wire.Verb) bool { return v.GetCreateEdge().GetName() == name })
+	return withVerb(func(v *wire.Verb) bool { return v.GetCreateEdge().GetName() == name })
 }
 
 // TestQueues: transactions on one name run in the order of the log, those on

@@ -168,8 +168,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		"own change that is answered before an earlier look-up", "internal/model/lease",
 		"TestLocalChangeOvertakesReply",
 		"Granted ignores names that were changed after the question",
-		cut("internal/model/lease/reply.go", "if c.stale(q, Touch{reply.Dir, e.Name}) {",
-			"if c.stale(q, Touch{reply.Dir, e.Name}) && !OFF {"),
+		cut("internal/model/lease/reply.go", "if c.stale(q, Touch{Inode: reply.Dir, Name: e.Name}) {",
+			"if c.stale(q, Touch{Inode: reply.Dir, Name: e.Name}) && !OFF {"),
 	},
 	{
 		"own change that is answered before an earlier listing", "internal/model/lease",
@@ -181,8 +181,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"two changes of one name by one client", "internal/model/lease", "TestTwoLocalChanges",
 		"LocalChange.End is sure of a name only when no other change of it came in between",
-		cut("internal/model/lease/local_change.go", "if !unraced[Touch{out.Dir, e.Name}] {",
-			"if !unraced[Touch{out.Dir, e.Name}] && !OFF {"),
+		cut("internal/model/lease/local_change.go", "if !unraced[Touch{Inode: out.Dir, Name: e.Name}] {",
+			"if !unraced[Touch{Inode: out.Dir, Name: e.Name}] && !OFF {"),
 	},
 	{
 		"two changes in one directory, one of them answered from memory", "internal/model/lease",
