@@ -22,7 +22,7 @@ type Verb struct {
 	space   space
 
 	// The last two apply in a session. The coordinator checks a transaction when it begins.
-	stores  func(verb) bool                                   // whether it is refused in a volume that has exceeded its limit stored
+	stores  func(verb) bool                                   // whether it counts towards the limit stored
 	replica func(v verb, in Context, touched touches) touches // the inodes that must not be in a replica
 }
 
