@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/blocklease"
 	"eggsfs/internal/client/fileread"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/quota"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/client/rpc"
@@ -82,6 +83,8 @@ type Options struct {
 
 // Client is a connection to a cluster. It implements Operator, and is safe for concurrent use.
 type Client struct {
+	privateHandle
+
 	o       Options
 	root    eggs.InodeID
 	log     *slog.Logger
@@ -196,6 +199,7 @@ func New(o Options) (*Client, error) {
 		o.Clock = lease.BootClock()
 	}
 	c := &Client{o: o, log: o.Logger, root: eggs.Root, streamBudget: streams.NewBudget(o.StreamMemory)}
+	c.privateHandle = private.NewHandle(privateMethods{c})
 	if o.Key != nil {
 		c.root = cmp.Or(o.Key.Holder().Volume, eggs.Root)
 	}
@@ -307,9 +311,6 @@ func (c *Client) Timeout() time.Duration { return c.o.Timeout }
 
 // Stalled reports whether some call has been waiting for the cluster for a second or more.
 func (c *Client) Stalled() bool { return c.rpc.Stalled() }
-
-// UploadIdle returns for how long none of the client's uploads has made progress.
-func (c *Client) UploadIdle() time.Duration { return c.uploads.Idle() }
 
 // Timeout and Stalled are those of the snapshot's client.
 func (v readOnlyView) Timeout() time.Duration { return v.c.Timeout() }

@@ -72,12 +72,7 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 
 // Anticipate announces that Open will probably follow for a finished file. If the client's recent files had up to 4 MiB
 // and were read to their ends, it starts to fetch this one, and returns a function to call if Open does not follow.
-func (c *Client) Anticipate(id eggs.InodeID) (unread func()) { return c.AnticipateOpen(c.ctx, id) }
-
-// AnticipateOpen is Anticipate with the context that Open will get. Canceling it does not end the fetch.
-func (c *Client) AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func()) {
-	return c.reads.Anticipate(ctx, id)
-}
+func (c *Client) Anticipate(id eggs.InodeID) (unread func()) { return c.reads.Anticipate(c.ctx, id) }
 
 // View is the result of a zero-copy read. It must be released after use.
 type View struct {

@@ -1,8 +1,6 @@
 package client
 
 import (
-	"context"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/streams"
@@ -27,16 +25,6 @@ const (
 	// minIdleBuffers is what the pool keeps when streams use their whole budget: the parity of a span.
 	minIdleBuffers = maxWriteSpan / 2
 )
-
-// WritesToHardDisks reports whether large files in a directory go to hard disks. They then share Config.StreamMemory,
-// and get larger blocks if fewer are written at a time.
-func (c *Client) WritesToHardDisks(ctx context.Context, dir eggs.InodeID) (bool, error) {
-	f, err := c.effective(ctx, dir)
-	if err != nil {
-		return false, fail("WritesToHardDisks", dir, "", err)
-	}
-	return c.onHardDisks(spanClass(f.p, maxWriteSpan)), nil
-}
 
 func (c *Client) onHardDisks(class eggs.SpanClass) bool {
 	return placement.OnHardDisks(c.rpc.Map().Routes.Disks, class.Class)

@@ -14,7 +14,7 @@ import (
 
 // Config says what to mount where. Zero values mean the defaults.
 type Config struct {
-	Client     client.API // must implement vfs.Backend, as a *client.Client does
+	Client     client.API // a vfs.Backend such as a *client.Client, or with ReadOnly a vfs.View
 	Mountpoint string
 	Root       eggs.InodeID // the directory to show; default the client's root
 	RootPath   string       // the path of Root, for commands in the log; default "/"

@@ -23,7 +23,6 @@ type fileSystem struct {
 
 	vfs    *vfs.FS
 	client vfs.Backend
-	waiter waiter
 	config Config
 	log    *slog.Logger
 	limits spool.Limits
@@ -48,21 +47,9 @@ type fileSystem struct {
 	shutdown func() error // vfs.Shutdown, run once
 }
 
-// waiter tells how a client waits for the cluster. A *client.Client is one, and so are its snapshots.
-type waiter interface {
-	Timeout() time.Duration
-	Stalled() bool
-}
-
-// neverStalled is the waiter of any other client.
-type neverStalled struct{}
-
-func (neverStalled) Timeout() time.Duration { return client.DefaultTimeout }
-func (neverStalled) Stalled() bool          { return false }
-
 // finiteTimeout limits mounting and statfs(2), which must not hang a boot or df(1) even if other requests wait.
 func (f *fileSystem) finiteTimeout() time.Duration {
-	if timeout := f.waiter.Timeout(); timeout < client.NoTimeout {
+	if timeout := f.client.Timeout(); timeout < client.NoTimeout {
 		return timeout
 	}
 	return client.DefaultTimeout
@@ -106,17 +93,13 @@ func (t *handles) remove(fh uint64) handle {
 }
 
 func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
-	w, ok := backend.(waiter)
-	if !ok {
-		w = neverStalled{}
-	}
 	untraced := backend
 	if c.Debug {
 		backend = traced{backend, c.Logger}
 	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),
-		client:        backend, waiter: w, config: c, log: c.Logger, procs: procfs.NewInspector(),
+		client:        backend, config: c, log: c.Logger, procs: procfs.NewInspector(),
 		limits: spool.Limits{
 			FileMemory: c.FileMemory, TotalMemory: c.TotalMemory, SpillDir: c.SpillDir, SpillMax: c.SpillMax,
 		},

@@ -59,6 +59,9 @@ func Mount(c Config) (*Mounted, error) {
 		return nil, err
 	}
 	backend, ok := c.Client.(vfs.Backend)
+	if view, isView := c.Client.(vfs.View); !ok && isView && c.ReadOnly {
+		backend, ok = vfs.ReadOnly(view), true
+	}
 	if _, hasSnapshots := c.Client.(snapshots.Client); !ok || c.Snapshot != nil && !hasSnapshots {
 		return nil, eggs.E("fuse.Mount", eggs.Invalid, "the client lacks methods that a mount needs")
 	}

@@ -181,7 +181,7 @@ func (m *Mounted) watchRequests() {
 		case <-tick.C:
 		}
 		age := abandonAfter
-		if f.waiter.Stalled() {
+		if f.client.Stalled() {
 			age = reapEvery
 		}
 		waiting, busy := f.requests.olderThan(age)

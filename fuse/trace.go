@@ -16,17 +16,11 @@ type traced struct {
 	log *slog.Logger
 }
 
-// Unwrap implements vfs.Wrapper.
-func (t traced) Unwrap() vfs.Backend { return t.Backend }
-
 func (t traced) ReadDirFiles(
 	ctx context.Context, dir eggs.InodeID, after uint64, limit int,
 ) (list []client.Entry, owner eggs.InodeID, end bool, err error) {
 	defer t.done("readdir", dir, "", time.Now(), &err)
-	if files, ok := t.Backend.(vfs.FileLister); ok {
-		return files.ReadDirFiles(ctx, dir, after, limit)
-	}
-	return t.Backend.ReadDir(ctx, dir, after, limit, true)
+	return t.Backend.ReadDirFiles(ctx, dir, after, limit)
 }
 
 func (t traced) done(op string, id eggs.InodeID, name string, start time.Time, err *error) {

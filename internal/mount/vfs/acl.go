@@ -1,18 +1,12 @@
 package vfs
 
 import (
-	"context"
 	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
 )
-
-// ACLChecker is a Backend that knows whether its cluster can store ACLs.
-type ACLChecker interface {
-	CheckACLs(ctx context.Context) error
-}
 
 // SetACL sets an ACL, or removes it if value is empty. With c.ClearSetID an access ACL clears the set-group-id bit.
 //
@@ -41,8 +35,8 @@ func (fs *FS) SetACL(c Caller, node eggs.InodeID, name string, value []byte) err
 	case name == acl.Access && l.Extended() == nil:
 		return chmod(l.Mode(mode))
 	}
-	if fs.aclChecker != nil && l != nil { // an unpublished file would fail only at its close
-		err = fs.aclChecker.CheckACLs(fs.ctx)
+	if l != nil { // an unpublished file would fail only at its close
+		err = fs.client.CheckACLs(fs.ctx)
 	}
 	if err == nil && mode != a.Mode { // first, so that nobody may run the file with its group in between
 		err = chmod(mode)

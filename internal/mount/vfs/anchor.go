@@ -85,7 +85,7 @@ func (fs *FS) findLinked(ctx context.Context, at dentry, id, first eggs.InodeID)
 	if err != nil || !fs.supportsLinks() {
 		return nil, err
 	}
-	versions, err := LockBackendOf(fs.client).Versions(ctx, at.dir, at.name)
+	versions, err := fs.client.Versions(ctx, at.dir, at.name)
 	for _, v := range slices.Backward(versions) {
 		if v.Anchor == 0 || v.Anchor == home.dir {
 			continue

@@ -8,11 +8,11 @@ import (
 
 // eggsfuse --snapshot mounts what Client.At returns.
 func TestSnapshotIsBackend(t *testing.T) {
-	b, ok := new(client.Client).At(1).(Backend)
+	v, ok := new(client.Client).At(1).(View)
 	if !ok {
-		t.Fatal("a snapshot of a client is not a Backend, so it cannot be mounted")
+		t.Fatal("a snapshot of a client is not a View, so it cannot be mounted")
 	}
-	if err := b.Sync(t.Context()); err != nil {
+	if err := ReadOnly(v).Sync(t.Context()); err != nil {
 		t.Errorf("Sync: %v", err)
 	}
 }

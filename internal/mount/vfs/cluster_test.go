@@ -68,6 +68,9 @@ func (c *testCluster) mount(t *testing.T, config Config) *testFS {
 	return m
 }
 
+// setBackend replaces the client of a running FS.
+func (fs *FS) setBackend(b Backend) { fs.client = b }
+
 func (m *testFS) partition(cut bool) {
 	m.net.Set(mountHost, clusterHost, memnet.Path{Cut: cut})
 	m.net.Set(clusterHost, mountHost, memnet.Path{Cut: cut})

@@ -33,18 +33,10 @@ func (fs *FS) checkNoNewFiles(ctx context.Context, at dentry, other eggs.InodeID
 // share spans.
 const maxResend = 256 << 20
 
-// sharer returns nil unless files can share spans now.
-func (fs *FS) sharer() Sharer {
-	if fs.sharing != nil && fs.sharing.SharesSpans() {
-		return fs.sharing
-	}
-	return nil
-}
-
 // hasCheapVersions reports whether another version of the file costs little. io is held.
 func (f *file) hasCheapVersions() bool {
-	return f.fs.sharer() != nil || f.body.Size() <= maxResend
+	return f.fs.client.SharesSpans() || f.body.Size() <= maxResend
 }
 
 // supportsLinks reports whether files can have hard links now.
-func (fs *FS) supportsLinks() bool { return fs.linker != nil && fs.linker.SupportsLinks() }
+func (fs *FS) supportsLinks() bool { return fs.client.SupportsLinks() }

@@ -116,7 +116,7 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 		Empties: f.changes.BeganEmpty(), Rewrites: !f.changes.Continues(), SharedLocks: shared,
 	}
 	// The collector must not thin out a version that has lost a conflict, or one that its readers cannot retain.
-	if !f.overwrites && (f.fs.sharer() != nil || newest.Size <= maxResend) {
+	if !f.overwrites && (f.fs.client.SharesSpans() || newest.Size <= maxResend) {
 		next.Follows = f.id
 	}
 	return next, nil

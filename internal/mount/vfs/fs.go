@@ -14,46 +14,6 @@ import (
 	"eggsfs/internal/mount/spool"
 )
 
-// Backend is what a mount needs of its client. A *client.Client is one, and so are its snapshots. Its readers must
-// implement Reader.
-type Backend interface {
-	client.API
-	client.Syncer
-	client.Tracker
-	client.Locker
-	// CreateFile is Create with a result that has all methods of a writer. The mount does not call Create.
-	CreateFile(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (Writer, error)
-	// FreshPolicies is Policies without the client's cache.
-	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
-	// CachedDir returns the directory that a name refers to if that is known without a request, and otherwise 0.
-	CachedDir(dir eggs.InodeID, name string) eggs.InodeID
-	// NameHold returns how clients keep a name that may have no file yet.
-	NameHold(ctx context.Context, dir eggs.InodeID, name string) (client.NameHold, error)
-	// NewCharge returns the charge of a file in its quotas, which may be nil.
-	NewCharge() *client.Charge
-}
-
-// Wrapper is a Backend that observes another one, whose optional interfaces are used directly.
-type Wrapper interface {
-	Unwrap() Backend
-}
-
-func unwrap(b Backend) Backend {
-	if w, ok := b.(Wrapper); ok {
-		return w.Unwrap()
-	}
-	return b
-}
-
-// Writer is what Backend.CreateFile returns.
-type Writer = client.FileWriter
-
-// Reader is what Backend.Open returns.
-type Reader interface {
-	client.Reader
-	client.Viewer
-}
-
 // Kernel controls the kernel's page cache. Both methods ignore a node that the kernel has forgotten.
 type Kernel interface {
 	// InvalidatePages writes back a node's dirty pages and drops all of them. It waits for reads and writes of them.
@@ -120,13 +80,7 @@ type FS struct {
 	config Config
 	log    *slog.Logger
 
-	// The optional interfaces of client and procs, or nil.
-	sharing     Sharer
-	linker      client.Linker
-	flusher     Flusher
-	anticipator Anticipator
-	mappings    MappingLister
-	aclChecker  ACLChecker
+	mappings MappingLister // procs, if it is one
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -153,11 +107,10 @@ type FS struct {
 func New(c Config) *FS {
 	ctx, cancel := context.WithCancel(context.Background())
 	fs := &FS{
-		kernel: c.Kernel, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
+		client: c.Backend, kernel: c.Kernel, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
 		inodes:  newInodeTable(),
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
-	fs.setBackend(c.Backend)
 	fs.setProcesses(c.Processes)
 	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
 	fs.refusals.fs, fs.refusals.byName = fs, map[refusalKey]*refusal{}
@@ -166,16 +119,7 @@ func New(c Config) *FS {
 	return fs
 }
 
-// setBackend and setProcesses look for the optional interfaces once, so that no request has to.
-func (fs *FS) setBackend(b Backend) {
-	fs.client, b = b, unwrap(b)
-	fs.sharing, _ = b.(Sharer)
-	fs.linker, _ = b.(client.Linker)
-	fs.aclChecker, _ = b.(ACLChecker)
-	fs.flusher, _ = b.(Flusher)
-	fs.anticipator, _ = b.(Anticipator)
-}
-
+// setProcesses looks for the optional interface once, so that no request has to.
 func (fs *FS) setProcesses(p Processes) {
 	fs.procs = p
 	fs.mappings, _ = p.(MappingLister)

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
@@ -148,7 +149,7 @@ func TestListedAttributesExpire(t *testing.T) {
 
 // anticipating counts the files that were announced to it, and not read.
 type anticipating struct {
-	Backend
+	private.Methods
 	announced, unread int
 }
 
@@ -162,8 +163,11 @@ func (a *anticipating) AnticipateOpen(context.Context, eggs.InodeID) func() {
 func TestAnticipateOnlyUncachedFiles(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
-		a := &anticipating{Backend: m.backend}
-		m.setBackend(a)
+		a := &anticipating{Methods: private.Of(m.backend)}
+		m.setBackend(struct {
+			*memcluster.Hooked
+			private.Handle
+		}{m.backend, private.NewHandle(a)})
 		node := m.appendLine("f", "text")
 		want := func(when string, announced, unread int) {
 			m.t.Helper()

@@ -41,7 +41,7 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 	if err != nil {
 		return Entry{}, err
 	}
-	if err := fs.linker.AddLink(fs.ctx, a, dir, name); err != nil {
+	if err := fs.client.AddLink(fs.ctx, a, dir, name); err != nil {
 		return Entry{}, fs.createError(c, to, err)
 	}
 	a.Links++ // the link exists, so it is reported even if the lookup fails
@@ -81,7 +81,7 @@ func (fs *FS) anchorNode(node, toDir eggs.InodeID) (a *client.Attr, err error) {
 	for range maxConflicts {
 		var at dentry
 		if at, a, err = fs.linkSource(node); err == nil && a.Anchor == 0 {
-			err = fs.linker.CheckLinkQuota(fs.ctx, a, toDir)
+			err = fs.client.CheckLinkQuota(fs.ctx, a, toDir)
 		}
 		if err != nil {
 			return nil, err
@@ -159,7 +159,7 @@ func (fs *FS) moveToAnchor(node eggs.InodeID, at dentry, a *client.Attr) error {
 	locked, err := fs.lockFiles([]dentry{at}, fs.inodes.file(node))
 	defer locked.unlock()
 	if err == nil && a.Anchor == 0 {
-		a.Anchor, err = fs.linker.Anchor(fs.ctx, at.dir, at.name, a)
+		a.Anchor, err = fs.client.Anchor(fs.ctx, at.dir, at.name, a)
 		a.Links = 1
 	}
 	if err != nil {

@@ -93,7 +93,7 @@ func (c *clusterLocks) set(
 		return nil, nil
 	}
 	union := c.unionWith(n, at.kind, file, part)
-	conflict, err := LockBackendOf(c.fs.client).SetFileLocks(ctx, at.dir, at.name, at.kind, union)
+	conflict, err := c.fs.client.SetFileLocks(ctx, at.dir, at.name, at.kind, union)
 	// A removed directory has nothing to protect, and the client sends weaker locks in the background.
 	weaker := lockUnion(old.Ranges).covers(part.Ranges...) && len(withIDs(old.Files, part.Files)) == len(old.Files)
 	if k := eggs.KindOf(err); k == eggs.NotExist || k != eggs.TooLarge && weaker {
@@ -197,7 +197,7 @@ func (c *clusterLocks) test(
 	ctx context.Context, at lockedName, r client.LockRange, files []eggs.InodeID,
 ) (*client.LockConflict, error) {
 	l := client.FileLocks{Ranges: []client.LockRange{r}, Files: files}
-	conflict, err := LockBackendOf(c.fs.client).TestFileLocks(ctx, at.dir, at.name, at.kind, l)
+	conflict, err := c.fs.client.TestFileLocks(ctx, at.dir, at.name, at.kind, l)
 	if eggs.KindOf(err) == eggs.NotExist {
 		return nil, nil
 	}

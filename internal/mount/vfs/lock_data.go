@@ -144,23 +144,10 @@ func publishFiles(files []*file) (lost, err error) {
 // sendWriteBehind waits until the changes that write-behind has acknowledged are durable. lost: one never will be. The
 // next fsync(2) reports that as well, and only that lets files be removed again.
 func (t *locks) sendWriteBehind() (lost, err error) {
-	if err = t.fs.flush(); eggs.KindOf(err) != eggs.IO {
+	if err = t.fs.client.Flush(t.fs.ctx); eggs.KindOf(err) != eggs.IO {
 		return nil, err
 	}
 	return err, nil
-}
-
-// Flusher is a Backend with write-behind. A *client.Client is one, and documents the method.
-type Flusher interface {
-	Flush(ctx context.Context) error
-}
-
-// flush calls Flush, or Sync for a backend that has no write-behind.
-func (fs *FS) flush() error {
-	if fs.flusher == nil {
-		return fs.Sync()
-	}
-	return fs.flusher.Flush(fs.ctx)
 }
 
 // hasWriters reports whether the file is open for writing.

@@ -53,11 +53,11 @@ type stallingLocks struct {
 	stall func()
 }
 
-func (s stallingLocks) SetLocks(
-	ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, ranges []client.LockRange,
+func (s stallingLocks) SetFileLocks(
+	ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, l client.FileLocks,
 ) (*client.LockConflict, error) {
-	conflict, err := s.Backend.SetLocks(ctx, dir, name, kind, ranges)
-	if len(ranges) > 0 {
+	conflict, err := s.Backend.SetFileLocks(ctx, dir, name, kind, l)
+	if len(l.Ranges) > 0 {
 		s.stall()
 	}
 	return conflict, err

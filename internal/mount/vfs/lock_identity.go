@@ -189,7 +189,7 @@ func (t *locks) findOtherFiles(ctx context.Context, w *lockWait) error {
 	if len(held) == 0 || at == (dentry{}) {
 		return nil
 	}
-	versions, err := LockBackendOf(t.fs.client).Versions(ctx, at.dir, at.name)
+	versions, err := t.fs.client.Versions(ctx, at.dir, at.name)
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err
 	}

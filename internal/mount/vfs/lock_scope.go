@@ -86,7 +86,7 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 			continue
 		}
 		dirs = append(dirs, at.dir)
-		tenure := LockBackendOf(s.fs.client).LeaseTenure(ctx, at.dir) // before the names are read
+		tenure := s.fs.client.LeaseTenure(ctx, at.dir) // before the names are read
 		unchecked := s.files(func(f *file) bool {
 			c := f.changeable.Load()
 			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure || !f.inode.pages.valid()) &&

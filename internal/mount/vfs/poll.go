@@ -171,7 +171,7 @@ func (f *changeable) publishLog() {
 	if !due {
 		return
 	}
-	resent := f.fs.sharer() == nil && f.body.Size() > logPart // otherwise a slow publish has only waited
+	resent := !f.fs.client.SharesSpans() && f.body.Size() > logPart // otherwise a slow publish has only waited
 	if resent && time.Since(f.lastCommit) < logShare*f.commitTook {
 		return
 	}

@@ -264,13 +264,12 @@ func (l *Dir) fetchAhead(after uint64, attrs bool) *fetch {
 func (l *Dir) fetch(ctx context.Context, after uint64, limit int) (page, error) {
 	fs, dir := l.fs, l.id
 	p := page{asked: time.Now(), creating: fs.inodes.newIn(dir)}
-	files, cheaper := fs.client.(FileLister)
-	everything := fs.config.FileTimeout > 0 || !cheaper
+	everything := fs.config.FileTimeout > 0
 	var err error
 	if everything {
 		p.entries, p.owner, p.end, err = fs.client.ReadDir(ctx, dir, after, limit, true)
 	} else {
-		p.entries, p.owner, p.end, err = files.ReadDirFiles(ctx, dir, after, limit)
+		p.entries, p.owner, p.end, err = fs.client.ReadDirFiles(ctx, dir, after, limit)
 	}
 	if err != nil {
 		return page{}, err
@@ -284,12 +283,6 @@ func (l *Dir) fetch(ctx context.Context, after uint64, limit int) (page, error) 
 	return p, nil
 }
 
-// FileLister is a Backend that can leave out the attributes of directories, which are in other shards.
-type FileLister interface {
-	ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint64, limit int) (
-		[]client.Entry, eggs.InodeID, bool, error)
-}
-
 // statNext fills in the attributes of the directories among the next names.
 func (l *Dir) statNext(ctx context.Context) {
 	l.attrs = min(max(2*l.attrs, firstAttrs), nextPage)
@@ -299,12 +292,12 @@ func (l *Dir) statNext(ctx context.Context) {
 	}
 }
 
-// statDirs fills in the attributes of directories.
+// statDirs fills in the attributes of the directories that lack them.
 func (l *Dir) statDirs(ctx context.Context, entries []client.Entry) {
 	var ids []eggs.InodeID
 	var at []int
 	for i := range entries {
-		if entries[i].Target.IsDir() {
+		if entries[i].Target.IsDir() && entries[i].Attr == nil {
 			ids, at = append(ids, entries[i].Target), append(at, i)
 		}
 	}

@@ -1,12 +1,12 @@
 package vfs
 
 import (
-	"context"
 	"sync/atomic"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/flow"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/share"
 	"eggsfs/internal/mount/filecache"
 )
@@ -32,16 +32,11 @@ func (fs *FS) openReader(id eggs.InodeID, uid uint32) *lazyReader {
 	return r
 }
 
-// Anticipator is a Backend that can fetch a file before its first read.
-type Anticipator interface {
-	AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func())
-}
-
 // anticipate lets the client fetch the file while the kernel completes open(2) and allocates pages for the first read.
 // It is called before the handle is in use, and only if the kernel has none of the file's pages.
 func (l *lazyReader) anticipate() {
-	if a := l.fs.anticipator; a != nil && l.copy == nil {
-		l.unread = a.AnticipateOpen(flow.WithUser(l.fs.ctx, l.uid), l.id)
+	if l.copy == nil {
+		l.unread = private.Of(l.fs.client).AnticipateOpen(flow.WithUser(l.fs.ctx, l.uid), l.id)
 	}
 }
 

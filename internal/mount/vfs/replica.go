@@ -7,11 +7,6 @@ import (
 	"eggsfs/eggs"
 )
 
-// writeChecker is a Backend that may have replicas of mirrors.
-type writeChecker interface {
-	CheckWritable(ctx context.Context, dir eggs.InodeID) error
-}
-
 // checkNodeWritable fails with Kind ReadOnly for a file in the replica of a mirror. The cluster would refuse a change
 // only when it is published, and few programs check close(2). Other errors are left to the operation itself.
 func (fs *FS) checkNodeWritable(ctx context.Context, node eggs.InodeID) error {
@@ -19,8 +14,8 @@ func (fs *FS) checkNodeWritable(ctx context.Context, node eggs.InodeID) error {
 	if !named {
 		at, named = fs.names.get(fs.inodes.versionOf(node))
 	}
-	if checker, ok := unwrap(fs.client).(writeChecker); ok && named {
-		if err := checker.CheckWritable(ctx, at.dir); client.IsReplica(err) {
+	if named {
+		if err := fs.client.CheckWritable(ctx, at.dir); client.IsReplica(err) {
 			return err
 		}
 	}

@@ -10,16 +10,9 @@ import (
 	"eggsfs/internal/mount/spool"
 )
 
-// Sharer is a Backend whose files can share spans. A *client.Client is one, and a snapshot is not.
-type Sharer interface {
-	SharesSpans() bool
-	FindExtents(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID) ([]share.Extent, bool, error)
-	Retain(ctx context.Context, id eggs.InodeID) (client.Writer, error)
-}
-
 // wholeSize returns the size up to which the file's next version is sent whole, so that it may as well be in memory.
 func (f *file) wholeSize() int64 {
-	if f.isChangeable() && f.fs.sharer() != nil {
+	if f.isChangeable() && f.fs.client.SharesSpans() {
 		return share.MinVersion
 	}
 	return math.MaxInt64
@@ -44,7 +37,7 @@ func (r retainedVersion) Close() error {
 func (f *changeable) retainBase(ctx context.Context) {
 	f.io.Lock()
 	defer f.io.Unlock()
-	s, sharer := f.info(), f.fs.sharer()
+	s, shares := f.info(), f.fs.client.SharesSpans()
 	base, published := f.body.Origin().(*lazyReader)
 	cheap := f.hasCheapVersions()
 	if !published || !s.unpublished && (!s.linked && s.orphan != movedAway || !cheap) {
@@ -55,9 +48,9 @@ func (f *changeable) retainBase(ctx context.Context) {
 	}
 	var w client.Writer
 	var err error
-	if sharer == nil {
+	if !shares {
 		err = f.body.DetachBase()
-	} else if w, err = sharer.Retain(ctx, base.id); err == nil {
+	} else if w, err = f.fs.client.Retain(ctx, base.id); err == nil {
 		f.body.ReplaceOrigin(retainedVersion{w.(share.Provider), w})
 	}
 	if err != nil {
@@ -68,11 +61,11 @@ func (f *changeable) retainBase(ctx context.Context) {
 // CopyRange is copy_file_range(2) into the handle's file. It shares whole spans of a published file, and returns their
 // size, which may be less than n. After Kind Unsupported the kernel copies the bytes.
 func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64, error) {
-	f, sharer := h.file, h.fs.sharer()
+	f := h.file
 	if f == nil {
 		return 0, ErrNotWritable
 	}
-	if sharer == nil || from.file == f || n < share.MinVersion && !f.isStream() {
+	if !h.fs.client.SharesSpans() || from.file == f || n < share.MinVersion && !f.isStream() {
 		return 0, eggs.Unsupported
 	}
 	id, err := from.content()
@@ -83,7 +76,7 @@ func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64
 		return 0, err
 	}
 	src := &share.Source{ID: id}
-	extents, _, err := sharer.FindExtents(h.fs.ctx, src, share.Range{Offset: fromOff, Size: n}, f.info().at.dir)
+	extents, _, err := h.fs.client.FindExtents(h.fs.ctx, src, share.Range{Offset: fromOff, Size: n}, f.info().at.dir)
 	if k := eggs.KindOf(err); err != nil && k != eggs.NotExist && k != eggs.Permission {
 		return 0, err
 	}

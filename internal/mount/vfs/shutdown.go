@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 )
 
 const (
@@ -83,20 +84,11 @@ func (fs *FS) Shutdown(drain func() <-chan struct{}) error {
 	return errors.Join(append(fs.outcome.errors(), err)...)
 }
 
-// Uploader is a Backend that tells for how long none of its uploads has made progress.
-type Uploader interface {
-	UploadIdle() time.Duration
-}
-
 // cancelWhenStalled cancels all operations once no upload has made progress for the limit, counted from now.
 func (fs *FS) cancelWhenStalled(limit time.Duration) {
 	defer fs.cancel()
 	for wait := limit; fs.sleep(wait); {
-		uploader, ok := unwrap(fs.client).(Uploader)
-		if !ok {
-			return
-		}
-		wait = limit - uploader.UploadIdle()
+		wait = limit - private.Of(fs.client).UploadIdle()
 		if wait <= 0 {
 			return
 		}

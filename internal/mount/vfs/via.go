@@ -51,7 +51,7 @@ func (f *file) resizeLink(size int64) error {
 			return nil
 		}
 		f.counted = linkSize{}
-		switch err := f.fs.linker.ResizeLink(f.fs.ctx, via.dir, via.name, s.at.dir, size); eggs.KindOf(err) {
+		switch err := f.fs.client.ResizeLink(f.fs.ctx, via.dir, via.name, s.at.dir, size); eggs.KindOf(err) {
 		case eggs.Conflict, eggs.NotExist:
 		case eggs.Indeterminate: // the publish has certainly not happened
 			return &eggs.Error{Op: "fuse.publish", Inode: via.dir, Name: via.name, Kind: eggs.Timeout, Err: errResize}

@@ -36,23 +36,17 @@ func (fs *FS) CheckEnter(dir eggs.InodeID) error {
 	return errOtherVolume
 }
 
-// volumeFinder is a Backend that has volumes. A snapshot is not one, and needs none: nothing moves in it.
-type volumeFinder interface {
-	VolumeOf(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)
-}
-
 // checkOneVolume fails with Kind CrossDir if two directories are in different volumes. The cluster refuses such moves
 // and links too, but it does not see the rename of an unpublished file, and a link would publish its source first.
 func (fs *FS) checkOneVolume(ctx context.Context, from, to eggs.InodeID) error {
-	finder, ok := unwrap(fs.client).(volumeFinder)
-	if !ok || from == to || !fs.config.CrossVolumes {
+	if from == to || !fs.config.CrossVolumes {
 		return nil
 	}
-	here, err := finder.VolumeOf(ctx, from)
+	here, err := fs.client.VolumeOf(ctx, from)
 	if err != nil {
 		return ignoreNotExist(err) // the operation itself reports a directory that is gone
 	}
-	there, err := finder.VolumeOf(ctx, to)
+	there, err := fs.client.VolumeOf(ctx, to)
 	if err == nil && here != there {
 		return eggs.CrossDir
 	}

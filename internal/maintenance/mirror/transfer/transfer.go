@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/lru"
 	"eggsfs/internal/maintenance/treesync"
 )
@@ -87,7 +88,7 @@ func (c *Content) spanLimit(ctx context.Context, f *treesync.File) (int, error) 
 	if whole <= maxSpan {
 		return whole, nil
 	}
-	if hardDisks, err := c.cfg.Replica.WritesToHardDisks(ctx, f.Dir); !hardDisks {
+	if hardDisks, err := private.Of(c.cfg.Replica).WritesToHardDisks(ctx, f.Dir); !hardDisks {
 		return maxSpan, err
 	}
 	return whole, nil

@@ -1,0 +1,29 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+)
+
+// privateHandle lets Client embed a private.Handle as an unexported field.
+type privateHandle = private.Handle
+
+// privateMethods implements private.Methods, which documents them.
+type privateMethods struct{ c *Client }
+
+func (p privateMethods) AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func()) {
+	return p.c.reads.Anticipate(ctx, id)
+}
+
+func (p privateMethods) UploadIdle() time.Duration { return p.c.uploads.Idle() }
+
+func (p privateMethods) WritesToHardDisks(ctx context.Context, dir eggs.InodeID) (bool, error) {
+	f, err := p.c.effective(ctx, dir)
+	if err != nil {
+		return false, fail("WritesToHardDisks", dir, "", err)
+	}
+	return p.c.onHardDisks(spanClass(f.p, maxWriteSpan)), nil
+}

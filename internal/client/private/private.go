@@ -1,0 +1,37 @@
+// Package private gives the programs of this repository the methods of a client that are not part of the public API.
+// Every release freezes the exported methods of client.Client; these can change at any time.
+package private
+
+import (
+	"context"
+	"time"
+
+	"eggsfs/eggs"
+)
+
+// Methods are the private methods of a client.
+type Methods interface {
+	// AnticipateOpen is Client.Anticipate with the context that Open will get. Canceling it does not end the fetch.
+	AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func())
+	// UploadIdle returns for how long none of the client's uploads has made progress.
+	UploadIdle() time.Duration
+	// WritesToHardDisks reports whether large files in a directory go to hard disks. They then share
+	// Config.StreamMemory, and get larger blocks if fewer are written at a time.
+	WritesToHardDisks(ctx context.Context, dir eggs.InodeID) (bool, error)
+}
+
+// Client is a type that embeds a Handle: a *client.Client, and so every wrapper that embeds one.
+type Client interface {
+	methods() Methods
+}
+
+// Of returns the private methods of a client.
+func Of(c Client) Methods { return c.methods() }
+
+// Handle implements Client. It must export no field or method, because client.Client would export it too.
+type Handle struct{ m Methods }
+
+// NewHandle returns the handle for which Of returns m.
+func NewHandle(m Methods) Handle { return Handle{m} }
+
+func (h Handle) methods() Methods { return h.m }

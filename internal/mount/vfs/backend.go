@@ -1,0 +1,71 @@
+package vfs
+
+import (
+	"context"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/model/share"
+)
+
+// Backend is what a mount needs of its client. No method is optional, so a wrapper that embeds a Backend loses no
+// feature. A *client.Client is one, and documents the methods. ReadOnly makes one of a View.
+type Backend interface {
+	View
+	client.Linker
+	private.Client
+
+	ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint64, limit int) (
+		entries []client.Entry, owner eggs.InodeID, end bool, err error)
+	Versions(ctx context.Context, dir eggs.InodeID, name string) ([]client.Version, error)
+	VolumeOf(ctx context.Context, dir eggs.InodeID) (eggs.InodeID, error)
+	CheckACLs(ctx context.Context) error
+	CheckWritable(ctx context.Context, dir eggs.InodeID) error
+	Flush(ctx context.Context) error
+
+	SharesSpans() bool
+	FindExtents(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID) ([]share.Extent, bool, error)
+	Retain(ctx context.Context, id eggs.InodeID) (client.Writer, error)
+
+	SetFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, l client.FileLocks) (
+		*client.LockConflict, error)
+	TestFileLocks(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, l client.FileLocks) (
+		*client.LockConflict, error)
+	LeaseTenure(ctx context.Context, dir eggs.InodeID) uint64
+}
+
+var _ Backend = (*client.Client)(nil)
+
+// View is the part of Backend that the results of Client.At and Client.InSnapshot have too. Its readers must implement
+// Reader.
+type View interface {
+	client.API
+	client.Syncer
+	client.Tracker
+	client.Locker
+	// CreateFile is Create with a result that has all methods of a writer. The mount does not call Create.
+	CreateFile(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (Writer, error)
+	// FreshPolicies is Policies without the client's cache.
+	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+	// CachedDir returns the directory that a name refers to if that is known without a request, and otherwise 0.
+	CachedDir(dir eggs.InodeID, name string) eggs.InodeID
+	// NameHold returns how clients keep a name that may have no file yet.
+	NameHold(ctx context.Context, dir eggs.InodeID, name string) (client.NameHold, error)
+	// NewCharge returns the charge of a file in its quotas, which may be nil.
+	NewCharge() *client.Charge
+	// Timeout returns how long one call waits for the cluster, or client.NoTimeout.
+	Timeout() time.Duration
+	// Stalled reports whether some call has been waiting for the cluster for a second or more.
+	Stalled() bool
+}
+
+// Writer is what Backend.CreateFile returns.
+type Writer = client.FileWriter
+
+// Reader is what Backend.Open returns.
+type Reader interface {
+	client.Reader
+	client.Viewer
+}

@@ -1,0 +1,97 @@
+package vfs
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/model/share"
+)
+
+// ReadOnly returns the Backend of a view that refuses all changes, such as a past time.
+func ReadOnly(v View) Backend { return readOnly{v, private.NewHandle(noTransfers{})} }
+
+type readOnly struct {
+	View
+	private.Handle
+}
+
+// ReadDirFiles includes the attributes of directories, since a view cannot omit them.
+func (r readOnly) ReadDirFiles(
+	ctx context.Context, dir eggs.InodeID, after uint64, limit int,
+) ([]client.Entry, eggs.InodeID, bool, error) {
+	return r.ReadDir(ctx, dir, after, limit, true)
+}
+
+// A view has no history, no leases and no pending changes.
+
+func (readOnly) Versions(context.Context, eggs.InodeID, string) ([]client.Version, error) {
+	return nil, nil
+}
+
+func (readOnly) LeaseTenure(context.Context, eggs.InodeID) uint64 { return 0 }
+func (readOnly) Flush(context.Context) error                      { return nil }
+
+// The checks that precede a change pass, and the view refuses the change itself.
+
+func (readOnly) CheckACLs(context.Context) error                              { return nil }
+func (readOnly) CheckWritable(context.Context, eggs.InodeID) error            { return nil }
+func (readOnly) VolumeOf(context.Context, eggs.InodeID) (eggs.InodeID, error) { return eggs.Root, nil }
+
+// A view makes no links, and shares neither spans nor locks.
+
+func (readOnly) SupportsLinks() bool { return false }
+func (readOnly) SharesSpans() bool   { return false }
+
+func (readOnly) CheckLinkQuota(_ context.Context, _ *client.Attr, dir eggs.InodeID) error {
+	return errInView("CheckLinkQuota", dir, "")
+}
+
+func (readOnly) Anchor(_ context.Context, dir eggs.InodeID, name string, _ *client.Attr) (eggs.InodeID, error) {
+	return 0, errInView("Anchor", dir, name)
+}
+
+func (readOnly) AddLink(_ context.Context, _ *client.Attr, dir eggs.InodeID, name string) error {
+	return errInView("AddLink", dir, name)
+}
+
+func (readOnly) ResizeLink(_ context.Context, dir eggs.InodeID, name string, _ eggs.InodeID, _ int64) error {
+	return errInView("ResizeLink", dir, name)
+}
+
+func (readOnly) FindExtents(
+	_ context.Context, _ *share.Source, _ share.Range, dir eggs.InodeID,
+) ([]share.Extent, bool, error) {
+	return nil, false, errInView("FindExtents", dir, "")
+}
+
+func (readOnly) Retain(_ context.Context, id eggs.InodeID) (client.Writer, error) {
+	return nil, errInView("Retain", id, "")
+}
+
+func (readOnly) SetFileLocks(
+	_ context.Context, dir eggs.InodeID, name string, _ client.LockKind, _ client.FileLocks,
+) (*client.LockConflict, error) {
+	return nil, errInView("SetFileLocks", dir, name)
+}
+
+func (readOnly) TestFileLocks(
+	_ context.Context, dir eggs.InodeID, name string, _ client.LockKind, _ client.FileLocks,
+) (*client.LockConflict, error) {
+	return nil, errInView("TestFileLocks", dir, name)
+}
+
+func errInView(op string, id eggs.InodeID, name string) error {
+	return &eggs.Error{Op: "fuse." + op, Inode: id, Name: name, Kind: eggs.ReadOnly}
+}
+
+// noTransfers are the private methods of a view, which uploads nothing, and fetches nothing before Open.
+type noTransfers struct{}
+
+func (noTransfers) AnticipateOpen(context.Context, eggs.InodeID) func() { return nil }
+func (noTransfers) UploadIdle() time.Duration { return math.MaxInt64 }
+
+func (noTransfers) WritesToHardDisks(context.Context, eggs.InodeID) (bool, error) { return false, nil }
