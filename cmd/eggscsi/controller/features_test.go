@@ -14,7 +14,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/history"
+	"eggsfs/internal/maintenance/history"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"

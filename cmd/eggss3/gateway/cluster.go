@@ -9,7 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/history"
+	"eggsfs/internal/maintenance/history"
 )
 
 // cluster wraps the client library: the server reuses the memory of a request after the response, and the client

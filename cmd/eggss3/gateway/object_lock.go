@@ -15,7 +15,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/history"
+	"eggsfs/internal/maintenance/history"
 )
 
 // lockSuffix is lifecycleSuffix for a bucket's object lock configuration. Object lock is enabled if the file exists.

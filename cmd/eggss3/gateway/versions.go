@@ -16,7 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/history"
+	"eggsfs/internal/maintenance/history"
 )
 
 // version is the state of a key since some time: an object, or nothing after one was deleted.

@@ -15,7 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/client/history"
+	"eggsfs/internal/maintenance/history"
 )
 
 // versionTries is how often a change of a key's versions is tried while other requests change them. One of these

@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/history"
+	"eggsfs/internal/maintenance/history"
 )
 
 // Limits on reading a directory's snapshots.

@@ -10,9 +10,9 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/history"
 	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/internal/maintenance/gc"
+	"eggsfs/internal/maintenance/history"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/testing/require"
