@@ -6,16 +6,17 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"iter"
 	"path"
+	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/treewalk"
 )
 
 const (
@@ -31,13 +32,12 @@ type finder struct {
 	out   findOutput
 	now   time.Time
 
-	walkers errgroup.Group
-	failed  *failures
+	failed *failures
 }
 
 // place is an inode with its path, so many levels below where find began.
 type place struct {
-	tree  client.API
+	tree  client.DirReader
 	path  string
 	name  string
 	attr  *client.Attr
@@ -58,19 +58,23 @@ func (f *finder) find(ctx context.Context, paths []string) error {
 		f.tests.after = a.attr.Mtime
 	}
 	f.now = time.Now()
-	f.walkers.SetLimit(findAtOnce)
 	ctx, f.failed = failuresIn(ctx)
 	var missing []error
 	f.out.begin()
-	for _, p := range paths {
-		at, err := f.start(ctx, p)
-		if err != nil {
-			missing = append(missing, err)
-			continue
+	f.walk(ctx, func(enter func(treewalk.Dir) bool) {
+		for _, p := range paths {
+			at, err := f.start(ctx, p)
+			if err != nil {
+				missing = append(missing, err)
+				continue
+			}
+			f.visit(ctx, []place{at})
+			root := treewalk.Dir{View: at.tree, ID: at.attr.ID, Path: at.path}
+			if root.ID.IsDir() && f.tests.maxDepth > 0 && !enter(root) {
+				return
+			}
 		}
-		f.visit(ctx, []place{at})
-	}
-	_ = f.walkers.Wait() // the errors are in failed
+	})
 	f.out.end()
 	return f.failed.end(ctx, len(paths), missing)
 }
@@ -84,7 +88,7 @@ func (f *finder) start(ctx context.Context, p string) (place, error) {
 	return place{tree: tree, path: p, name: path.Base(p), attr: &a}, err
 }
 
-// visit prints the places that meet the conditions, and then walks the directories among them.
+// visit prints the places that meet the conditions.
 func (f *finder) visit(ctx context.Context, all []place) {
 	var found bytes.Buffer
 	for _, x := range all {
@@ -95,39 +99,33 @@ func (f *finder) visit(ctx context.Context, all []place) {
 	if err := f.out.write(found.Bytes()); err != nil {
 		f.failed.stop(err)
 	}
-	for _, x := range all {
-		if ctx.Err() != nil {
-			return
-		}
-		if !x.attr.ID.IsDir() || x.depth >= f.tests.maxDepth {
-			continue
-		}
-		if !f.walkers.TryGo(func() error { f.walk(ctx, x); return nil }) {
-			f.walk(ctx, x) // all others are busy
-		}
-	}
 }
 
-// walk visits what is in a directory.
-func (f *finder) walk(ctx context.Context, dir place) {
-	attrs := f.tests.attrs() || f.out.json
-	for entries, err := range client.EntryPages(ctx, dir.tree, dir.attr.ID, findPage, attrs) {
-		if eggs.KindOf(err) == eggs.NotExist {
-			return // it was removed meanwhile
-		}
-		if f.failed.Add(ctx, errorAt(dir.path, err)); err != nil {
-			return
-		}
-		all := make([]place, 0, len(entries))
-		for _, e := range entries {
-			if e.Attr != nil || !attrs { // otherwise it was removed meanwhile
-				a := cmp.Or(e.Attr, &client.Attr{ID: e.Target})
-				all = append(all, place{dir.tree, fspath.Join(dir.path, e.Name), e.Name, a, dir.depth + 1})
-			}
+// walk visits what is below some directories.
+func (f *finder) walk(ctx context.Context, roots iter.Seq[treewalk.Dir]) {
+	w := treewalk.Parallel{Workers: findAtOnce, PageSize: findPage, Attrs: f.tests.attrs() || f.out.json}
+	w.Visit = func(dir treewalk.Dir, page []client.Entry) ([]client.Entry, error) {
+		f.failed.Add(ctx, nil)
+		// An entry without attributes was removed meanwhile.
+		page = slices.DeleteFunc(page, func(e client.Entry) bool { return w.Attrs && e.Attr == nil })
+		all, depth := make([]place, len(page)), depthFlag(dir.Depth+1)
+		for i, e := range page {
+			a := cmp.Or(e.Attr, &client.Attr{ID: e.Target})
+			all[i] = place{dir.View, fspath.Join(dir.Path, e.Name), e.Name, a, depth}
 		}
 		f.visit(ctx, all)
+		if depth >= f.tests.maxDepth {
+			return nil, nil
+		}
+		return page, nil
 	}
-	f.failed.Add(ctx, nil) // an empty directory is a success, too
+	w.Listed = func(dir treewalk.Dir, err error) error {
+		if eggs.KindOf(err) != eggs.NotExist { // otherwise it was removed meanwhile
+			f.failed.Add(ctx, errorAt(dir.Path, err)) // an empty directory is a success, too
+		}
+		return nil
+	}
+	_ = w.BelowAll(ctx, roots) // it fails only if ctx ends, which f.failed reports
 }
 
 func (f *finder) isEmpty(ctx context.Context, dir place) bool {

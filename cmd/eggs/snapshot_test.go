@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/transfer"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 )
@@ -187,8 +189,8 @@ func TestSnapshotRemovedDuringWalk(t *testing.T) {
 			f := &finder{tests: &findTests{maxDepth: 9}}
 			work, failed := failuresIn(ctx)
 			f.failed = failed
-			f.walk(work, place{tree: tree, path: "/d", attr: &client.Attr{ID: client.RootOf(tree)}})
-			return errors.Join(f.walkers.Wait(), failed.end(work, 1, nil))
+			f.walk(work, slices.Values([]treewalk.Dir{{View: tree, ID: client.RootOf(tree), Path: "/d"}}))
+			return failed.end(work, 1, nil)
 		},
 	} {
 		require.NoError(t, errors.Join(fsys.MkdirAll("d/sub", 0o755), fsys.WriteFile("d/f", []byte("x"), 0o644)))

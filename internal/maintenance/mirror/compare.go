@@ -14,12 +14,12 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/spill"
 )
 
 // Limits of a comparison. Each directory that is being read holds a page of each side.
 const (
-	parallelDirs  = 16
 	parallelFiles = 16 // in each directory
 	pageEntries   = 1000
 )
@@ -35,8 +35,8 @@ type comparison struct {
 	lock   chan struct{}
 	now    *sides
 	report VerifyReport
-	next   *spill.Strings // the directories of the next level
-	links  *spill.Strings // see addLink
+	next   *treewalk.Levels // the directories of the next level
+	links  *spill.Strings   // see addLink
 }
 
 // sides is a round that a comparison uses.
@@ -66,7 +66,7 @@ func compare(ctx context.Context, cfg Config, b base, reload func(context.Contex
 ) (VerifyReport, error) {
 	temp := spill.New(ctx, spill.Config{})
 	c := &comparison{cfg: cfg, reload: reload, found: found, lock: make(chan struct{}, 1)}
-	c.next, c.links = temp.Strings(), temp.Strings()
+	c.next, c.links = treewalk.NewLevels(temp), temp.Strings()
 	defer func() { c.next.Close(); c.links.Close() }()
 	c.use(b)
 	err := c.retry(ctx, func(s *sides) error {
@@ -77,19 +77,10 @@ func compare(ctx context.Context, cfg Config, b base, reload func(context.Contex
 		}
 		return c.comparePairs(ctx, s, []*pair{{attrs: [2]*client.Attr{&source, &replica}}})
 	})
-	for err == nil && c.next.Len() > 0 {
-		level := c.next
-		c.next = temp.Strings()
-		g, gctx := errgroup.WithContext(ctx)
-		g.SetLimit(parallelDirs)
-		for record := range level.Sorted() {
-			if gctx.Err() != nil {
-				break
-			}
-			g.Go(func() error { return c.compareDir(gctx, decodePlace(record)) })
-		}
-		err = cmp.Or(g.Wait(), temp.Err(), ctx.Err())
-		level.Close()
+	if err == nil {
+		err = c.next.Walk(ctx, func(ctx context.Context, dir string) error {
+			return c.compareDir(ctx, decodePlace(dir))
+		})
 	}
 	if err == nil {
 		c.checkLinks()

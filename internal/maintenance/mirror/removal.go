@@ -2,14 +2,18 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/maintenance/treewalk"
 )
 
 // Limits of the snapshots before-removal-TIME.
@@ -88,22 +92,19 @@ func countDown(ctx context.Context, view client.API, dir eggs.InodeID, n int) (i
 	if n == 0 {
 		return 0, nil
 	}
-	for page, err := range client.EntryPages(ctx, view, dir, min(n, pageEntries), false) {
-		if err != nil {
-			return 0, err
-		}
-		page = slices.DeleteFunc(page, func(e client.Entry) bool { return treesync.BelongsToGateway(e.Name) })
-		n = max(n-len(page), 0)
-		for _, e := range page {
-			if e.Target.IsDir() {
-				if n, err = countDown(ctx, view, e.Target, n); err != nil {
-					return 0, err
-				}
+	var seen atomic.Int64
+	err := treewalk.Parallel{
+		PageSize: min(n, pageEntries),
+		Visit: func(_ treewalk.Dir, page []client.Entry) ([]client.Entry, error) {
+			page = slices.DeleteFunc(page, func(e client.Entry) bool { return treesync.BelongsToGateway(e.Name) })
+			if seen.Add(int64(len(page))) >= int64(n) {
+				return nil, fs.SkipAll
 			}
-		}
-		if n == 0 {
-			break
-		}
+			return page, nil
+		},
+	}.Below(ctx, view, dir)
+	if err != nil && !errors.Is(err, fs.SkipAll) {
+		return 0, err
 	}
-	return n, nil
+	return max(n-int(seen.Load()), 0), nil
 }

@@ -10,18 +10,14 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/spill"
 )
 
-// Limits of a walk. Each directory that is being read holds a page of each tree.
-const (
-	parallelDirs = 16
-	pageEntries  = 1000
-)
+// pageEntries is the size of a request. Each directory that is being read holds a page of each tree.
+const pageEntries = 1000
 
 // Tree is a directory with its contents, or a single file. The zero value is a tree that does not exist.
 type Tree struct {
@@ -89,19 +85,21 @@ type differ struct {
 	index    *changeIndex // nil: all directories are listed
 	temp     *spill.Dir
 	foreign  bool
-	forced   map[string]bool // the paths of DiffOptions.Force, and the directories above them
-	entries  atomic.Int64    // how many it has read
+	forced   map[string]bool  // the paths of DiffOptions.Force, and the directories above them
+	entries  atomic.Int64     // how many it has read
+	dirs     *treewalk.Levels // the changes whose directories are still to be listed
 
 	mu            sync.Mutex
 	result        *spill.Strings
 	left, arrived *spill.Strings // changes, each after the id of its old or of its new inode
-	dirs          *spill.Strings // the changes whose directories are on the next level
 }
 
 func (d *differ) run(ctx context.Context, roots [2]*client.Attr) (*Changes, error) {
-	d.result, d.left, d.arrived, d.dirs = d.temp.Strings(), d.temp.Strings(), d.temp.Strings(), d.temp.Strings()
+	d.result, d.left, d.arrived = d.temp.Strings(), d.temp.Strings(), d.temp.Strings()
+	d.dirs = treewalk.NewLevels(d.temp)
 	defer func() { d.left.Close(); d.arrived.Close(); d.dirs.Close() }()
-	err := d.walk(ctx, roots)
+	d.compare(&Change{}, "", roots[0], roots[1])
+	err := d.dirs.Walk(ctx, func(ctx context.Context, dir string) error { return d.mergeListings(ctx, decode(dir)) })
 	if err == nil && d.index != nil {
 		err = d.index.checkUnmet(ctx)
 	}
@@ -114,28 +112,6 @@ func (d *differ) run(ctx context.Context, roots [2]*client.Attr) (*Changes, erro
 		return nil, err
 	}
 	return &Changes{source: d.to, temp: d.temp, sorted: d.result, entries: d.entries.Load()}, nil
-}
-
-func (d *differ) walk(ctx context.Context, roots [2]*client.Attr) error {
-	d.compare(&Change{}, "", roots[0], roots[1])
-	for d.dirs.Len() > 0 {
-		level := d.dirs
-		d.dirs = d.temp.Strings()
-		g, ctx := errgroup.WithContext(ctx)
-		g.SetLimit(parallelDirs)
-		for record := range level.Sorted() {
-			if ctx.Err() != nil {
-				break
-			}
-			g.Go(func() error { return d.mergeListings(ctx, decode(record)) })
-		}
-		err := g.Wait()
-		level.Close()
-		if err = cmp.Or(err, d.temp.Err()); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // mergeListings compares the entries of the old and the new directory of a change.

@@ -1,14 +1,11 @@
 package treesync
 
 import (
-	"cmp"
 	"context"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"eggsfs/client"
-	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/spill"
 )
 
@@ -44,42 +41,21 @@ func Exclusive(ctx context.Context, groups [][]Tree, cfg spill.Config) ([]Space,
 	return spaces, temp.Err()
 }
 
-// eachFile calls visit with all files and symlinks below a directory, one at a time.
+// eachFile calls visit with all files and symlinks below a directory, one at a time. It stops if temp fails.
 func eachFile(ctx context.Context, t Tree, temp *spill.Dir, visit func(*client.Attr)) error {
 	var mu sync.Mutex
-	next := temp.Sorter()
-	defer func() { next.Close() }()
-	list := func(ctx context.Context, dir eggs.InodeID) error {
-		for page, err := range client.EntryPages(ctx, t.View, dir, pageEntries, true) {
-			if err != nil {
-				return ignoreNotExist(err)
-			}
+	return treewalk.Parallel{
+		Attrs: true,
+		Visit: func(_ treewalk.Dir, page []client.Entry) ([]client.Entry, error) {
 			mu.Lock()
+			defer mu.Unlock()
 			for _, e := range page {
-				if e.Target.IsDir() {
-					next.Add(spill.Record{uint64(e.Target)})
-				} else if e.Attr != nil {
+				if !e.Target.IsDir() && e.Attr != nil {
 					visit(e.Attr)
 				}
 			}
-			mu.Unlock()
-		}
-		return nil
-	}
-	for next.Add(spill.Record{uint64(t.Root)}); next.Len() > 0; {
-		level := next
-		next = temp.Sorter()
-		g, ctx := errgroup.WithContext(ctx)
-		g.SetLimit(parallelDirs)
-		for r := level.Sorted(); r.Valid && ctx.Err() == nil; r.Next() {
-			dir := eggs.InodeID(r.Record[0])
-			g.Go(func() error { return list(ctx, dir) })
-		}
-		err := g.Wait()
-		level.Close()
-		if err = cmp.Or(err, temp.Err()); err != nil {
-			return err
-		}
-	}
-	return nil
+			return page, temp.Err()
+		},
+		Listed: func(_ treewalk.Dir, err error) error { return ignoreNotExist(err) },
+	}.Below(ctx, t.View, t.Root)
 }

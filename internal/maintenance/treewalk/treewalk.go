@@ -1,8 +1,11 @@
-// Package treewalk visits a directory tree depth-first, and optionally what its snapshots keep. Its memory is bounded:
-// it holds one page of entries for each level.
+// Package treewalk visits directory trees in bounded memory.
 //
-// The tree may change during a walk. A directory that is removed meanwhile is skipped, and an entry that is renamed may
-// be visited twice or not at all.
+//   - Walker visits the live tree depth-first, and optionally what its snapshots keep. It holds one page of entries for
+//     each level, and skips a directory that is removed meanwhile.
+//   - Parallel visits the live tree or a view of it, several directories at a time.
+//   - Levels schedules the directories of a comparison of two trees.
+//
+// The tree may change during a walk. An entry that is renamed may be visited twice or not at all.
 package treewalk
 
 import (
