@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"net"
 	"os"
@@ -14,7 +13,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -26,23 +24,20 @@ import (
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testnode"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
 func config(data string) node.Config {
-	// A restore asks the old address. On 127.0.0.1 another test's node may have that port by then.
-	sum := crc32.ChecksumIEEE([]byte(data))
-	listen := fmt.Sprintf("127.%d.%d.2:0", byte(sum>>8), byte(sum))
-	return node.Config{
-		Data: data, Listen: listen, HTTP: "off", BlockServices: 6, GCInterval: time.Hour, ScrubRate: 1,
-	}
+	return testnode.Config(data, 6)
 }
 
 // open starts a cluster of one node, or goes on with it.
 func open(t testing.TB, data string) (*client.Client, func()) {
 	cfg := config(data)
-	n := start(t, cfg)
+	n := testnode.Start(t, cfg)
 	c := dial(t, n, cfg, false)
 	return c, func() {
 		select {
@@ -53,17 +48,6 @@ func open(t testing.TB, data string) (*client.Client, func()) {
 		c.Close()
 		n.Close()
 	}
-}
-
-func start(t testing.TB, cfg node.Config) *node.Node {
-	n, err := node.Start(cfg)
-	require.NoError(t, err)
-	select {
-	case <-n.Ready():
-	case <-time.After(wait.Limit):
-		t.Fatal(n.Waiting())
-	}
-	return n
 }
 
 func dial(t testing.TB, n *node.Node, cfg node.Config, writeBehind bool) *client.Client {
@@ -77,12 +61,8 @@ func dial(t testing.TB, n *node.Node, cfg node.Config, writeBehind bool) *client
 
 func put(t testing.TB, c *client.Client, dir eggs.InodeID, name string, size int) {
 	t.Helper()
-	f, err := c.Create(t.Context(), dir, name, client.CreateOptions{Mode: 0o640})
-	require.NoError(t, err)
-	_, err = f.Write(bytes.Repeat([]byte(name), size/len(name)))
-	require.NoError(t, err)
-	_, err = f.Close(t.Context())
-	require.NoError(t, err)
+	data := bytes.Repeat([]byte(name), size/len(name))
+	testtree.Write(t.Context(), t, c, dir, name, data, client.CreateOptions{Mode: 0o640})
 }
 
 // get fails unless a file is as put made it.
@@ -211,7 +191,7 @@ func TestDrillOfReleases(t *testing.T) {
 		cfg := node.Config{Data: t.TempDir(), Network: network}
 		r, err := node.Restore(cfg, filepath.Join("testdata", name), node.RestoreOptions{Drill: true})
 		require.NoError(t, err)
-		n := start(t, cfg)
+		n := testnode.Start(t, cfg)
 		t.Cleanup(n.Close)
 		c := dial(t, n, config(cfg.Data), false)
 		get(t, c, "/dir/small")
@@ -251,7 +231,7 @@ func TestWriteBehind(t *testing.T) {
 func checkWriteBehind(t *testing.T) {
 	cfg := config(t.TempDir())
 	cfg.Network, cfg.Listen = memnet.New(1).Host("127.0.0.1"), "127.0.0.1:3447"
-	n := start(t, cfg)
+	n := testnode.Start(t, cfg)
 	defer n.Close()
 	c, late := dial(t, n, cfg, false), dial(t, n, cfg, true)
 	defer c.Close()

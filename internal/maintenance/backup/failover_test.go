@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testnode"
 )
 
 // TestScaleFailover: the backup continues from followers, also those that did not know of the last commit, and
@@ -27,7 +28,7 @@ func TestScaleFailover(t *testing.T) {
 func checkNodeFails(t *testing.T) {
 	network, first := memnet.New(1), config(t.TempDir())
 	first.Network, first.Listen, first.BlockServices = network.Host("10.0.0.1"), "10.0.0.1:3447", 1
-	nodes := []*node.Node{start(t, first)}
+	nodes := []*node.Node{testnode.Start(t, first)}
 	defer func() {
 		for _, n := range nodes {
 			n.Close()
@@ -37,7 +38,7 @@ func checkNodeFails(t *testing.T) {
 		cfg := first
 		cfg.Data, cfg.KeyFile, cfg.Join = t.TempDir(), filepath.Join(first.Data, "cluster.key"), []string{first.Listen}
 		cfg.Network, cfg.Listen = network.Host(ip), ip+":3447"
-		nodes = append(nodes, start(t, cfg))
+		nodes = append(nodes, testnode.Start(t, cfg))
 	}
 	c := dial(t, nodes[0], first, false)
 	defer c.Close()

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -24,6 +22,8 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testnode"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -56,26 +56,15 @@ func startWith(t testing.TB, filesOnly bool) *world {
 }
 
 func (w *world) config() node.Config {
-	// A restore asks the old address. On 127.0.0.1 another test's node may have that port by then.
-	sum := crc32.ChecksumIEEE([]byte(w.data))
-	listen := fmt.Sprintf("127.%d.%d.2:0", byte(sum>>8), byte(sum))
-	return node.Config{
-		Data: w.data, Listen: listen, HTTP: "off", BlockServices: 8, GCInterval: time.Hour, ScrubRate: 1,
-		TestBlockFiles: w.filesOnly,
-	}
+	cfg := testnode.Config(w.data, 8)
+	cfg.TestBlockFiles = w.filesOnly
+	return cfg
 }
 
 // open starts the node of the data folder. What stop ends may be opened again.
 func (w *world) open() {
 	w.Helper()
-	n, err := node.Start(w.config())
-	w.must(err)
-	w.Cleanup(n.Close)
-	select {
-	case <-n.Ready():
-	case <-time.After(time.Minute):
-		w.Fatal("the node is not ready")
-	}
+	n := testnode.Start(w, w.config())
 	c, err := client.Open(w.ctx, client.Config{
 		Addrs: []string{n.Addr()}, KeyFile: filepath.Join(w.data, "cluster.key"),
 	})
@@ -99,13 +88,9 @@ func (w *world) mkdir(dir eggs.InodeID, name string) eggs.InodeID {
 
 func (w *world) file(dir eggs.InodeID, name string, size int) eggs.InodeID {
 	w.Helper()
-	f, err := w.c.Create(w.ctx, dir, name, client.CreateOptions{Mode: 0o644})
-	w.must(err)
-	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{byte(size)}), int64(size))
-	w.must(err)
-	_, err = f.Close(w.ctx)
-	w.must(err)
-	return f.ID()
+	data := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{byte(size)}).Read(data) // it never fails
+	return testtree.Write(w.ctx, w, w.c, dir, name, data, client.CreateOptions{Mode: 0o644})
 }
 
 // plant has a shard run one of the coordinator's verbs, of a transaction that the coordinator does not know.

@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
@@ -91,7 +92,7 @@ func TestEndedLinksAreDelivered(t *testing.T) {
 		l.wantVersions(2)
 		versions, err := l.c.Versions(bg, l.b, "y")
 		require.NoError(l, err)
-		if got := contentOf(l.T, l.c, versions[len(versions)-1].Target); !bytes.Equal(got, make([]byte, sharedSize+1)) {
+		if got := testtree.Read(l.T, l.c, versions[len(versions)-1].Target); !bytes.Equal(got, make([]byte, sharedSize+1)) {
 			l.Errorf("the removed link has %d bytes", len(got))
 		}
 

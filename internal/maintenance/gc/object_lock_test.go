@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
@@ -41,13 +42,7 @@ func edgeOf(t *testing.T, c *client.Client, dir eggs.InodeID, name string, file 
 
 func putLocked(t *testing.T, c *client.Client, dir eggs.InodeID, name string, lock eggs.ObjectLock) eggs.InodeID {
 	t.Helper()
-	w, err := c.Create(bg, dir, name, client.CreateOptions{ObjectLock: lock})
-	require.NoError(t, err)
-	_, err = w.Write(make([]byte, 20_000))
-	require.NoError(t, err)
-	_, err = w.Close(bg)
-	require.NoError(t, err)
-	return w.ID()
+	return testtree.Write(bg, t, c, dir, name, make([]byte, 20_000), client.CreateOptions{ObjectLock: lock})
 }
 
 func allowDeleting(t *testing.T, c *client.Client) {

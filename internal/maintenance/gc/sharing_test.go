@@ -2,7 +2,6 @@ package gc_test
 
 import (
 	"bytes"
-	"io"
 	"testing"
 	"time"
 
@@ -13,20 +12,11 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
 const sharedSize = 200_000
-
-func contentOf(t *testing.T, c *client.Client, id eggs.InodeID) []byte {
-	t.Helper()
-	r, err := c.Open(bg, id)
-	require.NoError(t, err)
-	defer r.Close()
-	data, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-	require.NoError(t, err)
-	return data
-}
 
 // withSource runs a test with a file "source", and a directory of another shard. Nothing may be left after it.
 func withSource(t *testing.T, f func(t *testing.T, w *memcluster.World, c *client.Client, s *client.Attr, dir eggs.InodeID)) {
@@ -61,7 +51,7 @@ func TestSourceCollectedBeforeCopy(t *testing.T) {
 // TestCopyOutlivesSource: the collector keeps the spans, but not the file.
 func TestCopyOutlivesSource(t *testing.T) {
 	withSource(t, func(t *testing.T, world *memcluster.World, c *client.Client, s *client.Attr, dir eggs.InodeID) {
-		want, blocks := contentOf(t, c, s.ID), world.Blocks()
+		want, blocks := testtree.Read(t, c, s.ID), world.Blocks()
 		w, err := c.CreateCopy(bg, s, dir, "copy", client.CreateOptions{})
 		require.NoError(t, err)
 		world.Lose(wire.MethodCdc, 1)
@@ -69,7 +59,7 @@ func TestCopyOutlivesSource(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, c.Unlink(bg, eggs.Root, "source", 0))
 		collect(t, c)
-		if got := contentOf(t, c, w.ID()); !bytes.Equal(got, want) || world.Blocks() != blocks {
+		if got := testtree.Read(t, c, w.ID()); !bytes.Equal(got, want) || world.Blocks() != blocks {
 			t.Errorf("the copy has %d bytes, and there are %d blocks; want %d", len(got), world.Blocks(), blocks)
 		}
 		_, err = c.CreateCopy(bg, s, dir, "again", client.CreateOptions{})
@@ -80,7 +70,7 @@ func TestCopyOutlivesSource(t *testing.T) {
 // TestRefusedCopy: a copy whose name in another shard is refused can be closed again, or archived.
 func TestRefusedCopy(t *testing.T) {
 	withSource(t, func(t *testing.T, _ *memcluster.World, c *client.Client, s *client.Attr, dir eggs.InodeID) {
-		want := append(contentOf(t, c, s.ID), "tail"...)
+		want := append(testtree.Read(t, c, s.ID), "tail"...)
 		memcluster.Put(t, c, dir, "taken", 1)
 		for _, archive := range []bool{false, true} {
 			w, err := c.CreateCopy(bg, s, dir, "taken", client.CreateOptions{IfAbsent: true, KeepOpen: true})
@@ -101,7 +91,7 @@ func TestRefusedCopy(t *testing.T) {
 			}
 			require.NoError(t, err)
 			a, err := c.Stat(bg, w.ID())
-			if err != nil || a.Unfinished != archive || len(a.Xattrs) > 0 || !bytes.Equal(contentOf(t, c, a.ID), want) {
+			if err != nil || a.Unfinished != archive || len(a.Xattrs) > 0 || !bytes.Equal(testtree.Read(t, c, a.ID), want) {
 				t.Errorf("archive=%v: %+v, %v", archive, a, err)
 			}
 		}
@@ -112,7 +102,7 @@ func TestRefusedCopy(t *testing.T) {
 func TestRetain(t *testing.T) {
 	needs.Time(t)
 	withSource(t, func(t *testing.T, world *memcluster.World, c *client.Client, s *client.Attr, _ eggs.InodeID) {
-		want, got := contentOf(t, c, s.ID), make([]byte, sharedSize)
+		want, got := testtree.Read(t, c, s.ID), make([]byte, sharedSize)
 		w, err := c.Retain(bg, s.ID)
 		require.NoError(t, err)
 		require.NoError(t, c.Unlink(bg, eggs.Root, "source", 0))
@@ -131,7 +121,7 @@ func TestRetain(t *testing.T) {
 func TestAbortOfHolder(t *testing.T) {
 	needs.Time(t)
 	withSource(t, func(t *testing.T, world *memcluster.World, c *client.Client, s *client.Attr, _ eggs.InodeID) {
-		mount, want := world.Client(), contentOf(t, c, s.ID)
+		mount, want := world.Client(), testtree.Read(t, c, s.ID)
 		stream, err := mount.Create(bg, eggs.Root, "f", client.CreateOptions{})
 		require.NoError(t, err)
 		_, err = stream.Write(want)
@@ -153,7 +143,7 @@ func TestAbortOfHolder(t *testing.T) {
 		}
 		world.SlowCommits(0)
 		require.NoError(t, mount.Close())
-		if collect(t, c); !bytes.Equal(contentOf(t, c, version.ID()), want) {
+		if collect(t, c); !bytes.Equal(testtree.Read(t, c, version.ID()), want) {
 			t.Error("the version has other bytes")
 		}
 	})
@@ -162,7 +152,7 @@ func TestAbortOfHolder(t *testing.T) {
 // TestJoinOfSharedFiles: a join does not move spans away from under a copy.
 func TestJoinOfSharedFiles(t *testing.T) {
 	withSource(t, func(t *testing.T, _ *memcluster.World, c *client.Client, s *client.Attr, dir eggs.InodeID) {
-		want, parts := contentOf(t, c, s.ID), []client.Part{{Name: "source", ID: s.ID, Size: s.Size}}
+		want, parts := testtree.Read(t, c, s.ID), []client.Part{{Name: "source", ID: s.ID, Size: s.Size}}
 		var copies []eggs.InodeID
 		for _, in := range []eggs.InodeID{eggs.Root, dir} {
 			w, err := c.CreateCopy(bg, s, in, "copy", client.CreateOptions{})
@@ -175,7 +165,7 @@ func TestJoinOfSharedFiles(t *testing.T) {
 		a, err := c.Join(bg, eggs.Root, "joined", parts, client.JoinOptions{})
 		require.NoError(t, err)
 		collect(t, c)
-		if !bytes.Equal(contentOf(t, c, a.ID), bytes.Repeat(want, 2)) || !bytes.Equal(contentOf(t, c, copies[1]), want) {
+		if !bytes.Equal(testtree.Read(t, c, a.ID), bytes.Repeat(want, 2)) || !bytes.Equal(testtree.Read(t, c, copies[1]), want) {
 			t.Error("the joined file or the copy has other bytes")
 		}
 	})
@@ -186,7 +176,7 @@ func TestLockedCopy(t *testing.T) {
 	needs.Time(t)
 	withSource(t, func(t *testing.T, _ *memcluster.World, c *client.Client, s *client.Attr, dir eggs.InodeID) {
 		require.NoError(t, c.SetPolicy(bg, dir, &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: sharedSize + 1}}, 0))
-		want, lock := contentOf(t, c, s.ID), eggs.ObjectLock{Until: in(time.Hour), Compliance: true}
+		want, lock := testtree.Read(t, c, s.ID), eggs.ObjectLock{Until: in(time.Hour), Compliance: true}
 		w, err := c.CreateCopy(bg, s, dir, "locked", client.CreateOptions{ObjectLock: lock})
 		require.NoError(t, err)
 		_, err = w.Close(bg)
@@ -198,7 +188,7 @@ func TestLockedCopy(t *testing.T) {
 		wantKind(t, "a second copy", err, eggs.Quota)
 		require.NoError(t, c.Unlink(bg, eggs.Root, "source", 0))
 		require.NoError(t, c.Unlink(bg, dir, "locked", 0))
-		if collect(t, c); !bytes.Equal(contentOf(t, c, w.ID()), want) {
+		if collect(t, c); !bytes.Equal(testtree.Read(t, c, w.ID()), want) {
 			t.Error("the locked version has other bytes")
 		}
 		time.Sleep(2 * time.Hour)

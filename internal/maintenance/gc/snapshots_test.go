@@ -3,7 +3,6 @@ package gc_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
 )
 
 // describeTree returns the attributes and the content of everything below a directory, by path.
@@ -27,11 +27,7 @@ func describeTree(t *testing.T, c client.API, dir eggs.InodeID, path string) map
 		if a.ID.IsDir() {
 			maps.Copy(all, describeTree(t, c, a.ID, path+"/"+e.Name))
 		} else {
-			r, err := c.Open(ctx, a.ID)
-			require.NoError(t, err)
-			content, err = io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-			require.NoError(t, err)
-			r.Close()
+			content = testtree.Read(t, c, a.ID)
 		}
 		all[path+"/"+e.Name] = fmt.Sprint(a.ID, a.Mode, a.UID, a.Mtime, a.Ctime, a.Links, a.Xattrs, eggs.NameHash(string(content)))
 	}

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
@@ -415,7 +416,7 @@ func (s *site) expectFatal(m *Mirror, words ...string) {
 
 func (s *site) expectContent(tree treesync.Tree, p, want string) {
 	s.Helper()
-	if a := list(s.T, tree)[p]; a == nil || string(read(s.T, tree.View, a)) != want {
+	if a := list(s.T, tree)[p]; a == nil || string(testtree.Content(s.T, tree.View, a)) != want {
 		s.Fatalf("%s is missing, or does not have %.20q", p, want)
 	}
 }

@@ -3,8 +3,6 @@ package mirror
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"maps"
 	"path"
 	"slices"
@@ -19,6 +17,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
@@ -174,69 +173,27 @@ func (s *site) put(p, content string) {
 
 func (s *site) write(ctx context.Context, dir eggs.InodeID, name, content string, o client.CreateOptions) {
 	s.Helper()
-	w, err := s.c.Create(ctx, dir, name, o)
-	require.NoError(s, err)
-	_, err = io.WriteString(w, content)
-	require.NoError(s, err)
-	_, err = w.Close(ctx)
-	require.NoError(s, err)
+	testtree.Write(ctx, s, s.c, dir, name, []byte(content), o)
 }
 
 // large returns content that is stored in blocks.
 func large(word string) string { return strings.Repeat(word, 2000) }
 
-func read(t *testing.T, view client.API, a *client.Attr) []byte {
-	t.Helper()
-	if a.ID.Kind() != eggs.KindFile || a.Size == 0 {
-		return nil
-	}
-	r, err := view.Open(t.Context(), a.ID)
-	require.NoError(t, err)
-	defer r.Close()
-	content, err := io.ReadAll(io.NewSectionReader(r, 0, a.Size))
-	require.NoError(t, err)
-	return content
-}
-
 // list returns everything in a tree by its path.
 func list(t *testing.T, tree treesync.Tree) map[string]*client.Attr {
-	root, err := tree.View.Stat(t.Context(), tree.Root)
-	require.NoError(t, err)
-	all := map[string]*client.Attr{}
-	var visit func(p string, a *client.Attr)
-	visit = func(p string, a *client.Attr) {
-		if all[p] = a; a.ID.IsDir() {
-			for page, err := range client.EntryPages(t.Context(), tree.View, a.ID, 100, true) {
-				require.NoError(t, err)
-				for _, e := range page {
-					visit(path.Join(p, e.Name), e.Attr)
-				}
-			}
-		}
-	}
-	visit("", &root)
-	return all
+	return testtree.List(t, tree.View, tree.Root)
 }
 
 // describe returns a line for each mirrored path of a tree, with all mirrored properties. It reads the content.
 func describe(t *testing.T, tree treesync.Tree) (lines []string) {
-	all, first := list(t, tree), map[eggs.InodeID]string{}
+	all := list(t, tree)
 	if root := all[""]; filesTag(root) == inherited {
 		p, err := tree.View.Policies(t.Context(), root.ID) // the round has refreshed the cache
 		require.NoError(t, err)
 		root.Policies = wire.PoliciesOf(p)
 	}
-	for _, p := range slices.Sorted(maps.Keys(all)) {
-		a := all[p]
-		if strings.Contains(p, ".eggss3") {
-			continue
-		}
-		if _, seen := first[a.ID]; !seen {
-			first[a.ID] = p
-		}
-		lines = append(lines, fmt.Sprintf("%q is %q %v %o %d:%d %d size %d %x %q %v %v %q %s", p, first[a.ID],
-			a.ID.Kind(), a.Mode, a.UID, a.GID, a.Mtime, a.Size, crc32.ChecksumIEEE(read(t, tree.View, a)), a.Symlink,
-			a.Special, a.Holes, a.Xattrs, filesTag(a)))
-	}
-	return lines
+	maps.DeleteFunc(all, func(p string, _ *client.Attr) bool { return strings.Contains(p, ".eggss3") })
+	return testtree.Describe(t, tree.View, all, func(a *client.Attr) string {
+		return fmt.Sprintf("%q %s", a.Xattrs, filesTag(a))
+	})
 }

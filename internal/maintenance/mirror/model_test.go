@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
@@ -61,7 +62,7 @@ func (s *site) mutate(rng *rand.Rand, top eggs.InodeID, steps int) {
 			err = s.c.Exchange(ctx, parent, base, name)
 		case op < 21 && a.ID.Kind() == eggs.KindFile && a.Special == eggs.Special{}:
 			o.Mode, o.UID = a.Mode, a.UID
-			s.write(ctx, parent, base, string(read(s.T, s.c, a))+"appended", o)
+			s.write(ctx, parent, base, string(testtree.Content(s.T, s.c, a))+"appended", o)
 		case a.ID.IsDir():
 			require.NoError(s, s.c.RemoveAll(ctx, a.ID))
 			require.NoError(s, s.c.Rmdir(ctx, parent, base))

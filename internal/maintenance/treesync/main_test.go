@@ -3,9 +3,7 @@ package treesync
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +15,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
 )
 
 // site is a cluster with the directory /t.
@@ -47,13 +46,7 @@ func (s *site) snapshot() Tree {
 
 func (s *site) put(dir eggs.InodeID, name, content string, o client.CreateOptions) eggs.InodeID {
 	s.Helper()
-	w, err := s.c.Create(s.Context(), dir, name, o)
-	require.NoError(s, err)
-	_, err = io.WriteString(w, content)
-	require.NoError(s, err)
-	_, err = w.Close(s.Context())
-	require.NoError(s, err)
-	return w.ID()
+	return testtree.Write(s.Context(), s, s.c, dir, name, []byte(content), o)
 }
 
 // diff uses so little memory that everything spills.
@@ -102,44 +95,14 @@ func (s *site) expect(what string, got []string, want ...string) {
 
 // list returns everything in a tree by its path.
 func list(t *testing.T, tree Tree) map[string]*client.Attr {
-	root, err := tree.View.Stat(t.Context(), tree.Root)
-	require.NoError(t, err)
-	all := map[string]*client.Attr{}
-	var visit func(p string, a *client.Attr)
-	visit = func(p string, a *client.Attr) {
-		if all[p] = a; a.ID.IsDir() {
-			for page, err := range client.EntryPages(t.Context(), tree.View, a.ID, 100, true) {
-				require.NoError(t, err)
-				for _, e := range page {
-					visit(join(p, e.Name), e.Attr)
-				}
-			}
-		}
-	}
-	visit("", &root)
-	return all
+	return testtree.List(t, tree.View, tree.Root)
 }
 
 // describe returns a line for each path of a tree, with all that a copy must keep.
 func describe(t *testing.T, tree Tree) (lines []string) {
-	all, first := list(t, tree), map[eggs.InodeID]string{}
-	for _, p := range slices.Sorted(maps.Keys(all)) {
-		a, sum := all[p], crc32.NewIEEE()
-		if _, seen := first[a.ID]; !seen {
-			first[a.ID] = p
-		}
-		if a.ID.Kind() == eggs.KindFile && a.Size > 0 {
-			r, err := tree.View.Open(t.Context(), a.ID)
-			require.NoError(t, err)
-			_, err = io.Copy(sum, io.NewSectionReader(r, 0, a.Size))
-			require.NoError(t, err)
-			r.Close()
-		}
-		xattrs := strings.ReplaceAll(fmt.Sprintf("%q", a.Xattrs), a.ID.String(), "SELF")
-		lines = append(lines, fmt.Sprintf("%q is %q %v %o %d:%d %d size %d %x %q %v %v %s", p, first[a.ID], a.ID.Kind(),
-			a.Mode, a.UID, a.GID, a.Mtime, a.Size, sum.Sum32(), a.Symlink, a.Special, a.Holes, xattrs))
-	}
-	return lines
+	return testtree.Describe(t, tree.View, list(t, tree), func(a *client.Attr) string {
+		return strings.ReplaceAll(fmt.Sprintf("%q", a.Xattrs), a.ID.String(), "SELF")
+	})
 }
 
 func (s *site) expectTree(what string, got Tree, want []string) {

@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testnode"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/promtool"
 )
@@ -35,14 +36,7 @@ func startCluster(t *testing.T) *cluster {
 		require.NoError(t, err)
 		t.Cleanup(release)
 		cfg.Listen = addr
-		n, err := node.Start(cfg)
-		require.NoError(t, err)
-		t.Cleanup(n.Close)
-		select {
-		case <-n.Ready():
-		case <-time.After(wait.Limit):
-			t.Fatalf("node %s is not ready: %s", name, n.Waiting())
-		}
+		n := testnode.Start(t, cfg)
 		c.nodes[name] = n
 		cfg.Data, cfg.Join, cfg.KeyFile = t.TempDir(), []string{n.Addr()}, filepath.Join(c.data, "cluster.key")
 	}

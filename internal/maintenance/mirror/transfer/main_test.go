@@ -3,10 +3,7 @@ package transfer
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +16,7 @@ import (
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/testtree"
 	"eggsfs/wire"
 )
 
@@ -159,40 +157,10 @@ func (p *pair) expectTransferred(c cost, want int64) {
 
 // describe returns a line for each path, with all that is mirrored.
 func (p *pair) describe(tree treesync.Tree) string {
-	all := map[string]*client.Attr{}
-	var visit func(string, *client.Attr)
-	visit = func(path string, a *client.Attr) {
-		if all[path] = a; !a.ID.IsDir() {
-			return
-		}
-		for page, err := range client.EntryPages(p.Context(), tree.View, a.ID, 100, true) {
-			require.NoError(p, err)
-			for _, e := range page {
-				visit(path+"/"+e.Name, e.Attr)
-			}
-		}
-	}
-	root, err := tree.View.Stat(p.Context(), tree.Root)
-	require.NoError(p, err)
-	visit("", &root)
-	var out strings.Builder
-	first := map[eggs.InodeID]string{}
-	for _, path := range slices.Sorted(maps.Keys(all)) {
-		a, sum := all[path], crc32.NewIEEE()
-		if _, seen := first[a.ID]; !seen {
-			first[a.ID] = path
-		}
-		if a.ID.Kind() == eggs.KindFile && a.Size > 0 {
-			r, err := tree.View.Open(p.Context(), a.ID)
-			require.NoError(p, err)
-			_, err = io.Copy(sum, io.NewSectionReader(r, 0, a.Size))
-			require.NoError(p, err)
-			r.Close()
-		}
-		fmt.Fprintf(&out, "%q is %q %v %o %d:%d %d size %d %x %q %v %v %q %v\n", path, first[a.ID], a.ID.Kind(), a.Mode,
-			a.UID, a.GID, a.Mtime, a.Size, sum.Sum32(), a.Symlink, a.Special, a.Holes, a.Xattrs, a.Policies.GetFiles())
-	}
-	return out.String()
+	lines := testtree.Describe(p, tree.View, testtree.List(p, tree.View, tree.Root), func(a *client.Attr) string {
+		return fmt.Sprintf("%q %v", a.Xattrs, a.Policies.GetFiles())
+	})
+	return strings.Join(lines, "\n")
 }
 
 // random returns bytes that differ in each call.
