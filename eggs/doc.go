@@ -1,5 +1,5 @@
 // Package eggs has the basic types of EggsFS: ids, kinds of error, times, spans and policies. Every other package may
-// import it, and it imports only the standard library.
+// import it, and it imports only the standard library and the parser of durations.
 //
 // # Ids
 //

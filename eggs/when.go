@@ -1,10 +1,12 @@
 package eggs
 
 import (
-	"math"
+	"errors"
 	"strconv"
 	"strings"
 	"time"
+
+	"eggsfs/internal/settings/units"
 )
 
 // layouts are the formats of a moment that ParseTime reads. Those without a zone are in local time.
@@ -13,9 +15,6 @@ var layouts = []string{
 	"2006-01-02T15:04:05.999999999", "2006-01-02T15:04",
 	"2006-01-02 15:04:05.999999999", "2006-01-02 15:04", "2006-01-02",
 }
-
-// units are the units that ParseDuration reads beside those of time.ParseDuration.
-var units = map[string]time.Duration{"d": 24 * time.Hour, "w": 7 * 24 * time.Hour}
 
 // ParseTime parses a past time as people write it: 2026-12-17T18:30:00Z, "2026-12-17 18:30", 2026-12-17 (its
 // first instant), 18:30 (the last one), @1797532200 (seconds since 1970), or how long ago it was: 90m, 3d. relative
@@ -44,24 +43,25 @@ func ParseTime(text string, now time.Time) (t Time, relative bool, err error) {
 			return checkTime(text, time.Unix(n, 0), now, false)
 		}
 	}
-	if ago, ok := ParseDuration(strings.TrimSpace(strings.TrimSuffix(text, "ago"))); ok {
+	ago, err := units.ParseDuration(strings.TrimSuffix(text, "ago"))
+	if err == nil {
 		return checkTime(text, now.Add(-ago), now, true)
+	}
+	if errors.Is(err, units.ErrAmbiguous) {
+		return 0, false, E("eggs.ParseTime", Invalid, "not a time: "+err.Error())
 	}
 	return 0, false, E("eggs.ParseTime", Invalid, "not a time: "+strconv.Quote(text)+
 		"; write 2026-12-17T18:30:00Z, 18:30, or 90m or 3d for so long ago")
 }
 
-// ParseDuration reads a time that is not negative as people write it: 90m, 12h, 3d, 2w.
+// ParseDuration reads a time that is not negative as people write it: 90m, 12h, 3d, 2w, 6mo, 1y. A month is 30 days,
+// and a year 365.
 func ParseDuration(text string) (d time.Duration, ok bool) {
-	for unit, d := range units {
-		number, ok := strings.CutSuffix(text, unit)
-		if n, err := strconv.ParseFloat(number, 64); ok && err == nil {
-			n *= float64(d)
-			return time.Duration(n), n >= 0 && n < math.MaxInt64
-		}
+	d, err := units.ParseDuration(text)
+	if err != nil {
+		return 0, false
 	}
-	d, err := time.ParseDuration(text)
-	return d, err == nil && d >= 0
+	return d, true
 }
 
 // checkTime refuses a moment in the future, as the files at that moment could still change.

@@ -26,6 +26,8 @@ func TestParseTime(t *testing.T) {
 		{"90m", at(17, 10, 30), true},
 		{"2d", at(15, 12, 0), true},
 		{"1.5d ago", at(16, 0, 0), true},
+		{"1mo", at(17-30, 12, 0), true},
+		{"1 year ago", at(17-365, 12, 0), true},
 		{"1w", at(10, 12, 0), true},
 	} {
 		now := now

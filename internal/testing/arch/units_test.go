@@ -17,7 +17,7 @@ func TestOneParserOfUnits(t *testing.T) {
 	needs.Time(t)
 	parser := regexp.MustCompile(`^time\.ParseDuration$|^humanize\.Parse|\.DurationVarP?$`)
 	exempt := []string{
-		"internal/settings/units", "internal/testing/spellings", "eggs",
+		"internal/settings/units", "internal/testing/spellings",
 		"cmd/eggscsi/mounter", "jepsen/bench", // our own programs write their input
 	}
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
