@@ -12,9 +12,6 @@ const maxExtents = 4096
 
 // Only appendExtent and dropExtents change reference counts.
 
-// knowsSharing reports whether all replicas know the verbs of shared spans: see knowsVersions.
-func (a *apply) knowsSharing() bool { return a.version() >= wire.SharingVersion }
-
 // shareSpans appends a range of another file.
 func (a *apply) shareSpans(v *wire.ShareSpans) (*wire.Result, error) {
 	id, t, err := a.writing(v.File)
