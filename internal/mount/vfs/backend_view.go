@@ -92,6 +92,6 @@ func errInView(op string, id eggs.InodeID, name string) error {
 type noTransfers struct{}
 
 func (noTransfers) AnticipateOpen(context.Context, eggs.InodeID) func() { return nil }
-func (noTransfers) UploadIdle() time.Duration { return math.MaxInt64 }
+func (noTransfers) UploadIdle() time.Duration                           { return math.MaxInt64 }
 
 func (noTransfers) WritesToHardDisks(context.Context, eggs.InodeID) (bool, error) { return false, nil }
