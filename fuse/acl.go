@@ -21,11 +21,14 @@ const killSetGID = 1
 // maxServedACLs is how many inodes the kernel may have an ACL of. One takes about 100 bytes here.
 const maxServedACLs = 1 << 16
 
+// aclSlotBits gives acls.shown 4,096 slots of 24 bytes.
+const aclSlotBits = 12
+
 // acls is what the mount has told the kernel about ACLs.
 type acls struct {
 	// shown has the inodes whose attributes the kernel got last, one per hash. It asks for the ACL right afterwards
 	// unless the caller is the owner, and those without one are answered from here.
-	shown [1 << 12]struct {
+	shown [1 << aclSlotBits]struct {
 		mu     sync.Mutex
 		id     eggs.InodeID
 		hasACL bool // it stays set, since an earlier reply may be recorded later
@@ -34,10 +37,8 @@ type acls struct {
 	anyServed atomic.Bool
 }
 
-func (t *acls) slot(id eggs.InodeID) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 >> 52 }
-
 func (t *acls) show(id eggs.InodeID, hasACL bool) {
-	s := &t.shown[t.slot(id)]
+	s := &t.shown[slotOf(id, aclSlotBits)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.id, s.hasACL = id, hasACL || s.id == id && s.hasACL
@@ -45,7 +46,7 @@ func (t *acls) show(id eggs.InodeID, hasACL bool) {
 
 // shownWithout reports whether the attributes that the kernel has of an inode are known to have no ACL.
 func (t *acls) shownWithout(id eggs.InodeID) bool {
-	s := &t.shown[t.slot(id)]
+	s := &t.shown[slotOf(id, aclSlotBits)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.id == id && !s.hasACL
@@ -64,12 +65,8 @@ func (f *fileSystem) mayHaveOldACL(a *client.Attr) bool {
 	return !f.config.NoACL && (hasACL(a) || f.acls.anyServed.Load() && f.acls.served.Contains(a.ID))
 }
 
-// dropACL has the kernel forget the attributes and ACLs of an inode. It waits for no lock of the inode.
-func (f *fileSystem) dropACL(id eggs.InodeID, _ struct{}) {
-	for _, node := range f.nodesOf(id) {
-		f.server.InodeNotify(node, -1, 0) // it fails for a node that is forgotten
-	}
-}
+// dropACL has the kernel forget the ACLs of an inode that leaves acls.served.
+func (f *fileSystem) dropACL(id eggs.InodeID, _ struct{}) { f.invalidateAttr(id) }
 
 // getACL is GetXAttr for an ACL.
 func (f *fileSystem) getACL(

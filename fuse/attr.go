@@ -82,11 +82,13 @@ func (f *fileSystem) fillAttr(out *gofuse.Attr, a *vfs.Attr) {
 }
 
 // replyAttr encodes the answer to GETATTR or SETATTR.
-func (f *fileSystem) replyAttr(out *gofuse.AttrOut, a *vfs.Attr, err error) gofuse.Status {
+func (f *fileSystem) replyAttr(r attrRequest, out *gofuse.AttrOut, a *vfs.Attr, err error) gofuse.Status {
 	if err == nil {
 		f.fillAttr(&out.Attr, a)
 		f.acls.show(a.ID, hasACL(&a.Attr))
-		out.SetTimeout(a.Timeout)
+		if f.dirTimes.show(r, a.ID) {
+			out.SetTimeout(a.Timeout)
+		}
 	}
 	return statusOf(err)
 }
@@ -112,9 +114,10 @@ func (f *fileSystem) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *
 		out.SetTimeout(snapshotTimeout)
 		return statusOf(f.fillSnapshot(ctx, &out.Attr, n))
 	}
+	r := f.dirTimes.begin(in.Pid)
 	// Only a read(2) or write(2) names its handle.
 	a, err := f.vfs.GetAttr(ctx, f.inode(in.NodeId), in.Flags()&gofuse.FUSE_GETATTR_FH != 0)
-	return f.replyAttr(out, &a, err)
+	return f.replyAttr(r, out, &a, err)
 }
 
 // SetAttr answers chmod, chown, utimensat and truncate.
@@ -136,8 +139,9 @@ func (f *fileSystem) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofus
 			h = f.handles.get(fh).file
 		}
 		c := callerOf(&in.InHeader, in.Valid&gofuse.FATTR_KILL_SUIDGID != 0)
+		r := f.dirTimes.begin(in.Pid)
 		a, err := f.vfs.SetAttr(c, id, h, optional(in.GetSize()), s)
-		return f.replyAttr(out, &a, err)
+		return f.replyAttr(r, out, &a, err)
 	})
 }
 

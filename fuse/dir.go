@@ -28,6 +28,15 @@ func (f *fileSystem) replyEntry(out *gofuse.EntryOut, e *vfs.Entry, err error) g
 	return gofuse.OK
 }
 
+// replyFound is replyEntry for a name that existed before the request, and so may be a directory that is in use.
+func (f *fileSystem) replyFound(r attrRequest, out *gofuse.EntryOut, e *vfs.Entry, err error) gofuse.Status {
+	st := f.replyEntry(out, e, err)
+	if st.Ok() && !f.dirTimes.show(r, e.ID) {
+		out.SetAttrTimeout(0)
+	}
+	return st
+}
+
 // Lookup finds a name.
 func (f *fileSystem) Lookup(
 	cancel <-chan struct{}, in *gofuse.InHeader, name string, out *gofuse.EntryOut,
@@ -38,8 +47,9 @@ func (f *fileSystem) Lookup(
 	if name == snapshotDirName || f.inSnapshot(in.NodeId) {
 		return statusOf(f.lookupSnapshot(ctx, in, name, out))
 	}
+	r := f.dirTimes.begin(in.Pid)
 	e, err := f.vfs.Lookup(ctx, callerOf(in, false), f.inode(in.NodeId), name)
-	st := f.replyEntry(out, &e, err)
+	st := f.replyFound(r, out, &e, err)
 	if st.Ok() {
 		f.passthrough.shown(out)
 	}
@@ -174,8 +184,9 @@ func (f *fileSystem) readDirPlus(
 		last = out.AddDirLookupEntry(e)
 		return last != nil
 	}
+	r := f.dirTimes.begin(in.Pid)
 	st = f.readDir(cancel, in, add, func(e vfs.Entry) {
-		f.replyEntry(last, &e, nil)
+		f.replyFound(r, last, &e, nil)
 		found = append(found, last)
 	}, func(ctx context.Context, n *snapshotNode) {
 		if f.replySnapshot(ctx, last, n) == nil { // otherwise the name goes without attributes

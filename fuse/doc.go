@@ -5,6 +5,9 @@
 // later versions of a changeable file share the node of the first one, entries below a .snapshot directory have nodes
 // of their own, and a file that is read by passthrough has a second node for writers.
 //
+// A close changes the times of its directory. The kernel's copy of them is invalidated only if it may have one
+// (dir_times.go).
+//
 // # Waiting
 //
 // A request waits for the cluster as long as the client does, which may be without limit. Only mounting and statfs(2)

@@ -25,6 +25,7 @@ func (f *fileSystem) Create(
 		e, h, err := f.vfs.Create(ctx, creatorOf(&in.InHeader, in.Umask), dir, name, in.Flags, in.Mode)
 		st := f.replyEntry(&out.EntryOut, &e, err)
 		if st.Ok() {
+			f.dirTimes.created(dir, in.Pid)
 			f.passthrough.shown(&out.EntryOut)
 			f.passthrough.begin(out.NodeId, in.Flags|unix.O_TRUNC, in.Pid)
 			f.replyOpen(&out.OpenOut, out.NodeId, in.Flags, handle{file: h})

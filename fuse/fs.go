@@ -39,6 +39,7 @@ type fileSystem struct {
 	passthrough    passthrough
 	measures       measures
 	acls           acls
+	dirTimes       dirTimes
 	unknownCaller  sync.Once // see checkCaller
 
 	releases chan struct{} // has an element for each handle that is being released
@@ -167,6 +168,16 @@ func (f *fileSystem) nodesOf(id eggs.InodeID) []uint64 {
 		nodes = append(nodes, second)
 	}
 	return nodes
+}
+
+// slotOf hashes an inode to one of 2^bits slots.
+func slotOf(id eggs.InodeID, bits uint) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 >> (64 - bits) }
+
+// invalidateAttr has the kernel forget the attributes and ACLs of an inode. It waits for no lock of the inode.
+func (f *fileSystem) invalidateAttr(id eggs.InodeID) {
+	for _, node := range f.nodesOf(id) {
+		f.server.InodeNotify(node, -1, 0) // it fails for a node that is forgotten
+	}
 }
 
 // InvalidatePages implements vfs.Kernel.

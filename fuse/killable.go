@@ -70,6 +70,7 @@ func (k killable) Create(c <-chan struct{}, in *gofuse.CreateIn, name string, ou
 	o := changes(entriesOf, in.NodeId)
 	o.opens = true
 	defer k.requests.end(k.requests.begin(&in.InHeader, o), func() {
+		k.dirTimes.forget(k.inode(in.NodeId))
 		k.discardOpen(in.InHeader, out.NodeId, out.Fh, in.Flags)
 		k.discardEntry(&out.EntryOut)
 	})

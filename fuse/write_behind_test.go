@@ -30,7 +30,7 @@ func TestWriteBehind(t *testing.T) {
 		TestListedWhilePublished, TestReaddirWhileNamesComeAndGo, TestAppendBoth, TestAppendConflict,
 		TestLocksAreByName, TestRandomFiles, TestRandomChanges, TestWritesAfterPublish,
 		TestKilledWriterLeavesNoName, TestMmap, TestSyncAfterMove, TestEmptyFilesAreFilled, TestPermissions,
-		TestChangeInPlace, TestACLScript, TestRandomACLs,
+		TestChangeInPlace, TestACLScript, TestRandomACLs, TestDirectoryTimesAfterClose, TestCreateKeepsDirectoryCached,
 	}
 	for _, test := range tests {
 		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())

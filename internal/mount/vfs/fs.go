@@ -14,11 +14,13 @@ import (
 	"eggsfs/internal/mount/spool"
 )
 
-// Kernel controls the kernel's page cache. Both methods ignore a node that the kernel has forgotten.
+// Kernel controls the kernel's caches. All methods ignore a node that the kernel has forgotten.
 type Kernel interface {
 	// InvalidatePages writes back a node's dirty pages and drops all of them. It waits for reads and writes of them.
 	// It also drops the node's cached attributes.
 	InvalidatePages(node eggs.InodeID)
+	// InvalidateTimes drops the cached times of a directory. It waits for no request.
+	InvalidateTimes(dir eggs.InodeID)
 	// InvalidateName drops a cached name. It waits for the calls that have locked the directory.
 	InvalidateName(dir eggs.InodeID, name string)
 	// StorePage puts bytes into the page cache, and extends the size that the kernel has cached to their end.

@@ -29,6 +29,7 @@ type testFS struct {
 type noKernel struct{}
 
 func (noKernel) InvalidatePages(eggs.InodeID)          {}
+func (noKernel) InvalidateTimes(eggs.InodeID)          {}
 func (noKernel) InvalidateName(eggs.InodeID, string)   {}
 func (noKernel) StorePage(eggs.InodeID, int64, []byte) {}
 

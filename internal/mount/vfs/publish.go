@@ -24,7 +24,7 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	f.fs.names.put(f.id, at)
 	// The kernel does not expect a close to change the directory's times.
 	if f.fs.config.DirTimeout > 0 && !at.inAnchor() {
-		f.fs.kernel.InvalidatePages(at.dir)
+		f.fs.kernel.InvalidateTimes(at.dir)
 	}
 	if err := f.mergeLateAttr(); err != nil {
 		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)

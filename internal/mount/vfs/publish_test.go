@@ -9,14 +9,14 @@ import (
 	"eggsfs/eggs"
 )
 
-// recordingKernel lists the nodes that were invalidated.
+// recordingKernel lists the directories whose times were invalidated.
 type recordingKernel struct {
 	noKernel
 	invalidated []eggs.InodeID
 }
 
-func (k *recordingKernel) InvalidatePages(node eggs.InodeID) {
-	k.invalidated = append(k.invalidated, node)
+func (k *recordingKernel) InvalidateTimes(dir eggs.InodeID) {
+	k.invalidated = append(k.invalidated, dir)
 }
 
 // TestPublishInvalidatesDirectory: a close changes the times of the file's directory. The kernel went on showing those

@@ -166,6 +166,7 @@ func (k *kernel) readDir(dir eggs.InodeID) (names []string, err error) {
 }
 
 func (k *kernel) InvalidatePages(node eggs.InodeID)     { k.pages.Delete(node) }
+func (k *kernel) InvalidateTimes(eggs.InodeID)          {}
 func (k *kernel) InvalidateName(eggs.InodeID, string)   {}
 func (k *kernel) StorePage(eggs.InodeID, int64, []byte) {}
 func (k *kernel) ProcessOf(thread uint32) uint32        { return thread }

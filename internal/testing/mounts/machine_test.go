@@ -142,6 +142,9 @@ func (m *machine) InvalidatePages(node eggs.InodeID) {
 	m.update(node, func(n *inode) { n.page, n.changes = nil, n.changes+1 })
 }
 
+// InvalidateTimes does nothing: no times are cached.
+func (*machine) InvalidateTimes(eggs.InodeID) {}
+
 // InvalidateName does nothing: no names of files are cached.
 func (*machine) InvalidateName(eggs.InodeID, string) {}
 
