@@ -1,12 +1,15 @@
 package raftshard
 
 import (
+	"errors"
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/replay"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -29,5 +32,29 @@ var protocol17 = replay.Machine{
 // volume and to a replica. The others come from this package's tests. The file is never regenerated.
 func TestProtocol17Logs(t *testing.T) {
 	needs.Time(t)
-	protocol17.Check(t, "testdata/protocol17.log.gz")
+	const newest = wire.MirrorsVersion
+	accepted := map[*verbs.Verb]bool{}
+	counting := protocol17
+	counting.Apply = func(state *statestore.Memory, data []byte, protocol uint32) []byte {
+		encoded := protocol17.Apply(state, data, protocol)
+		entry, reply := &wire.ShardEntry{}, &wire.ShardReply{}
+		require.NoError(t, errors.Join(entry.UnmarshalVT(data), reply.UnmarshalVT(encoded)))
+		for _, v := range entry.GetRequest().GetVerbs() {
+			accepted[verbs.Of(v)] = accepted[verbs.Of(v)] || reply.Error == nil
+		}
+		return encoded
+	}
+	counting.Check(t, "testdata/protocol17.log.gz")
+
+	v := &wire.Verb{}
+	fields := v.ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		v.ProtoReflect().Mutable(fields.Get(i))
+		row := verbs.Of(v)
+		released := row.InSession.Known(newest, newest) || row.InStep.Known(newest, newest)
+		needsRestore := v.GetRecordSearch() != nil || v.GetRelocateSpan() != nil // no log leads to a restored state
+		if released && !needsRestore && !accepted[row] {
+			t.Errorf("the logs have only refusals of %s", fields.Get(i).Name())
+		}
+	}
 }
