@@ -7,16 +7,27 @@ import (
 	"math"
 	"os"
 	"path"
-	"syscall"
+	"slices"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/setid"
 )
 
 // options returns the attributes of a new file or directory. It belongs to the user who runs the program.
 func options(mode fs.FileMode) client.CreateOptions {
-	return client.CreateOptions{Mode: bitsOf(mode), UID: uint32(os.Getuid()), GID: uint32(os.Getgid())}
+	return client.CreateOptions{
+		Mode: bitsOf(mode), UID: uint32(os.Getuid()), GID: uint32(os.Getgid()), Groups: processGroups{},
+	}
+}
+
+// processGroups are the supplementary groups of this process.
+type processGroups struct{}
+
+func (processGroups) Contains(gid uint32) bool {
+	groups, err := os.Getgroups()
+	return err == nil && slices.Contains(groups, int(gid))
 }
 
 // fileOptions is options for a file whose caller names no permissions.
@@ -28,7 +39,7 @@ func fileOptions() client.CreateOptions {
 
 // keepAccess gives a replacement the mode and owner of the old file. Its ACL follows with the extended attributes.
 func keepAccess(o *client.CreateOptions, old *client.Attr) {
-	o.Mode, o.UID, o.GID = old.Mode&^(syscall.S_ISUID|syscall.S_ISGID), old.UID, old.GID
+	o.Mode, o.UID, o.GID = setid.Clear(old.Mode), old.UID, old.GID
 	o.Umask, o.NoInherit = 0, true
 }
 
@@ -170,7 +181,7 @@ func (f *FS) Chmod(name string, mode fs.FileMode) error {
 }
 
 // Chown changes the owner of a file or directory. An id of -1 stays as it is. As by chown(2), a file loses its
-// set-user-id and set-group-id bits.
+// set-user-id bit, and its set-group-id bit if its group may execute it.
 func (f *FS) Chown(name string, uid, gid int) error {
 	for _, n := range []int{uid, gid} {
 		if n < -1 || int64(n) >= math.MaxUint32 {
@@ -179,7 +190,7 @@ func (f *FS) Chown(name string, uid, gid int) error {
 	}
 	return f.set("chown", name, func(a client.Attr) client.SetAttr {
 		s := client.SetAttr{UID: id(uid), GID: id(gid)}
-		if mode := a.Mode &^ (syscall.S_ISUID | syscall.S_ISGID); !a.ID.IsDir() && mode != a.Mode {
+		if mode := setid.Clear(a.Mode); !a.ID.IsDir() && mode != a.Mode {
 			s.Mode = &mode
 		}
 		return s

@@ -109,9 +109,12 @@ type CreateOptions struct {
 	Mtime          eggs.Time
 	Exclusive      bool // O_EXCL, decided now, cluster-wide: Kind Exist
 	// A new file or directory inherits the DefaultACL of its directory, limited by Mode. Without one, it gets Mode less
-	// the bits of Umask. NoInherit ignores that ACL, for a version or an exact copy of a file.
+	// the bits of Umask. In a set-group-id directory, a new inode gets that directory's group instead of GID, and a new
+	// directory also gets the bit. NoInherit turns both rules off, for a version or an exact copy of a file.
 	Umask     uint32
 	NoInherit bool
+	// A program that inherits a group loses its set-group-id bit, unless UID is 0, or the group is GID or among Groups.
+	Groups Groups
 	// IfAbsent makes Close fail with Kind Exist if the name is taken or reserved. Unlike Exclusive it reserves nothing,
 	// so the first writer to finish wins.
 	IfAbsent  bool

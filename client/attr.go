@@ -140,6 +140,11 @@ func (c *Client) SetAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (a Att
 			return err
 		})
 	}
+	if err != nil {
+		c.policy.parents.forget(id) // the change may have been applied
+	} else if id.IsDir() {
+		c.policy.parents.add(id, parentDirOf(&a), a.Ctime)
+	}
 	return a, fail("SetAttr", id, "", err)
 }
 

@@ -206,7 +206,7 @@ func New(o Options) (*Client, error) {
 	c.files.writers = map[*writer]struct{}{}
 	c.policy = policyCache{
 		lru.New[eggs.InodeID, ownTags](maxPolicies), lru.New[eggs.InodeID, effective](maxPolicies),
-		&defaultACLs{byDir: lru.New[eggs.InodeID, seenACL](maxPolicies)},
+		&parentCache{byDir: lru.New[eggs.InodeID, seenParent](maxPolicies)},
 	}
 	c.quotas = c.newQuotaCaches()
 	c.rpc = rpc.New(rpc.Config{

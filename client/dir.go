@@ -34,7 +34,7 @@ func (c *Client) lookupAt(ctx context.Context, dir eggs.InodeID, name string, at
 	if w.GetTarget() == 0 {
 		return Entry{}, eggs.NotExist
 	}
-	c.policy.acls.note(w.Attr)
+	c.policy.parents.note(w.Attr)
 	return entryOf(w), nil
 }
 
@@ -171,18 +171,18 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
 	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
-		Dir: uint64(dir), Name: name, Mode: p.Mode, Uid: o.UID, Gid: o.GID, Xattrs: p.namedValues(),
+		Dir: uint64(dir), Name: name, Mode: p.Mode, Uid: o.UID, Gid: p.GID, Xattrs: p.namedValues(),
 	}}})
 	if err != nil {
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
 	t := eggs.Time(reply.Time)
 	c.policy.addNew(eggs.InodeID(reply.Id), dir, volume)
-	c.policy.acls.add(eggs.InodeID(reply.Id), p.ACLs[DefaultACL], t)
 	a := Attr{
-		ID: eggs.InodeID(reply.Id), Mode: p.Mode, UID: o.UID, GID: o.GID, Xattrs: p.ACLs,
+		ID: eggs.InodeID(reply.Id), Mode: p.Mode, UID: o.UID, GID: p.GID, Xattrs: p.ACLs,
 		Mtime: t, Atime: t, Ctime: t, Owner: dir, Links: 2, VolumeAttr: VolumeAttr{Volume: volume},
 	}
+	c.policy.parents.add(a.ID, parentDirOf(&a), t)
 	if o.Mtime != 0 {
 		a, err = c.SetAttr(ctx, a.ID, SetAttr{Mtime: &o.Mtime})
 		return a, indeterminate(err)
@@ -280,10 +280,14 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	if err != nil {
 		return Attr{}, failIn("Symlink", dir, name, err)
 	}
+	p, err := c.inherited(ctx, dir, o, false)
+	if err != nil {
+		return Attr{}, failIn("Symlink", dir, name, err)
+	}
 	reply, err := c.Shard(ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_Symlink{
 		Symlink: &wire.Symlink{
 			Dir: uint64(dir), Name: name, Target: []byte(target),
-			Uid: o.UID, Gid: o.GID, Mtime: int64(o.Mtime),
+			Uid: o.UID, Gid: p.GID, Mtime: int64(o.Mtime),
 		},
 	}})
 	if err != nil {
@@ -295,7 +299,7 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	}
 	t := eggs.Time(made.Time)
 	a := Attr{
-		ID: eggs.InodeID(made.Id), Mode: 0o777, UID: o.UID, GID: o.GID,
+		ID: eggs.InodeID(made.Id), Mode: 0o777, UID: o.UID, GID: p.GID,
 		Size: int64(len(target)), Mtime: t, Atime: t, Ctime: t, Symlink: target, VolumeAttr: VolumeAttr{Volume: volume},
 	}
 	if o.Mtime != 0 {

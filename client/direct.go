@@ -34,7 +34,7 @@ func (d *direct) statShard(ctx context.Context, shard eggs.ShardID, ids []uint64
 		Shard: uint32(shard), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: ids}},
 	})
 	for _, a := range ans.GetStat().GetAttrs() {
-		d.c.policy.acls.note(a)
+		d.c.policy.parents.note(a)
 	}
 	return ans.GetStat().GetAttrs(), err
 }

@@ -237,7 +237,7 @@ func (j *joinTarget) recordVerb() *wire.Verb {
 // linkVerbs give the file its attributes and its name.
 func (j *joinTarget) linkVerbs(o JoinOptions, p Permissions) []*wire.Verb {
 	set := &wire.SetAttr{
-		Id: uint64(j.id), Cookie: j.cookie, Set: setMode | setUID | setGID, Mode: p.Mode, Uid: o.UID, Gid: o.GID,
+		Id: uint64(j.id), Cookie: j.cookie, Set: setMode | setUID | setGID, Mode: p.Mode, Uid: o.UID, Gid: p.GID,
 	}
 	if o.Mtime != 0 {
 		set.Set, set.Mtime = set.Set|setMtime, int64(o.Mtime)

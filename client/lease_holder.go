@@ -103,9 +103,9 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 	ans, _ := msg.(*wire.ShardAnswer)
 	got := ans.GetBrowse()
 	h.c.hideParent(got.GetDir())
-	h.c.policy.acls.note(got.GetDir())
+	h.c.policy.parents.note(got.GetDir())
 	for _, e := range got.GetEntries() {
-		h.c.policy.acls.note(e.Attr)
+		h.c.policy.parents.note(e.Attr)
 		h.c.reads.KeepSpan(eggs.InodeID(e.Target), e.Spans)
 	}
 	if err == nil && got.GetDir() != nil && got.Lease == nil {

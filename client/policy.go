@@ -33,7 +33,7 @@ const (
 type policyCache struct {
 	own       lru.Cache[eggs.InodeID, ownTags]
 	effective lru.Cache[eggs.InodeID, effective]
-	acls      *defaultACLs
+	parents   *parentCache
 }
 
 type ownTags struct {

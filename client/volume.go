@@ -103,8 +103,8 @@ func (c *Client) makeVolume(ctx context.Context, dir eggs.InodeID, name string, 
 		return Attr{}, err
 	}
 	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
-		Dir: uint64(dir), Name: name, Mode: permissions.Mode, Uid: o.UID, Gid: o.GID, NewVolume: volumeTags(p, f),
-		Xattrs: permissions.namedValues(),
+		Dir: uint64(dir), Name: name, Mode: permissions.Mode, Uid: o.UID, Gid: permissions.GID,
+		NewVolume: volumeTags(p, f), Xattrs: permissions.namedValues(),
 	}}})
 	if err != nil {
 		return Attr{}, err

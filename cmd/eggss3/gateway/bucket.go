@@ -113,13 +113,14 @@ func (g *Gateway) createBucket(ctx context.Context, name string, owner auth.Acco
 	if err := g.sweepSettings(ctx, dir); err != nil {
 		g.log.Warn("settings of buckets that are gone were left", "err", err)
 	}
-	permissions, err := g.c.Inherited(ctx, top, client.CreateOptions{Mode: dirMode, Umask: umask}, true)
+	o := client.CreateOptions{Mode: dirMode, Umask: umask, UID: uint32(owner.UserID), GID: uint32(owner.GroupID)}
+	permissions, err := g.c.Inherited(ctx, top, o, true)
 	if err != nil {
 		return err
 	}
 	made := draft + rand.Text()
 	a, err := g.c.Mkdir(ctx, dir, made, client.CreateOptions{
-		Mode: permissions.Mode, UID: uint32(owner.UserID), GID: uint32(owner.GroupID), NoInherit: true,
+		Mode: permissions.Mode, UID: o.UID, GID: permissions.GID, NoInherit: true,
 	})
 	if err != nil {
 		return err

@@ -287,7 +287,7 @@ func (g *Gateway) join(ctx context.Context, u *upload, at place, what *plan) (*c
 		}
 	}
 	options := ofUpload(ctx)
-	options.Mode, options.Umask = permissions.Mode, 0
+	options.Mode, options.GID, options.Umask = permissions.Mode, permissions.GID, 0
 	parts := make([]client.Part, len(what.Parts))
 	for i, p := range what.Parts {
 		parts[i] = client.Part{Name: partName(p.Number), ID: p.ID, Size: p.Size}

@@ -33,17 +33,17 @@ func posixACLs(a *client.Attr) map[string][]byte {
 	return x
 }
 
-// isAsCreated reports whether a directory has the owner, mode and ACLs that it would get in parent now.
+// isAsCreated reports whether a directory has the owner, group, mode and ACLs that it would get in parent now.
 func (c cluster) isAsCreated(ctx context.Context, parent eggs.InodeID, dir *client.Attr, o client.CreateOptions) bool {
-	if dir.UID != o.UID || dir.GID != o.GID {
+	if dir.UID != o.UID {
 		return false
 	}
 	p, err := c.Inherited(ctx, parent, o, true)
-	return err == nil && dir.Mode == p.Mode && maps.EqualFunc(posixACLs(dir), p.ACLs, bytes.Equal)
+	return err == nil && dir.GID == p.GID && dir.Mode == p.Mode && maps.EqualFunc(posixACLs(dir), p.ACLs, bytes.Equal)
 }
 
 // permissionsAt returns those of an object that is put at a place now. The missing directories of its key would pass on
-// the default ACL of the last one that exists.
+// the group and the default ACL of the last one that exists.
 func (c cluster) permissionsAt(ctx context.Context, bucket eggs.InodeID, at place) (client.Permissions, error) {
 	dir := bucket
 	for _, name := range at.dirs {

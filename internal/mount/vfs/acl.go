@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/model/setid"
 )
 
 // SetACL sets an ACL, or removes it if value is empty. With c.ClearSetID an access ACL clears the set-group-id bit.
@@ -26,7 +27,7 @@ func (fs *FS) SetACL(c Caller, node eggs.InodeID, name string, value []byte) err
 	}
 	mode := a.Mode
 	if c.ClearSetID && name == acl.Access && l != nil {
-		mode &^= modeSetGID
+		mode &^= setid.Group
 	}
 	switch {
 	case a.Xattrs[name] != nil || fs.mayMissChanges(node):

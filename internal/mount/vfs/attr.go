@@ -32,9 +32,8 @@ func NewAttr(a *client.Attr, timeout time.Duration) Attr {
 	return Attr{Attr: *a, Blocks: uint64(a.Room()+511) / 512, Timeout: timeout}
 }
 
-// attr converts the current attributes of a node, and records what they say of set-group-id directories.
+// attr converts the current attributes of a node.
 func (fs *FS) attr(a *client.Attr, timeout time.Duration) Attr {
-	fs.setgid.update(a)
 	out := NewAttr(a, timeout)
 	if out.Blocks == 0 && a.Size > 0 && fs.mayHaveDirtyPages(a.ID) {
 		out.Blocks = 1 // "tar -S" does not read a file without blocks
@@ -382,14 +381,4 @@ func (fs *FS) dropSetID(s *client.SetAttr, id eggs.InodeID, f *file) error {
 		s.Mode = &mode
 	}
 	return nil
-}
-
-// withoutSetID clears the set-id bits of a mode. It keeps set-group-id on a file that its group may not execute, where
-// the bit means mandatory locking.
-func withoutSetID(mode uint32) uint32 {
-	mode &^= modeSetUID
-	if mode&0o010 != 0 {
-		mode &^= modeSetGID
-	}
-	return mode
 }

@@ -15,11 +15,7 @@ func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
 		return Entry{}, err
 	}
-	o := fs.options(c, dir, mode)
-	if fs.inherits(dir) {
-		o.Mode |= modeSetGID
-	}
-	a, err := fs.client.Mkdir(fs.ctx, dir, name, o)
+	a, err := fs.client.Mkdir(fs.ctx, dir, name, createOptions(c, mode))
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
@@ -34,7 +30,7 @@ func (fs *FS) Symlink(c Caller, dir eggs.InodeID, name, target string) (Entry, e
 	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
 		return Entry{}, err
 	}
-	a, err := fs.client.Symlink(fs.ctx, dir, name, target, fs.options(c, dir, 0o777))
+	a, err := fs.client.Symlink(fs.ctx, dir, name, target, createOptions(c, 0o777))
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
@@ -47,7 +43,7 @@ func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32, s eggs
 	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
 		return Entry{}, err
 	}
-	o := fs.options(c, dir, mode)
+	o := createOptions(c, mode)
 	o.Exclusive, o.Special = true, s
 	w, err := fs.client.CreateFile(fs.ctx, dir, name, o)
 	if err != nil {

@@ -92,7 +92,6 @@ type FS struct {
 	vias      nameCache // by anchor: see anchor.go
 	explained nameCache // by directory: see refuseChange
 	locks     locks
-	setgid    setgidDirs
 	outcome   outcome
 
 	paths     *pathCheck

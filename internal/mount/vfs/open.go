@@ -27,7 +27,7 @@ func (fs *FS) Create(
 }
 
 func (fs *FS) createFile(ctx context.Context, by origin, at dentry, mode uint32) error {
-	o := fs.options(by.Caller, at.dir, mode)
+	o := createOptions(by.Caller, mode)
 	o.Exclusive = by.h.flags&unix.O_EXCL != 0
 	if f, _ := fs.visible(at, by.PID); f != nil {
 		if o.Exclusive {

@@ -153,7 +153,7 @@ func (t *refusals) lookup(ctx context.Context, c Caller, at dentry) (client.Entr
 			t.forget(refusalKey{at, c.UID}, r)
 			return e, nil, err
 		case time.Since(now.at) >= publishGrace || !fs.sleep(holderTick):
-			f, err := t.placeholderOf(ctx, r, at, fs.options(c, at.dir, now.mode))
+			f, err := t.placeholderOf(ctx, r, at, createOptions(c, now.mode))
 			return e, f, err
 		}
 	}

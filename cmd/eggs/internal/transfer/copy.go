@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/setid"
 )
 
 // Options are what all kinds of copies have in common. They are set before Run.
@@ -165,13 +166,17 @@ func (t *copier) dir(ctx context.Context, e entry, name string, to target, d *co
 }
 
 // inherit returns the attributes for an inode that exists in a directory. A plain copy must not undo what the default
-// ACL of that did to the mode.
+// ACL of that did to the mode. Nor does it change the set-group-id bit of a directory, which belongs with the group
+// that the directory has inherited or had before.
 func (t *copier) inherit(ctx context.Context, dir node, have, want *attrs) (_ *attrs, err error) {
 	if t.Preserve || have.mode == want.mode || have.isSymlink() {
 		return want, nil
 	}
 	inherited := *want
 	inherited.mode, err = dir.inheritedMode(ctx, want)
+	if have.isDir() {
+		inherited.mode = inherited.mode&^setid.Group | have.mode&setid.Group
+	}
 	return &inherited, err
 }
 
