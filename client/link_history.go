@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -113,7 +114,7 @@ func (c *Client) restoreCopy(ctx context.Context, dir eggs.InodeID, a *Attr, as 
 	if err != nil {
 		return err
 	}
-	w.SetXattrs(a.Xattrs)
+	w.SetXattrs(fileattr.OfCopy(a.Xattrs, a.ID, a.ContentID(), fileattr.Inode(w.ID())))
 	_, err = w.Close(ctx)
 	return err
 }

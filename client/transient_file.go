@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -83,6 +84,9 @@ func (f *transientFile) renew(ctx context.Context) error {
 		f.mu.Lock()
 		f.sess = s
 		if !constructed {
+			if len(f.attrs.Xattrs) > 0 {
+				f.attrs.Xattrs = fileattr.Restamp(f.attrs.Xattrs, fileattr.Inode(id), fileattr.Inode(f.id))
+			}
 			f.id, f.attrs.ID = id, id
 		}
 		f.mu.Unlock()

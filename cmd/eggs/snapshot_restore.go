@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/spill"
 )
 
@@ -154,7 +155,7 @@ func (r *snapshotRestore) prepareInPlace(ctx context.Context, p string, s client
 	if err != nil {
 		return errorAt(p, err)
 	}
-	if treesync.BelongsToGateway(at.path) {
+	if fileattr.BelongsToGateway(at.path) {
 		return withAdvice(errorAt(p, eggs.Invalid), "it belongs to the S3 gateway: give --to DIR")
 	}
 	if err := at.checkParents(p); err != nil {

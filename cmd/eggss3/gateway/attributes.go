@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 )
 
 // Names of extended attributes. The package comment has the table.
@@ -23,8 +24,8 @@ const (
 	redirectAttr = "user.s3.website-redirect-location"
 	longAttr     = "user.s3.long-meta"
 	tagsAttr     = "user.s3.tags"
-	etagAttr     = "user.s3.etag"
-	checksumAttr = "user.s3.checksum"
+	etagAttr     = fileattr.S3ETag
+	checksumAttr = fileattr.S3Checksum
 )
 
 // stampReserve is kept free for the attributes that describe the contents, in bytes: the ETag takes 61 and the longest

@@ -1,11 +1,9 @@
 package gateway
 
 import (
-	"slices"
-	"strings"
-
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 )
 
 // etagOf returns the ETag of an object, in quotes as S3 sends it. The end of one that is made of the inode tells
@@ -24,23 +22,11 @@ func isObject(a *client.Attr) bool {
 }
 
 // validFor returns the value of an attribute that describes the contents of an inode.
-func validFor(id eggs.InodeID, value string) []byte { return []byte(value + " " + id.String()) }
+func validFor(id eggs.InodeID, value string) []byte { return fileattr.Stamp(value, fileattr.Inode(id)) }
 
 // valid returns what validFor was given, or "" when that was for another inode. A removed hard link has another inode
 // than its file, but the same contents.
 func valid(a *client.Attr, name string) string {
-	for _, id := range []eggs.InodeID{a.ID, a.ContentID()} {
-		if value, ok := strings.CutSuffix(string(a.Xattrs[name]), " "+id.String()); ok {
-			return value
-		}
-	}
-	return ""
-}
-
-// stamps are the attributes that name their inode.
-var stamps = []string{etagAttr, checksumAttr, partsAttr, partSumsAttr, givenAttr, revisionAttr}
-
-// isStamp reports whether an attribute holds only for one inode, as the ETag does. A copy must not have it.
-func isStamp(name string) bool {
-	return slices.Contains(stamps, name)
+	text, _ := fileattr.StampText(a.Xattrs[name], fileattr.Inode(a.ID), fileattr.Inode(a.ContentID()))
+	return text
 }

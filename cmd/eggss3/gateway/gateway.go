@@ -12,10 +12,11 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 )
 
 // hidden is the directory, of the top one and of each bucket, that has what is no object.
-const hidden = ".eggss3"
+const hidden = fileattr.GatewayDir
 
 // Gateway answers the requests that versitygw has checked.
 type Gateway struct {

@@ -7,10 +7,11 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 )
 
 // revisionAttr keeps the result of revisionOf for a version that is restored by a copy.
-const revisionAttr = "user.s3.revision"
+const revisionAttr = fileattr.S3Revision
 
 // revisionOf returns what follows the time in the id of a version. It is empty unless a mount has rewritten the file
 // while it had hard links. The key keeps its edge then, and the same id would let a client combine ranges of two

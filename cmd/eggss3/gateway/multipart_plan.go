@@ -16,12 +16,13 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 )
 
 // partsAttr is, of an object that was uploaded in parts, the upload, the sizes of its parts and the inode for which
 // they hold: "UPLOAD 8388608*9,1234 INODE". The sizes are missing if there are too many different ones.
 const (
-	partsAttr    = "user.s3.parts"
+	partsAttr    = fileattr.S3Parts
 	maxPartSizes = 1024 // bytes; parts have one size but for the last, as all clients make them
 )
 

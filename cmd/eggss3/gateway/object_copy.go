@@ -13,6 +13,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/client"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/model/share"
 )
 
@@ -158,7 +159,7 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 			case privateAttr:
 				replaced = false
 			}
-			if replaced == source.given && strings.HasPrefix(name, userAttrs) && !isStamp(name) {
+			if replaced == source.given && strings.HasPrefix(name, userAttrs) && !fileattr.IsStamp(name) {
 				x[name] = v
 			}
 		}
@@ -170,7 +171,7 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 func (g *Gateway) renew(ctx context.Context, a *client.Attr, x map[string][]byte) (*client.Attr, error) {
 	x = maps.Clone(x)
 	for name := range a.Xattrs {
-		if isStamp(name) && valid(a, name) != "" {
+		if fileattr.IsStamp(name) && valid(a, name) != "" {
 			x[name] = a.Xattrs[name]
 		}
 	}

@@ -10,12 +10,13 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/client"
+	"eggsfs/internal/model/fileattr"
 )
 
 // partSumsAttr has the checksums of an object's parts, if its upload named an algorithm and they take no more than
 // maxPartSums bytes. That leaves most of an inode's attribute space to tags.
 const (
-	partSumsAttr = "user.s3.part-checksums"
+	partSumsAttr = fileattr.S3PartChecksums
 	maxPartSums  = 1024
 )
 

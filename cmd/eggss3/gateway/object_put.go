@@ -237,12 +237,11 @@ func (g *Gateway) writeIn(
 		_, err = io.CopyBuffer(w, from, buf[:])
 		copyBuffers.Put(buf)
 	}
-	id := w.ID()
 	if err == nil && o.replacesLink {
 		err = g.checkLinkAgain(ctx, dir, o)
 	}
 	if err == nil {
-		w.SetXattrs(o.attributes(id))
+		w.SetXattrs(o.attributes(w.ID()))
 		_, err = w.Close(ctx)
 	}
 	if err != nil {
@@ -259,19 +258,7 @@ func (g *Gateway) writeIn(
 		}
 		return nil, err
 	}
-	a := w.Attr()
-	if a.ID != id { // the client's session had expired, and the attributes are for an inode that never was
-		a.Xattrs = o.attributes(a.ID)
-		for _, name := range stamps {
-			if a.Xattrs[name] == nil {
-				continue
-			}
-			if err := g.c.SetXattr(ctx, a.ID, name, a.Xattrs[name], false, false); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return &a, nil
+	return new(w.Attr()), nil
 }
 
 // nameTaken is the error of a put with If-None-Match whose name is taken: by an object, or by an O_EXCL on a mount

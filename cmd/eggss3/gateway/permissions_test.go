@@ -3,6 +3,7 @@ package gateway
 import (
 	"bytes"
 	"maps"
+	"path"
 	"strings"
 	"testing"
 
@@ -127,4 +128,39 @@ func TestRestoredVersionKeepsACL(t *testing.T) {
 	}
 	s.putVersion("dir/key", "second")
 	wantACL(t, s.Gateway, "/bkt/dir/key", 2)
+}
+
+// TestSetGroupID: objects, buckets and the directories of keys got the account's group in a set-group-id directory.
+func TestSetGroupID(t *testing.T) {
+	u := uploadsTo(t, newWorld(t, memcluster.Config{}))
+	share := func(dir eggs.InodeID, gid uint32) {
+		_, err := u.w.operator().SetAttr(bg, dir, client.SetAttr{Mode: new(uint32(0o2770)), GID: &gid})
+		u.must(err)
+	}
+	want := func(path string, mode, gid uint32) {
+		t.Helper()
+		a, err := u.c.Walk(bg, path)
+		if u.must(err); a.Mode != mode || a.GID != gid {
+			t.Errorf("%s has the mode %o and the group %d, want %o and %d", path, a.Mode, a.GID, mode, gid)
+		}
+	}
+	share(u.w.root, 77)
+	team := memcluster.Mkdir(t, u.c, makeBucket(t, u.Gateway, "bkt", auth.Account{}), "team")
+	want("/bkt", 0o2755, 77)
+	share(team, 78)
+
+	_, err := u.PutObject(u.ctx, putting("team/new/put", "data"))
+	u.must(err)
+	u.copyTo("bkt/team/new/put", "bkt/copy")
+	u.inParts("team/missing/parts", nil)
+	want("/bkt/copy", 0o644, 77)
+	for _, key := range []string{"team/new/put", "team/missing/parts"} {
+		want("/bkt/"+key, 0o644, 78)
+		want("/bkt/"+path.Dir(key), 0o2755, 78)
+		_, err := u.DeleteObject(u.ctx, &s3.DeleteObjectInput{Bucket: pointer("bkt"), Key: &key})
+		u.must(err)
+	}
+	if left, _, _, err := u.c.ReadDir(u.ctx, team, 0, 10, false); err != nil || len(left) != 0 {
+		t.Errorf("the directories did not go with their last objects: %v, %v", left, err)
+	}
 }

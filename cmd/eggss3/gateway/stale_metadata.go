@@ -10,12 +10,13 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 )
 
 // A file that is overwritten on a mount keeps its extended attributes. But what a put said about the old contents is
 // wrong for the new ones: rclone would take the file for unchanged. So a put records which metadata it gave to which
 // inode, and S3 omits those on any other inode. An attribute that is set later, on a mount, is not in the record.
-const givenAttr = "user.s3.given" // a digest of each such attribute, and the inode
+const givenAttr = fileattr.S3Given // a digest of each such attribute, and the inode
 
 // knownStale are omitted without a record, which released gateways do not write, if the ETag is of another inode.
 var knownStale = []string{encodingAttr, "user.mtime", "user.md5chksum", "user.s3cmd-attrs"}

@@ -8,6 +8,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/client"
+	"eggsfs/internal/model/fileattr"
 )
 
 // refuseVolume returns AccessDenied if a bucket that is to be deleted is a volume. It returns an S3 error.
@@ -30,7 +31,7 @@ func (g *Gateway) refuseVolume(ctx context.Context, name string) error {
 func (g *Gateway) copyIntoVolume(ctx context.Context, assembled *client.Attr, o *newObject) (*client.Attr, error) {
 	o.source, o.body, o.xattrs = assembled, &body{length: assembled.Size}, maps.Clone(assembled.Xattrs)
 	maps.DeleteFunc(o.xattrs, func(name string, _ []byte) bool {
-		return !strings.HasPrefix(name, userAttrs) || isStamp(name)
+		return !strings.HasPrefix(name, userAttrs) || fileattr.IsStamp(name)
 	})
 	return g.put(ctx, o)
 }

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 )
 
 // Bounds of an account.
@@ -72,7 +73,7 @@ func New(c *client.Client, top string) *Store {
 	return &Store{c: c, top: path.Join("/", top), read: map[string]account{}}
 }
 
-func (s *Store) folder() string { return path.Join(s.top, ".eggss3", "users") }
+func (s *Store) folder() string { return path.Join(s.top, fileattr.GatewayDir, "users") }
 
 // Get returns an account. Kind NotExist. With a client that has leases it usually sends no request.
 func (s *Store) Get(ctx context.Context, access string) (User, error) {
@@ -160,7 +161,7 @@ func (s *Store) makeFolder(ctx context.Context) (eggs.InodeID, error) {
 		return 0, err
 	}
 	dir := top.ID
-	for _, name := range []string{".eggss3", "users"} {
+	for _, name := range []string{fileattr.GatewayDir, "users"} {
 		a, err := s.c.Mkdir(ctx, dir, name, client.CreateOptions{Mode: 0o700})
 		if errors.Is(err, eggs.Exist) {
 			var e client.Entry

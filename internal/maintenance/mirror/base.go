@@ -9,7 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
-	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -136,7 +136,7 @@ func (r *round) prepareFirst(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(page, func(e client.Entry) bool { return !treesync.BelongsToGateway(e.Name) }) {
+		if slices.ContainsFunc(page, func(e client.Entry) bool { return !fileattr.BelongsToGateway(e.Name) }) {
 			return fatal(eggs.NotEmpty, "the volume is not empty, and has no snapshot of a round in common with the "+
 				"source. %s", resyncAdvice)
 		}

@@ -13,8 +13,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/maintenance/treewalk"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/spill"
 )
 
@@ -170,7 +170,7 @@ func (s *sides) readPage(ctx context.Context, dir place, after uint64) (pairs []
 	byName := map[string]*pair{}
 	for side, page := range pages {
 		for _, e := range page {
-			if e.Cursor > upTo || treesync.BelongsToGateway(e.Name) {
+			if e.Cursor > upTo || fileattr.BelongsToGateway(e.Name) {
 				continue
 			}
 			if byName[e.Name] == nil {
@@ -274,7 +274,7 @@ func pathOf(ctx context.Context, view client.API, root, dir eggs.InodeID) (strin
 			return "", nil, err
 		}
 		i := slices.IndexFunc(page, func(e client.Entry) bool { return e.Target == dir })
-		if i >= 0 && !treesync.BelongsToGateway(page[i].Name) {
+		if i >= 0 && !fileattr.BelongsToGateway(page[i].Name) {
 			return strings.TrimPrefix(above+"/"+page[i].Name, "/"), &a, nil
 		}
 	}

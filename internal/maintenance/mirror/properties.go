@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/model/fileattr"
 )
 
 // holeTolerance is the size in bytes of the shortest hole. A long hole is cut into spans according to each side's
@@ -83,8 +84,9 @@ func filesTag(a *client.Attr) string {
 
 // compareXattrs includes ACLs.
 func (p *pair) compareXattrs() {
-	id := p.attrs[1].ID
-	want, got := treesync.XattrsOfCopy(p.attrs[0], id), treesync.XattrsOfCopy(p.attrs[1], id)
+	source, replica := p.attrs[0], p.attrs[1]
+	want := fileattr.OfCopy(source.Xattrs, source.ID, source.ContentID(), fileattr.Inode(replica.ID))
+	got := fileattr.OfCopy(replica.Xattrs, replica.ID, replica.ContentID(), fileattr.Inode(replica.ID))
 	describe := func(all map[string][]byte, name string) string {
 		if value, ok := all[name]; ok {
 			return strconv.Quote(string(value))

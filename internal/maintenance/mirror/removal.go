@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/maintenance/treewalk"
+	"eggsfs/internal/model/fileattr"
 )
 
 // Limits of the snapshots before-removal-TIME.
@@ -36,7 +37,7 @@ func (r *round) saveBeforeRemoval(ctx context.Context, changes *treesync.Changes
 		if err != nil {
 			return err
 		}
-		if c.Kind == treesync.Removed && c.NewPath == "" && !treesync.BelongsToGateway(c.Path) {
+		if c.Kind == treesync.Removed && c.NewPath == "" && !fileattr.BelongsToGateway(c.Path) {
 			removed++
 		}
 	}
@@ -96,7 +97,7 @@ func countDown(ctx context.Context, view client.API, dir eggs.InodeID, n int) (i
 	err := treewalk.Parallel{
 		PageSize: min(n, pageEntries),
 		Visit: func(_ treewalk.Dir, page []client.Entry) ([]client.Entry, error) {
-			page = slices.DeleteFunc(page, func(e client.Entry) bool { return treesync.BelongsToGateway(e.Name) })
+			page = slices.DeleteFunc(page, func(e client.Entry) bool { return fileattr.BelongsToGateway(e.Name) })
 			if seen.Add(int64(len(page))) >= int64(n) {
 				return nil, fs.SkipAll
 			}

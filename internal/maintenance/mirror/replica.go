@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -105,7 +106,7 @@ func (r *replica) listChanges(ctx context.Context, from, to treesync.Tree) (*exa
 		if err != nil {
 			return nil, err
 		}
-		if c.Implied || c.NewPath != "" || treesync.BelongsToGateway(c.Path) {
+		if c.Implied || c.NewPath != "" || fileattr.BelongsToGateway(c.Path) {
 			continue
 		}
 		if found.count < maxExamples && (c.Kind == treesync.Modified || c.Kind == treesync.Attributes) {

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/spill"
 )
 
@@ -140,7 +141,7 @@ func (a *applier) plan() (displaced, surplus bool) {
 
 func (a *applier) relevantChanges(yield func(Change) bool) {
 	for record := range a.changes.sorted.Sorted() {
-		if c := decode(record); (a.Clone || !BelongsToGateway(c.Path)) && !yield(c) {
+		if c := decode(record); (a.Clone || !fileattr.BelongsToGateway(c.Path)) && !yield(c) {
 			return
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
-	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -51,45 +50,20 @@ func digestOf(a *client.Attr) uint64 {
 	return sum
 }
 
-// The S3 gateway keeps uploads and settings in entries with gatewayPrefix. It ends some extended attributes, such as
-// the ETag, with a space and the id of the inode for which they hold.
-const (
-	gatewayPrefix = ".eggss3"
-	gatewayXattrs = "user.s3."
-)
-
-// BelongsToGateway reports whether a path is, or is below, an entry that the S3 gateway keeps for itself.
-func BelongsToGateway(path string) bool {
-	return strings.HasPrefix(path, gatewayPrefix) || strings.Contains(path, "/"+gatewayPrefix)
-}
-
-// XattrsOfCopy returns the extended attributes that a copy of an inode should have.
-func XattrsOfCopy(a *client.Attr, id eggs.InodeID) map[string][]byte {
-	all := maps.Clone(a.Xattrs)
-	for name, value := range a.Xattrs {
-		switch {
-		case strings.HasPrefix(name, fileattr.Prefix):
-			delete(all, name)
-		case strings.HasPrefix(name, gatewayXattrs):
-			for _, bound := range []eggs.InodeID{a.ID, a.ContentID()} {
-				if text, ok := strings.CutSuffix(string(value), " "+bound.String()); ok {
-					all[name] = []byte(text + " " + id.String())
-				}
-			}
-		}
-	}
-	return all
+// xattrsFor returns the extended attributes that the inode id has as a copy of a.
+func xattrsFor(a *client.Attr, id eggs.InodeID) map[string][]byte {
+	return fileattr.OfCopy(a.Xattrs, a.ID, a.ContentID(), fileattr.Inode(id))
 }
 
 // hasAttrs reports whether an inode has the attributes of a copy of want. Access times do not count.
 func hasAttrs(have, want *client.Attr) bool {
 	return have.Mode == want.Mode && have.UID == want.UID && have.GID == want.GID && have.Mtime == want.Mtime &&
-		maps.EqualFunc(XattrsOfCopy(have, have.ID), XattrsOfCopy(want, have.ID), bytes.Equal)
+		maps.EqualFunc(xattrsFor(have, have.ID), xattrsFor(want, have.ID), bytes.Equal)
 }
 
 // setAttrs gives an inode the attributes of a copy of want. No step grants more access than have or want does.
 func setAttrs(ctx context.Context, c *client.Client, have, want *client.Attr) error {
-	old, xattrs := XattrsOfCopy(have, have.ID), XattrsOfCopy(want, have.ID)
+	old, xattrs := xattrsFor(have, have.ID), xattrsFor(want, have.ID)
 	set := client.SetAttr{UID: &want.UID, GID: &want.GID, Mtime: &want.Mtime, Atime: &want.Atime}
 	if !bytes.Equal(old[client.AccessACL], xattrs[client.AccessACL]) {
 		private := client.SetAttr{UID: &want.UID, GID: &want.GID, Mode: new(want.Mode & 0o700)}

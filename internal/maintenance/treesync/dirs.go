@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -183,8 +184,8 @@ func (a *applier) rmdir(ctx context.Context, d *directory) {
 		}
 	}
 	if eggs.KindOf(err) == eggs.NotEmpty {
-		err = refusal(eggs.NotEmpty, "it has files that are new or still being written, or an entry "+gatewayPrefix+
-			" of the S3 gateway")
+		err = refusal(eggs.NotEmpty, "it has files that are new or still being written, or an entry "+
+			fileattr.GatewayDir+" of the S3 gateway")
 	}
 	if err != nil {
 		d.parent.occupied.Store(true)
@@ -196,7 +197,7 @@ func (a *applier) rmdir(ctx context.Context, d *directory) {
 func (a *applier) removeGatewayEntries(ctx context.Context, dir eggs.InodeID) error {
 	for e, err := range client.Entries(ctx, a.Client, dir) {
 		switch {
-		case err != nil || !BelongsToGateway(e.Name):
+		case err != nil || !fileattr.BelongsToGateway(e.Name):
 		case e.Target.IsDir():
 			if err = a.Client.RemoveAll(ctx, e.Target); err == nil {
 				err = a.Client.Rmdir(ctx, dir, e.Name)

@@ -104,7 +104,7 @@ func (a *applier) write(ctx context.Context, f *File) error {
 		return err
 	}
 	if len(source.Xattrs) > 0 {
-		w.SetXattrs(XattrsOfCopy(source, w.ID()))
+		w.SetXattrs(xattrsFor(source, w.ID()))
 	}
 	w.SetAttr(client.SetAttr{Mtime: &source.Mtime, Atime: &source.Atime})
 	_, err = w.Close(ctx)

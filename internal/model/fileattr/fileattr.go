@@ -1,8 +1,9 @@
 // Package fileattr encodes the extended attributes in which clients store their own metadata about a file. No mount
-// shows or accepts their names, and shards only apply Rebind to them.
+// shows or accepts their names, and shards only apply Rebind to them. It also has the rules on which all copies of a
+// tree agree: which attributes a copy gets (OfCopy), and which names of entries are reserved.
 //
-// Each value begins with a version byte, which is 1, and the file's id. Mounts of the first release copy all attributes
-// to a file's replacement, where they must not apply. Numbers are little-endian.
+// Each hidden value begins with a version byte, which is 1, and the file's id. Mounts of the first release copy all
+// attributes to a file's replacement, where they must not apply. Numbers are little-endian.
 //
 //	unfinished  nothing more
 //	first       the id of the first version(8)

@@ -10,6 +10,7 @@ import (
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/model/fileattr"
 )
 
 // createOptions returns the first attributes of a copy.
@@ -33,13 +34,14 @@ func (n *clusterNode) mkdir(ctx context.Context, name string, like *attrs) (node
 		o := s.createOptions(like)
 		o.Mode, o.Mtime = WithoutACL(o.Mode, like.xattrs[accessACL]), 0 // both are set at the end
 		a, err := s.c.Mkdir(ctx, n.stored.ID, name, o)
+		made := s.node(&a, path)
 		for xattr, value := range like.xattrs { // only a source in the cluster has any without preserve
 			if err == nil && !s.preserve {
-				err = s.c.SetXattr(ctx, a.ID, xattr, value, false, false)
+				err = made.storeXattr(ctx, xattr, value)
 			}
 		}
 		if !errors.Is(err, eggs.Exist) {
-			return s.node(&a, path), true, fspath.ErrorAt(path, err)
+			return made, true, fspath.ErrorAt(path, err)
 		}
 	}
 	dir, err := n.open(ctx, name)
@@ -70,7 +72,7 @@ func (n *clusterNode) create(ctx context.Context, name string, like *attrs, from
 	if err != nil {
 		return nil, fspath.ErrorAt(path, err)
 	}
-	d := &clusterDraft{side: s, done: done}
+	d := &clusterDraft{side: s, source: like.subject(), done: done}
 	if s.clones {
 		o.IfAbsent, o.Unregistered = s.exclusive, true
 		d.w, err = s.c.CreateCopy(ctx, from.(*clusterNode).stored, dir, name, o)
@@ -84,7 +86,7 @@ func (n *clusterNode) create(ctx context.Context, name string, like *attrs, from
 		return nil, fspath.ErrorAt(path, err)
 	}
 	if s.clones && !s.preserve {
-		d.w.SetXattrs(like.xattrs)
+		d.storeXattrs(like.xattrs)
 	}
 	d.a = attrsOf(new(d.w.Attr()), path)
 	return d, nil
@@ -131,6 +133,7 @@ type clusterDraft struct {
 	w       client.Writer
 	content client.FileWriter // w, unless that has the content already
 	a       attrs
+	source  fileattr.Subject
 	done    func() // from admitStream
 }
 
@@ -162,6 +165,11 @@ func (d *clusterDraft) chown(_ context.Context, uid, gid uint32) error {
 	return nil
 }
 
+// storeXattrs replaces the attributes with some of the source's.
+func (d *clusterDraft) storeXattrs(xattrs map[string][]byte) {
+	d.w.SetXattrs(fileattr.Restamp(xattrs, fileattr.Inode(d.w.ID()), d.source))
+}
+
 func (d *clusterDraft) setXattr(ctx context.Context, name string, value []byte) error {
 	if err := d.side.checkXattr(&d.a, name, value); err != nil {
 		return err
@@ -173,13 +181,13 @@ func (d *clusterDraft) setXattr(ctx context.Context, name string, value []byte) 
 		}
 	}
 	d.a.putXattr(name, value)
-	d.w.SetXattrs(d.a.xattrs)
+	d.storeXattrs(d.a.xattrs)
 	return nil
 }
 
 func (d *clusterDraft) removeXattr(_ context.Context, name string) error {
 	delete(d.a.xattrs, name)
-	d.w.SetXattrs(d.a.xattrs)
+	d.storeXattrs(d.a.xattrs)
 	return nil
 }
 

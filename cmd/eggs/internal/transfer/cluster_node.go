@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 	"syscall"
@@ -72,7 +71,6 @@ func attrsOf(a *client.Attr, path string) attrs {
 	all := attrs{
 		path: path, id: idOf(a), kind: cmp.Or(a.Special.Type, syscall.S_IFREG), mode: a.Mode, uid: a.UID, gid: a.GID,
 		size: a.Size, links: 1, atime: a.Atime.Std(), mtime: a.Mtime.Std(), symlink: a.Symlink,
-		xattrs: maps.Clone(a.Xattrs),
 	}
 	switch {
 	case a.ID.IsDir():
@@ -85,7 +83,7 @@ func attrsOf(a *client.Attr, path string) attrs {
 	if a.Anchor != 0 {
 		all.links = max(a.Links, 1)
 	}
-	maps.DeleteFunc(all.xattrs, func(name string, _ []byte) bool { return strings.HasPrefix(name, fileattr.Prefix) })
+	all.xattrs = fileattr.OfCopy(a.Xattrs, a.ID, a.ContentID(), all.subject())
 	return all
 }
 
@@ -162,11 +160,17 @@ func (n *clusterNode) setXattr(ctx context.Context, name string, value []byte) e
 	if err := n.side.checkXattr(&n.a, name, value); err != nil {
 		return err
 	}
-	err := n.side.c.SetXattr(ctx, n.stored.ID, name, value, false, false)
+	err := n.storeXattr(ctx, name, value)
 	if err == nil {
 		n.a.putXattr(name, value)
 	}
 	return refusedByCluster(err)
+}
+
+// storeXattr sets an attribute of the source on a directory, or on a file that has the source's size and time.
+func (n *clusterNode) storeXattr(ctx context.Context, name string, value []byte) error {
+	stored := fileattr.Restamp(map[string][]byte{name: value}, fileattr.Inode(n.stored.ID), n.a.subject())
+	return n.side.c.SetXattr(ctx, n.stored.ID, name, stored[name], false, false)
 }
 
 func (n *clusterNode) removeXattr(ctx context.Context, name string) error {

@@ -325,6 +325,9 @@ func (t *copier) write(ctx context.Context, from node, want *attrs, name string,
 	} else if want.isRegular() {
 		uncounted = want.size
 	}
+	if changed {
+		want = want.withInvalidStamps()
+	}
 	var lost losses
 	if t.Preserve {
 		if lost, err = preserve(ctx, f, want); err != nil {

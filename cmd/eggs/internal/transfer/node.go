@@ -6,6 +6,9 @@ import (
 	"iter"
 	"syscall"
 	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 )
 
 // attrs describe an inode of either side.
@@ -19,7 +22,21 @@ type attrs struct {
 	atime, mtime   time.Time
 	device         uint64
 	symlink        string
-	xattrs         map[string][]byte // of a local inode: only with Options.Preserve
+	xattrs         map[string][]byte // of a local inode: only with Options.Preserve. Valid stamps hold for subject()
+}
+
+// subject identifies the content for the stamps of the S3 gateway, alike on both sides.
+func (a *attrs) subject() fileattr.Subject {
+	if a.isDir() {
+		return fileattr.Exported(0, 0)
+	}
+	return fileattr.Exported(a.size, eggs.TimeOf(a.mtime))
+}
+
+// withInvalidStamps returns the attributes for a copy whose content is not the one that they describe.
+func (a attrs) withInvalidStamps() *attrs {
+	a.xattrs = fileattr.Restamp(a.xattrs, fileattr.Inode(0), a.subject())
+	return &a
 }
 
 // fileID is the same for all names of a file.

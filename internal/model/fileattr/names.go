@@ -1,0 +1,17 @@
+package fileattr
+
+import "strings"
+
+// The reserved names of entries. Shards and package client accept them like any other.
+const (
+	// SnapshotDir is the name under which a mount shows the past of a directory that has no such entry.
+	SnapshotDir = ".snapshot"
+	// GatewayDir is where an S3 gateway keeps uploads, accounts and settings. The names of its temporary files begin
+	// with it.
+	GatewayDir = ".eggss3"
+)
+
+// BelongsToGateway reports whether a path is, or is below, an entry that restores and mirrors leave to the S3 gateway.
+func BelongsToGateway(path string) bool {
+	return strings.HasPrefix(path, GatewayDir) || strings.Contains(path, "/"+GatewayDir)
+}
