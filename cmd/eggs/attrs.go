@@ -14,7 +14,7 @@ import (
 	"eggsfs/internal/maintenance/treewalk"
 )
 
-// change returns the new attributes of a file or directory.
+// change returns the new attributes of an inode. The zero value leaves it as it is.
 type change func(a client.Attr) client.SetAttr
 
 // changeAll changes each path, and with recursive everything below it. It continues after a path that fails.
@@ -38,16 +38,18 @@ func changeAll(o *options, cmd *cobra.Command, paths []string, recursive bool, f
 	})(cmd, paths)
 }
 
-// changeBelow changes everything below a directory. It leaves symlinks alone: they have no permissions, and their
-// targets may be elsewhere.
+// changeBelow changes everything below a directory. It follows no symlink, since the target may be elsewhere.
 func changeBelow(ctx context.Context, c *client.Client, dir eggs.InodeID, f change) error {
 	const atOnce = 32 // changes at the same time: enough to fill the shards' batches
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)
 	err := treewalk.Walker{Client: c, Attrs: true, Visit: func(e treewalk.Entry) error {
-		if e.Attr != nil && e.ID.Kind() != eggs.KindSymlink {
+		if e.Attr == nil { // it was removed meanwhile
+			return ctx.Err()
+		}
+		if s := f(*e.Attr); s != (client.SetAttr{}) {
 			g.Go(func() error {
-				_, err := c.SetAttr(ctx, e.ID, f(*e.Attr))
+				_, err := c.SetAttr(ctx, e.ID, s)
 				return fspath.UnlessGone(err)
 			})
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 func chmodCommand(o *options) *cobra.Command {
@@ -27,6 +28,9 @@ a=rX, g=u; separate several with commas). Put "--" before a mode that starts wit
 				return usageError{err}
 			}
 			return changeAll(o, cmd, a[1:], recursive, func(a client.Attr) client.SetAttr {
+				if a.ID.Kind() == eggs.KindSymlink { // it has no permissions
+					return client.SetAttr{}
+				}
 				return client.SetAttr{Mode: new(mode(a.Mode, a.ID.IsDir()))}
 			})
 		},

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/internal/model/setid"
 )
 
 func chownCommand(o *options) *cobra.Command {
@@ -18,7 +18,8 @@ func chownCommand(o *options) *cobra.Command {
 		Args: args(cobra.MinimumNArgs(2)),
 		Long: `chown sets the owner and group of PATH, by name or number; "USER:" means the user's login group.
 It needs the cluster key, but not root. Use it to hand a directory to the users who will
-write to it through a mount.
+write to it through a mount. It follows a symlink that is a PATH. With -R it changes the
+symlinks below PATH themselves, and not their targets.
 
 ` + exitCodes,
 		Example: "  eggs mkdir /home/anna && eggs chown anna: /home/anna",
@@ -29,7 +30,7 @@ write to it through a mount.
 			}
 			return changeAll(o, cmd, a[1:], recursive, func(a client.Attr) client.SetAttr {
 				s := client.SetAttr{UID: uid, GID: gid}
-				if mode := a.Mode &^ (syscall.S_ISUID | syscall.S_ISGID); !a.ID.IsDir() && mode != a.Mode {
+				if mode := setid.Clear(a.Mode); !a.ID.IsDir() && mode != a.Mode {
 					s.Mode = &mode // as chown(2): a program must not run as its new owner by accident
 				}
 				return s
