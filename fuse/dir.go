@@ -6,6 +6,7 @@ import (
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/vfs"
@@ -44,11 +45,14 @@ func (f *fileSystem) Lookup(
 	defer f.observe(opLookup, time.Now())
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
-	if name == snapshotDirName || f.inSnapshot(in.NodeId) {
+	if f.inSnapshot(in.NodeId) {
 		return statusOf(f.lookupSnapshot(ctx, in, name, out))
 	}
 	r := f.dirTimes.begin(in.Pid)
 	e, err := f.vfs.Lookup(ctx, callerOf(in, false), f.inode(in.NodeId), name)
+	if name == snapshotDirName && isAbsent(&e, err) {
+		return statusOf(f.lookupSnapshot(ctx, in, name, out))
+	}
 	st := f.replyFound(r, out, &e, err)
 	if st.Ok() {
 		f.passthrough.shown(out)
@@ -119,24 +123,23 @@ func (f *fileSystem) Unlink(_ <-chan struct{}, in *gofuse.InHeader, name string)
 // Rmdir removes an empty directory.
 func (f *fileSystem) Rmdir(cancel <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
 	return f.mutate(opRmdir, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
-		if name == snapshotDirName {
-			return gofuse.EROFS
-		}
 		ctx, done := f.interruptible(cancel, in.Pid)
 		defer done()
-		return statusOf(f.vfs.Rmdir(ctx, callerOf(in, false), dir, name))
+		return removalStatus(name, f.vfs.Rmdir(ctx, callerOf(in, false), dir, name))
 	})
 }
 
 // Rename moves a name, or exchanges two.
 func (f *fileSystem) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, from, to string) gofuse.Status {
 	return f.mutate(opRename, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
-		if f.inSnapshot(in.Newdir) || from == snapshotDirName || to == snapshotDirName {
+		keepsName := from == snapshotDirName && in.Flags&unix.RENAME_EXCHANGE != 0
+		if f.inSnapshot(in.Newdir) || to == snapshotDirName || keepsName {
 			return gofuse.EROFS
 		}
 		ctx, done := f.interruptible(cancel, in.Pid)
 		defer done()
-		return statusOf(f.vfs.Rename(ctx, callerOf(&in.InHeader, false), dir, from, f.inode(in.Newdir), to, in.Flags))
+		err := f.vfs.Rename(ctx, callerOf(&in.InHeader, false), dir, from, f.inode(in.Newdir), to, in.Flags)
+		return removalStatus(from, err)
 	})
 }
 

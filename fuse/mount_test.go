@@ -700,6 +700,7 @@ func readAll(dir string, before func()) ([]string, error) {
 
 // The kernel enforces modes and owners; groups follow set-group-id directories.
 func TestPermissions(t *testing.T) {
+	needs.Programs(t, "perl")
 	r := newTestMount(t)
 	r.sh("chmod 1777 .; echo a > mine; chmod 600 mine; mkdir -m 2775 shared; chown 0:77 shared")
 	run := func(script string) (string, error) {
@@ -723,6 +724,15 @@ func TestPermissions(t *testing.T) {
 	got := r.sh("cd $O; stat -c '%n %a %u %g' theirs shared/f shared/d")
 	if want := "theirs 644 1234 1234\nshared/f 644 1234 77\nshared/d 2755 1234 77\n"; got != want {
 		t.Fatalf("%q, want %q", got, want)
+	}
+	r.sh("mkdir -m 2777 foreign; chown 0:78 foreign")
+	create := `perl -MFcntl -e 'sysopen(F, $_, O_CREAT|O_WRONLY, 02755) or die $! for @ARGV' $D/shared/p $D/foreign/p`
+	if out, err := run(create + "; ln -s p $D/shared/l"); err != nil || out != "" {
+		t.Fatalf("%v %s", err, out)
+	}
+	got = r.sh("cd $O; stat -c '%n %a %g' shared/p foreign/p shared/l")
+	if want := "shared/p 2755 77\nforeign/p 755 78\nshared/l 777 77\n"; got != want {
+		t.Fatalf("only a member's program keeps its set-group-id bit: %q, want %q", got, want)
 	}
 	got = r.sh("cd $O; chmod 6755 theirs; chown 5 theirs; stat -c '%a %u' theirs; chmod 2644 theirs; chown 6 theirs; stat -c %a theirs")
 	if got != "755 5\n2644\n" {

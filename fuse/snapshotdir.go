@@ -9,13 +9,31 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/vfs"
 )
 
 // snapshotDirName is a directory that every directory has and none lists. A name in it is a past time or a named
-// snapshot, and is the directory as it was then.
-const snapshotDirName = ".snapshot"
+// snapshot, and is the directory as it was then. An entry that is stored under this name, as S3 allows, takes its
+// place, so that it can be read, renamed and removed. A mount never creates such an entry.
+const snapshotDirName = fileattr.SnapshotDir
+
+// isAbsent reports whether the result of a lookup says that no entry is stored. Kind Stale is for a removed directory,
+// which still has a past.
+func isAbsent(e *vfs.Entry, err error) bool {
+	kind := eggs.KindOf(err)
+	return err == nil && e.ID == 0 || kind == eggs.NotExist || kind == eggs.Stale
+}
+
+// removalStatus is the status of a request that removes or renames a name. A .snapshot directory exists without being
+// stored, and is read-only.
+func removalStatus(name string, err error) gofuse.Status {
+	if name == snapshotDirName && eggs.KindOf(err) == eggs.NotExist {
+		return gofuse.EROFS
+	}
+	return statusOf(err)
+}
 
 // snapshotBit marks the kernel's nodes below .snapshot directories. No inode's id has it. Each name there needs a node
 // of its own: the kernel does not say by which name it means an inode, and the same file may be changed under its
@@ -212,7 +230,7 @@ func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, na
 	case !f.inSnapshot(in.NodeId):
 		dir := f.inode(in.NodeId)
 		next = &snapshotNode{key: snapshotKey{parent: in.NodeId, name: name}, id: dir, parentIno: dir.Ino()}
-		err = f.vfs.CheckEnter(dir)
+		defer out.SetEntryTimeout(f.config.DirTimeout) // another client may store an entry under this name
 	case n == nil:
 		err = eggs.Stale
 	case n.tree == nil && eggs.IsSnapshotName(name):

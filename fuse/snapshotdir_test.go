@@ -8,8 +8,10 @@ import (
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/wait"
 )
@@ -119,4 +121,49 @@ func TestSnapshotTimesDiffer(t *testing.T) {
 	r.sh(times + `python3 -ISc 'import os, sys
 for d in sys.argv[1:]:
     for e in os.scandir(d): assert e.inode() == os.lstat(e.path).st_ino, e.path' $A $A/sub d/.snapshot`)
+}
+
+// TestStoredSnapshotEntry: S3 can store an entry named .snapshot. A mount listed it, but a lookup found the past instead,
+// so it could not be read, and rm -rf of its directory failed with EROFS.
+func TestStoredSnapshotEntry(t *testing.T) {
+	for _, timeout := range []time.Duration{0, 200 * time.Millisecond} {
+		r := newTestMount(t, func(c *Config) { c.DirTimeout, c.NegativeTimeout = timeout, timeout })
+		top := memcluster.Mkdir(t, r.api, r.root, "top")
+		store := func(name string) eggs.InodeID { return memcluster.Mkdir(t, r.api, top, name) }
+		tree, moved, file := store("tree"), store("moved"), store("file")
+		r.sh("ls top/tree/.snapshot/1h") // the kernel caches the name
+		memcluster.Put(t, r.api, memcluster.Mkdir(t, r.api, tree, ".snapshot"), "f", 3)
+		memcluster.Put(t, r.api, memcluster.Mkdir(t, r.api, moved, ".snapshot"), "f", 4)
+		memcluster.Put(t, r.api, file, ".snapshot", 5)
+		at := timestamp()
+		r.appears("the stored directory", r.path("top/tree/.snapshot/f"))
+		for _, c := range []struct{ says, run, want string }{
+			{"it is listed", "ls -A top/tree top/tree/.snapshot", "top/tree:\n.snapshot\n\ntop/tree/.snapshot:\nf\n"},
+			{"it is readable", "cat top/tree/.snapshot/f top/file/.snapshot | wc -c", "8\n"},
+			{"the parent has the past", "wc -c < top/.snapshot/$T/tree/.snapshot/f", "3\n"},
+			{"a rename uncovers the past", "cd top/moved; mv .snapshot s; wc -c < s/f; ls -A .snapshot/$T", "4\n.snapshot\n"},
+			{"a removal does too", "rm top/file/.snapshot; ls -A top/file/.snapshot/$T", ".snapshot\n"},
+		} {
+			if got := r.sh("T=" + at + "; " + c.run); got != c.want {
+				t.Errorf("%s: %q, want %q", c.says, got, c.want)
+			}
+		}
+		r.errno("mkdir", os.Mkdir(r.path("top/file/.snapshot"), 0o755), syscall.EEXIST)
+		r.errno("rmdir", syscall.Rmdir(r.path("top/file/.snapshot")), syscall.EROFS)
+		r.errno("rename", syscall.Rename(r.path("top/moved/s"), r.path("top/moved/.snapshot")), syscall.EROFS)
+		r.errno("exchange", unix.Renameat2(unix.AT_FDCWD, r.path("top/tree/.snapshot"), unix.AT_FDCWD,
+			r.path("top/moved/s"), unix.RENAME_EXCHANGE), syscall.EROFS)
+		memcluster.Put(t, r.api, store("last"), ".snapshot", 1)
+		r.sh("rm -rf top")
+		r.absent("top")
+	}
+}
+
+// TestPastOfRemovedDirectory: a program whose working directory another mount has removed can still read its past.
+func TestPastOfRemovedDirectory(t *testing.T) {
+	r := newTestMount(t)
+	r.sh("mkdir d; echo old > d/f; sync d")
+	if got := r.sh("cd d; rm -r $O/d; cat .snapshot/" + timestamp() + "/f"); got != "old\n" {
+		t.Errorf("read %q", got)
+	}
 }
