@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
 
@@ -31,7 +32,7 @@ func (d *devCluster) checkChangeable() error {
 	if err := eggs.CheckName(name); err != nil {
 		return usageError{fmt.Errorf("--changeable %q: must name a directory in the root: %w", d.changeable, err)}
 	}
-	if name == ".snapshot" {
+	if name == fileattr.SnapshotDir {
 		return usageError{errors.New("--changeable .snapshot: mounts reserve this name for snapshots")}
 	}
 	d.changeable = name

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"path"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -34,6 +35,9 @@ func makeDir(fsys *eggsfs.FS, p string, parents bool) error {
 	const mode = 0o755
 	if !parents {
 		name, err := fspath.EntryName(fsys, p)
+		if err == nil {
+			err = fspath.CheckNew(fsys, name)
+		}
 		if err != nil {
 			return err
 		}
@@ -50,6 +54,11 @@ func makeDir(fsys *eggsfs.FS, p string, parents bool) error {
 		name, err := fspath.Name(fsys, p[:i]+"/")
 		if err != nil {
 			return err
+		}
+		for above := name; above != "."; above = path.Dir(above) {
+			if err := fspath.CheckNew(fsys, above); err != nil {
+				return err
+			}
 		}
 		if err := fsys.MkdirAll(name, mode); err != nil {
 			return fspath.ErrorFromFS(err)

@@ -205,7 +205,7 @@ func (r *snapshotRestore) prepareCopy(ctx context.Context, to, name string) erro
 	r.path, r.to.Dir = to, dir
 	switch isDir := r.source.Root.IsDir(); {
 	case isDir && errors.Is(err, eggs.NotExist):
-		r.to.Dir, r.to.Name, err = entryAt(ctx, r.c, to)
+		r.to.Dir, r.to.Name, err = newEntryAt(ctx, r.c, to)
 	case err != nil:
 	case isDir:
 		r.present = treesync.Tree{View: r.c, Root: dir}

@@ -8,10 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/fileattr"
 )
 
 // undeleted is the outcome for one path in JSON.
@@ -102,6 +104,9 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		if err != nil {
 			return err
 		}
+		if err := checkAs(ctx, c, p, r.As); err != nil {
+			return err
+		}
 		reported, before := len(failed), restored
 		bare = false
 		err = c.Restore(ctx, p, r)
@@ -132,6 +137,14 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 	}
 	o.say("%s", summary)
 	return allOf(restored+len(failed), failed)
+}
+
+// checkAs refuses a reserved name for what is restored at p. as may be empty.
+func checkAs(ctx context.Context, c *client.Client, p, as string) error {
+	if as != fileattr.SnapshotDir {
+		return nil
+	}
+	return fspath.CheckNew(eggsfs.New(c).WithContext(ctx), path.Join(path.Dir(p), as)[1:])
 }
 
 // explainNothingRestored says that a path is there already, and how to restore the deleted entries of a directory.

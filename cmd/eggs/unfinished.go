@@ -128,6 +128,9 @@ func (o *options) finish(
 	if as != "" {
 		at = path.Join(path.Dir(at), as)
 	}
+	if err := fspath.CheckNewIn(cmd.Context(), c, dir, as); err != nil {
+		return errorAt(at, err)
+	}
 	if !dry {
 		n, err := c.Finish(cmd.Context(), u, dir, path.Base(at), replace)
 		if errors.Is(err, eggs.Exist) {

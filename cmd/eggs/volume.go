@@ -54,7 +54,7 @@ deleted and unfinished files.
 				if err := o.checkSpans(c, policies.Span); err != nil {
 					return err
 				}
-				dir, name, err := entryAt(ctx, c, a[0])
+				dir, name, err := newEntryAt(ctx, c, a[0])
 				if err != nil {
 					return err
 				}
@@ -89,6 +89,15 @@ func entryAt(ctx context.Context, c *client.Client, p string) (eggs.InodeID, str
 		err = errorAt(parent, eggs.NotDir)
 	}
 	return dir.ID, path.Base(name), err
+}
+
+// newEntryAt is entryAt for an entry that is to be created.
+func newEntryAt(ctx context.Context, c *client.Client, p string) (eggs.InodeID, string, error) {
+	dir, name, err := entryAt(ctx, c, p)
+	if err == nil {
+		err = errorAt(p, fspath.CheckNewIn(ctx, c, dir, name))
+	}
+	return dir, name, err
 }
 
 // volumeAt returns the volume whose root has a path. It does not follow a symlink at the end.

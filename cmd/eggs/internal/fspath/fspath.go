@@ -62,8 +62,16 @@ func EntryName(fsys *eggsfs.FS, p string) (string, error) {
 }
 
 // Destination returns the new name of something that is called name and goes to p: it keeps its name in p if p is a
-// directory, or a symlink to one, and becomes p otherwise.
+// directory, or a symlink to one, and becomes p otherwise. It applies CheckNew.
 func Destination(fsys *eggsfs.FS, p, name string) (string, error) {
+	at, err := destination(fsys, p, name)
+	if err != nil {
+		return "", err
+	}
+	return at, CheckNew(fsys, at)
+}
+
+func destination(fsys *eggsfs.FS, p, name string) (string, error) {
 	at, err := Name(fsys, p)
 	if err != nil {
 		return "", err

@@ -25,10 +25,18 @@ func (s *cluster) createOptions(like *attrs) client.CreateOptions {
 	return o
 }
 
+// checkNew refuses to create a reserved name in the directory.
+func (n *clusterNode) checkNew(ctx context.Context, name string) error {
+	return fspath.ErrorAt(n.pathOf(name), fspath.CheckNewIn(ctx, n.side.c, n.stored.ID, name))
+}
+
 func (n *clusterNode) mkdir(ctx context.Context, name string, like *attrs) (node, bool, error) {
 	s, path := n.side, n.pathOf(name)
 	if name == "." && !s.preserve {
 		return n, false, nil
+	}
+	if err := n.checkNew(ctx, name); err != nil {
+		return nil, false, err
 	}
 	if name != "." {
 		o := s.createOptions(like)
@@ -64,6 +72,9 @@ func (*clusterNode) allowWrites(context.Context) error { return nil }
 
 func (n *clusterNode) create(ctx context.Context, name string, like *attrs, from node) (draft, error) {
 	s, dir, path, o := n.side, n.stored.ID, n.pathOf(name), n.side.createOptions(like)
+	if err := n.checkNew(ctx, name); err != nil {
+		return nil, err
+	}
 	if like.isSymlink() {
 		a, err := n.symlink(ctx, name, like.symlink, o)
 		return symlinkDraft{s.node(&a, path)}, fspath.ErrorAt(path, err)
@@ -206,6 +217,9 @@ func (n *clusterNode) linker(first string, file fileID) linkFunc {
 	s, firstDir := n.side, n.stored.ID
 	return func(ctx context.Context, to node, name string) error {
 		dir := to.(*clusterNode)
+		if err := dir.checkNew(ctx, name); err != nil {
+			return err
+		}
 		e, err := s.c.Lookup(ctx, firstDir, first)
 		if errors.Is(err, eggs.NotExist) || err == nil && (e.Attr == nil || idOf(e.Attr) != file) {
 			return errReplaced
