@@ -55,6 +55,20 @@ func (m *model) publish(p string, source version, keep int, more []byte) {
 	if !m.lacksSpace(err) && m.admitted(err, p, int64(len(data))) {
 		user := cmp.Or(source.aclUser, m.aclUsers[path.Dir(p)])
 		m.link(version{id: id, data: data, family: cmp.Or(source.family, id), aclUser: user}, p)
+		m.checkGroup(p, id)
+	}
+}
+
+// checkGroup checks the group of a new file. changeAttributes may have changed that of its directory.
+func (m *model) checkGroup(p string, id versionID) {
+	attrs, err := m.client.StatMany(m.ctx, []eggs.InodeID{id, m.dirs[path.Dir(p)]})
+	m.must(err)
+	want := uint32(0)
+	if path.Dir(p) == modelGroupDir {
+		want = attrs[1].GID
+	}
+	if attrs[0].GID != want {
+		m.failf("%s has the group %d, and should have %d", p, attrs[0].GID, want)
 	}
 }
 

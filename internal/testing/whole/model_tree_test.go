@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/setid"
 	"eggsfs/wire"
 )
 
@@ -17,6 +18,9 @@ var (
 	modelDirs  = []string{"/a", "/b", "/c"}
 	modelNames = []string{"x", "y", "z"}
 )
+
+// modelGroupDir has the set-group-id bit.
+const modelGroupDir = "/a"
 
 // modelPolicy keeps every version for longer than a run.
 var modelPolicy = &wire.SnapshotPolicy{KeepForNs: int64(30 * 24 * time.Hour)}
@@ -166,7 +170,11 @@ func (m *model) setUpTree() {
 			m.dirs[dir] = m.makeVolume(path.Base(dir))
 			continue
 		}
-		a, err := m.client.Mkdir(m.ctx, eggs.Root, path.Base(dir), client.CreateOptions{Mode: 0o755})
+		o := client.CreateOptions{Mode: 0o755}
+		if dir == modelGroupDir {
+			o.Mode, o.GID = setid.Group|0o755, 77
+		}
+		a, err := m.client.Mkdir(m.ctx, eggs.Root, path.Base(dir), o)
 		m.must(err)
 		m.dirs[dir] = a.ID
 	}
