@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"os"
+	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -53,6 +54,17 @@ func TestS3MetadataOfCopies(t *testing.T) {
 	check("/imported", false)
 	if s.attr("/imported/object").ID != kept {
 		t.Error("a file was copied again for its attributes")
+	}
+
+	s.progress = onContent{do: sync.OnceFunc(func() {
+		if err := os.WriteFile("out/object", []byte("9876543210"), 0o644); err != nil {
+			t.Error(err)
+		}
+	})}
+	s.wantErrors(s.copy("put", "out/object", "/torn", false), "it changed while it was copied")
+	torn := s.attr("/torn")
+	if _, valid := fileattr.StampText(torn.Xattrs[fileattr.S3ETag], fileattr.Inode(torn.ID)); valid {
+		t.Error("the ETag holds for a file that changed while it was copied")
 	}
 
 	s.preserve = false
