@@ -22,7 +22,8 @@ it reads FROM as it was then.
 
 Copies keep permissions, modification times and extended attributes, and belong to you. With -r
 it copies directories, symlinks and special files, but no policies or quotas. DIR/. means the
-contents of DIR, without DIR itself. Errors are reported, and the copy continues.
+contents of DIR, without DIR itself. Errors are reported, and the copy continues. The name
+.snapshot is reserved: such an entry is reported and left out.
 
 ` + copyHelp + "\n\n" + atHelp + "\n\n" + exitCodes,
 		Example: "  eggs cp -r /runs/42/checkpoint /models/best",
