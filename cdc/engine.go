@@ -157,7 +157,7 @@ func (e *engine) perform(t *transaction) (*wire.CdcReply, bool) {
 	}
 	reply, ok := s.run()
 	if ok {
-		reply.EndedLinks = s.endedLinks
+		reply.EndedLinks, reply.NewPlaces = s.endedLinks, s.newPlaces
 	}
 	return reply, ok
 }

@@ -40,7 +40,7 @@ func movedEdge(op *wire.RenameFile, source *wire.EdgeSeen) *wire.Verb {
 	return &wire.Verb{Verb: &wire.Verb_CreateEdge{CreateEdge: &wire.CreateEdge{
 		Dir: op.ToDir, Name: op.To, Target: source.GetTarget(), ReplaceFile: !op.NoReplace,
 		Usage: source.GetUsage(), FromBelow: op.FromBelow, ObjectLock: op.ObjectLock, Anchor: source.GetAnchor(),
-		Presences: source.GetPresences(),
+		Presences: source.GetPresences(), Moves: source.GetMoves(),
 	}}}
 }
 

@@ -20,6 +20,7 @@ type steps struct {
 	time      int64 // the shard's time at the last verb of the latest step that succeeded
 
 	endedLinks []*wire.EndedLink // of all steps that succeeded
+	newPlaces  []*wire.Link      // likewise
 }
 
 // The stages of transactions. A step's number is stage<<8 | try, where try counts the refusals with Locked. The shard
@@ -84,6 +85,7 @@ func (s *steps) step(number uint32, at uint64, verbs []*wire.Verb) (r []*wire.Re
 		case err == nil && reply.GetError() == nil && len(reply.GetResults()) == len(verbs):
 			s.time = reply.Time + int64(len(verbs)-1) // each verb takes the next nanosecond
 			s.endedLinks = append(s.endedLinks, reply.EndedLinks...)
+			s.newPlaces = append(s.newPlaces, reply.NewPlaces...)
 			return reply.Results, nil, true
 		case err == nil && isAnswer(reply.GetError()):
 			return reply.Results, reply.Error, true

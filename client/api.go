@@ -77,7 +77,13 @@ type Attr struct {
 	// Deprecated: mounts ignore it. See Links.
 	HardLink eggs.HardLink
 
+	privateAttr
+}
+
+// privateAttr is the part of Attr that only this package reads.
+type privateAttr struct {
 	committedCtime eggs.Time // of a directory whose Ctime includes a pending change; otherwise 0
+	linkDirs       []uint64  // of an anchor: the directories from which its policies and quotas follow
 }
 
 // Entry is one name of a directory.

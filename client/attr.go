@@ -44,8 +44,9 @@ func attrOf(a *wire.Attr) Attr {
 			Bytes: int64(a.Usage.GetBytes()),
 		},
 		LastOwner: eggs.InodeID(a.LastOwner), LastTime: eggs.Time(a.LastTime), Released: a.Released,
-		Unfinished: fileattr.Read[uint64](a, fileattr.Unfinished),
-		VolumeAttr: VolumeAttr{Volume: eggs.InodeID(a.Volume), Stored: int64(a.Stored), Replica: a.Replica},
+		Unfinished:  fileattr.Read[uint64](a, fileattr.Unfinished),
+		VolumeAttr:  VolumeAttr{Volume: eggs.InodeID(a.Volume), Stored: int64(a.Stored), Replica: a.Replica},
+		privateAttr: privateAttr{linkDirs: a.LinkDirs},
 	}
 }
 

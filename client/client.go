@@ -207,6 +207,7 @@ func New(o Options) (*Client, error) {
 	c.policy = policyCache{
 		lru.New[eggs.InodeID, ownTags](maxPolicies), lru.New[eggs.InodeID, effective](maxPolicies),
 		&parentCache{byDir: lru.New[eggs.InodeID, seenParent](maxPolicies)},
+		lru.New[eggs.InodeID, eggs.InodeID](maxPolicies),
 	}
 	c.quotas = c.newQuotaCaches()
 	c.rpc = rpc.New(rpc.Config{

@@ -25,6 +25,9 @@ func (c *Client) SharesSpans() bool { return c.protocol() >= wire.SharingVersion
 // SupportsLinks implements Linker.
 func (c *Client) SupportsLinks() bool { return c.protocol() >= wire.LinksVersion }
 
+// placesLinks reports whether anchors are known to have the places of their links.
+func (c *Client) placesLinks() bool { return c.protocol() >= wire.LinkPlacesVersion }
+
 // checkLinksVersion fails with Kind Version while a node is too old for hard links.
 func (c *Client) checkLinksVersion(ctx context.Context) error {
 	if c.SupportsLinks() {

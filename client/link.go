@@ -31,7 +31,7 @@ type Linker interface {
 	// dir is in another volume. It precedes Anchor, so that a refused link leaves its source as it is.
 	CheckLinkQuota(ctx context.Context, file *Attr, dir eggs.InodeID) error
 	// Anchor turns a name into the first link of the file that a lookup has found there, and returns the file's anchor.
-	// The file keeps the policies that directories below the root of its volume or of the cluster set for it now.
+	// Before protocol 18 the file keeps the policies that directories below the root set for it now.
 	// Kinds: Conflict or NotExist if the name has changed, Busy if another client has locked the file, Permission if it
 	// has an object lock.
 	Anchor(ctx context.Context, dir eggs.InodeID, name string, file *Attr) (eggs.InodeID, error)
@@ -40,6 +40,7 @@ type Linker interface {
 	AddLink(ctx context.Context, file *Attr, dir eggs.InodeID, name string) error
 	// ResizeLink sets the size with which a link counts in the usage of its directory. It is for the name through which
 	// a new version is about to be published. Kinds: Quota, and Conflict unless the name is a link of that anchor.
+	// From protocol 18 on the other names follow the publish, and all return to the file's size if there is none.
 	ResizeLink(ctx context.Context, dir eggs.InodeID, name string, anchor eggs.InodeID, size int64) error
 }
 
@@ -151,6 +152,7 @@ func (c *Client) AddLink(ctx context.Context, file *Attr, dir eggs.InodeID, name
 		_, err = c.sendLink(ctx, dir, file.Anchor,
 			&wire.Verb{Verb: &wire.Verb_AddLink{AddLink: v}},
 			&wire.CdcRequest{Op: &wire.CdcRequest_AddLink{AddLink: v}})
+		c.policy.forget(file.Anchor)
 	}
 	return failIn("AddLink", dir, name, err)
 }
@@ -173,9 +175,13 @@ func (c *Client) sendLink(ctx context.Context, dir, file eggs.InodeID, v *wire.V
 
 // ResizeLink implements Linker.
 func (c *Client) ResizeLink(ctx context.Context, dir eggs.InodeID, name string, anchor eggs.InodeID, size int64) error {
-	return failIn("ResizeLink", dir, name, c.apply(ctx, dir, &wire.Verb{Verb: &wire.Verb_ResizeLink{
+	err := c.apply(ctx, dir, &wire.Verb{Verb: &wire.Verb_ResizeLink{
 		ResizeLink: &wire.ResizeLink{Dir: uint64(dir), Name: name, Anchor: uint64(anchor), Size: uint64(size)},
-	}}))
+	}})
+	if err == nil {
+		c.policy.resized.Add(anchor, dir)
+	}
+	return failIn("ResizeLink", dir, name, err)
 }
 
 // policiesBelowRoot returns the tags that a directory has, or inherits from another one than the root of its volume or
@@ -237,6 +243,7 @@ func (c *Client) dropLinks(ctx context.Context, ended []*wire.EndedLink) {
 			c.log.Warn("a file counts a removed link until the next garbage collection",
 				"anchor", eggs.InodeID(l.Anchor), "err", err)
 		}
+		c.policy.forget(eggs.InodeID(l.Anchor))
 	}
 }
 
@@ -254,6 +261,7 @@ func (l *leased) unlink(ctx context.Context, dir eggs.InodeID, name string, targ
 	if ok && e.Anchor != 0 && e.Anchor.Shard() == dir.Shard() && (target == 0 || target == e.Target) {
 		ended := &wire.EndedLink{Stub: uint64(e.Target), Anchor: uint64(e.Anchor)}
 		err := l.c.apply(ctx, dir, unlinkVerb(dir, name, e.Target), dropLinkVerb(ended), forgetLinkVerb(ended.Stub, 0))
+		l.c.policy.forget(e.Anchor)
 		// The name may have changed since, or this client may have been evicted from the anchor only.
 		if k := eggs.KindOf(err); k != eggs.Conflict && k != eggs.Evicted {
 			return err

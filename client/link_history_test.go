@@ -125,10 +125,15 @@ func TestCollectedVersionOfLink(t *testing.T) {
 	put(t, c, dir, "a", []byte("1"))
 	anchor := link(t, c, dir, "a", dir, "b").Anchor
 	must(t, c.SetPolicy(bg, anchor, memcluster.Policy(0, 0), 0))
+	scratch := mkdir(t, c, eggs.Root, "scratch") // the last name is there, so that the anchor retains nothing
+	must(t, c.SetPolicy(bg, scratch, memcluster.Policy(0, 0), 0))
+	link(t, c, dir, "a", scratch, "c")
 	one := moment()
 	change(t, c, dir, "a", "2")
-	must(t, c.RemoveAll(bg, dir))
 	w.Advance(eggs.ThinAfter + time.Minute)
+	collectAll(t, c)
+	must(t, c.RemoveAll(bg, dir))
+	must(t, c.Unlink(bg, scratch, "c", 0))
 	collectAll(t, c)
 	wantVersions(t, c, dir, "a", "0 collected 2")
 	wantKind(t, c.Restore(bg, "/d/b", client.Restore{At: one}), eggs.NotExist)

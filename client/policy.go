@@ -34,6 +34,7 @@ type policyCache struct {
 	own       lru.Cache[eggs.InodeID, ownTags]
 	effective lru.Cache[eggs.InodeID, effective]
 	parents   *parentCache
+	resized   lru.Cache[eggs.InodeID, eggs.InodeID] // by anchor: the directory that counts its next version already
 }
 
 type ownTags struct {
@@ -42,6 +43,7 @@ type ownTags struct {
 	volume  eggs.InodeID
 	replica bool         // it is the root of one
 	quota   *quota.Cache // of its quota; nil: it has none
+	links   []uint64     // as Attr.linkDirs
 	until   time.Time
 }
 
@@ -49,9 +51,22 @@ type effective struct {
 	p            eggs.Policies
 	defaultSpans bool           // no directory sets p.Span
 	quotas       []*quota.Cache // of all quotas on the way up, nearest first
+	links        []uint64       // as Attr.linkDirs
 	volume       eggs.InodeID
 	replica      bool // the volume is one
 	until        time.Time
+}
+
+// expired reports whether the effective policies of a directory have to be resolved again.
+func (pc *policyCache) expired(dir eggs.InodeID, now time.Time) bool {
+	f, ok := pc.effective.Get(dir)
+	return !ok || !now.Before(f.until)
+}
+
+// forget drops what is cached of an anchor, whose links have changed.
+func (pc *policyCache) forget(anchor eggs.InodeID) {
+	pc.own.Remove(anchor)
+	pc.effective.Remove(anchor)
 }
 
 func (pc *policyCache) clear() {
@@ -60,7 +75,8 @@ func (pc *policyCache) clear() {
 }
 
 // Policies returns the effective policies of dir: each tag of the nearest ancestor that sets it, or else the cluster's
-// default. A removed directory inherits from its last parent. The root of a volume inherits nothing.
+// default. A removed directory inherits from its last parent. The root of a volume inherits nothing. An anchor follows
+// the directories of its links.
 func (c *Client) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	f, err := c.effective(ctx, dir)
 	return f.p, fail("Policies", dir, "", err)
@@ -74,17 +90,21 @@ func (c *Client) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Poli
 
 // effective returns a directory's policies and quotas.
 func (c *Client) effective(ctx context.Context, dir eggs.InodeID) (effective, error) {
+	if dir.IsAnchor() {
+		c.checkCachedTags(dir)
+	}
 	if f, ok := c.policy.effective.Get(dir); ok && time.Now().Before(f.until) {
 		return f, nil
 	}
 	return c.inherit(ctx, dir, c.ownTags)
 }
 
+// tagSource is Client.ownTags or Client.fetchTags.
+type tagSource func(context.Context, eggs.InodeID, time.Time) (ownTags, error)
+
 // inherit walks up from a directory to the root of its volume or of the cluster, for its policies and for every quota
 // on the way.
-func (c *Client) inherit(
-	ctx context.Context, dir eggs.InodeID, tagsOf func(context.Context, eggs.InodeID, time.Time) (ownTags, error),
-) (effective, error) {
+func (c *Client) inherit(ctx context.Context, dir eggs.InodeID, tagsOf tagSource) (effective, error) {
 	now := time.Now()
 	f := effective{p: c.defaults(), until: now.Add(PolicyKeep)}
 	missing := tagsAll
@@ -98,6 +118,9 @@ func (c *Client) inherit(
 		}
 		if err != nil {
 			return effective{}, err
+		}
+		if len(own.links) > 0 {
+			return c.inheritFromLinks(ctx, dir, own, tagsOf)
 		}
 		if own.until.Before(f.until) {
 			f.until = own.until
@@ -140,7 +163,7 @@ func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time)
 	}
 	o := ownTags{
 		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.Update(reportOf(&a), linked),
-		volume: a.Volume, replica: a.Replica, until: now.Add(PolicyKeep),
+		volume: a.Volume, replica: a.Replica, links: a.linkDirs, until: now.Add(PolicyKeep),
 	}
 	if a.IsVolume() {
 		o.owner = 0
@@ -207,7 +230,8 @@ func (c *Client) defaults() eggs.Policies {
 
 // SetPolicy replaces the directory's own tags that are present in p. clear names tags that it shall inherit again. A
 // quota without limits ends the quota. Kind Version when a node of the cluster is too old for the tags files,
-// versions or stored. Only the root of a volume has the tag stored.
+// versions or stored. Only the root of a volume has the tag stored. An anchor has tags only while its file has several
+// names: otherwise Kind NotDir.
 func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Policies,
 	clear uint32,
 ) error {

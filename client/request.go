@@ -75,6 +75,7 @@ func (c *Client) commit(ctx context.Context, ch shardChange, verbs ...*wire.Verb
 		return eggs.Time(reply.GetTime()), err
 	})
 	if err == nil && ch.pending == nil { // write-behind ends a link only after it has lost its lease
+		c.placeLinks(ctx, reply.NewPlaces)
 		c.dropLinks(ctx, reply.EndedLinks)
 	}
 	return reply, err
@@ -110,6 +111,7 @@ func (c *Client) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, e
 	reply, err := c.registrations.Transact(ctx, r, func(r *wire.CdcRequest) (*wire.CdcReply, error) {
 		return c.meta.transact(ctx, r)
 	})
+	c.placeLinks(ctx, reply.GetNewPlaces())
 	c.dropLinks(ctx, reply.GetEndedLinks())
 	return reply, err
 }

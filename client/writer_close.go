@@ -32,6 +32,9 @@ func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
 	w.cacheSmall()
 	w.end()
 	w.endClaim(ctx)
+	if w.dir.IsAnchor() {
+		w.c.resizeLinks(ctx, w.dir, w.content.size(), w.charged.Charge)
+	}
 	return replaced, nil
 }
 

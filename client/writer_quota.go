@@ -16,13 +16,22 @@ import (
 type Charge struct {
 	c        *Client
 	dir      eggs.InodeID
-	name     string    // of the last Resize
-	policies effective // of dir
+	name     string       // of the last Resize
+	anchor   eggs.InodeID // see SetAnchor
+	policies effective    // of dir, with the quotas of the anchor
 	file     quota.File
 }
 
 // NewCharge returns the charge of a file without content. The caller must Release it.
 func (c *Client) NewCharge() *Charge { return &Charge{c: c} }
+
+// SetAnchor says that the file is the next version of one with hard links, or with 0 that it is not. Resize then also
+// charges it to the quotas above its other names, once to each.
+func (ch *Charge) SetAnchor(anchor eggs.InodeID) {
+	if ch != nil && ch.anchor != anchor {
+		ch.anchor, ch.dir = anchor, 0
+	}
+}
 
 // Resize charges a file that will have size bytes and get that name, or none if name is "". It fails with Kind Quota,
 // or with Kind NoSpace if the file needs blocks and too few disks accept them. Once the directory's policies are known,
@@ -66,20 +75,21 @@ func (ch *Charge) Release() {
 // follow keeps the policies current, also when the file has moved to another directory. Expired ones stay in effect
 // while they are fetched in the background, so that an outage does not block a write to memory.
 func (ch *Charge) follow(ctx context.Context, dir eggs.InodeID) error {
-	c, now := ch.c, time.Now()
-	if dir == ch.dir && now.Before(ch.policies.until) {
+	c, anchor, now := ch.c, ch.anchor, time.Now()
+	known := dir == ch.dir && (anchor == 0 || c.knowsLinkDirs(anchor, ch.policies.links))
+	if known && now.Before(ch.policies.until) {
 		return nil
 	}
-	if f, ok := c.policy.effective.Get(dir); dir == ch.dir && (!ok || !now.Before(f.until)) {
+	if known && (c.policy.expired(dir, now) || anchor != 0 && c.policy.expired(anchor, now)) {
 		ch.policies.until = now.Add(quota.MaxAge)
 		c.spawn(func() {
 			ctx, cancel := context.WithTimeout(c.ctx, PolicyKeep)
 			defer cancel()
-			_, _ = c.effective(ctx, dir) // a later call finds the result in the cache, or tries again
+			_, _ = c.effectiveThrough(ctx, dir, anchor) // a later call finds the result in the cache, or tries again
 		})
 		return nil
 	}
-	f, err := c.effective(ctx, dir)
+	f, err := c.effectiveThrough(ctx, dir, anchor)
 	if err = ignoreNotExist(err); err == nil { // a directory that was collected has no quota
 		ch.setPolicies(dir, f)
 	}
@@ -90,6 +100,19 @@ func (ch *Charge) follow(ctx context.Context, dir eggs.InodeID) error {
 func (ch *Charge) setPolicies(dir eggs.InodeID, f effective) {
 	ch.dir, ch.policies = dir, f
 	ch.file.Move(f.quotas)
+}
+
+// addLinkQuotas also counts the file in the quotas above the names that an anchor has now, except in that of resized.
+func (ch *Charge) addLinkQuotas(ctx context.Context, anchor, resized eggs.InodeID) error {
+	ch.c.policy.forget(anchor)
+	f, err := ch.c.effective(ctx, anchor)
+	if err != nil {
+		return ignoreNotExist(err) // the link fails with the better error
+	}
+	f.quotas = withoutQuotaOf(resized, f.quotas)
+	ch.policies.addQuotas(f)
+	ch.file.Move(ch.policies.quotas)
+	return nil
 }
 
 // checkDisks fails if the cluster map shows that not even the narrowest layout can store the file. Disks that are
@@ -120,22 +143,32 @@ func (ch *Charge) checkDisks(size int64) error {
 }
 
 func (ch *Charge) replaced(ctx context.Context, name string) quota.Replaced {
-	return func(known quota.Usage) quota.Usage { return ch.c.replacedUsage(ctx, ch.dir, name, known) }
+	dir := ch.dir
+	if ch.anchor != 0 && name != "" { // the name may be gone, while the file has others
+		dir, name = ch.anchor, eggs.AnchorName
+	}
+	return func(known quota.Usage) quota.Usage { return ch.c.replacedUsage(ctx, dir, name, known) }
 }
 
 // writerCharge is the charge of a writer's file. It is guarded by writer.wmu.
 type writerCharge struct {
 	*Charge
 	shared bool // it is CreateOptions.Charge, to which the caller has charged all content
+	// resized is a directory in which ResizeLink has counted the file, so that its quota would count it twice.
+	resized eggs.InodeID
 }
 
 // beginCharge fails if a new file exceeds a quota. Most new files do not stay empty, and few programs check the result
 // of close(2). So one byte is charged now, which makes a full quota fail the create.
 func (w *writer) beginCharge(ctx context.Context, f effective, shared *Charge) error {
-	if w.charged = (writerCharge{shared, shared != nil}); shared == nil {
+	if w.charged = (writerCharge{Charge: shared, shared: shared != nil}); shared == nil {
 		w.charged.Charge = w.c.NewCharge()
 	}
 	if !w.chargesLink() {
+		if w.dir.IsAnchor() {
+			w.charged.resized = w.c.policy.takeResized(w.dir)
+			f.quotas = withoutQuotaOf(w.charged.resized, f.quotas)
+		}
 		w.charged.setPolicies(w.dir, f)
 	}
 	return w.charge(ctx, 1, false)
@@ -148,13 +181,18 @@ func (w *writer) charge(ctx context.Context, size int64, last bool) error {
 		return nil
 	}
 	w.mu.Lock()
-	name := w.name
+	dir, name := w.dir, w.name
 	w.mu.Unlock()
-	if w.chargesLink() {
-		name = w.charged.name
+	if w.chargesLink() { // the quota of that directory has had its say at ResizeLink
+		dir, name = w.charged.dir, w.charged.name
+	}
+	if last && w.dir.IsAnchor() && w.c.placesLinks() { // another client may have added a name
+		if err := w.charged.addLinkQuotas(ctx, w.dir, w.charged.resized); err != nil {
+			return err
+		}
 	}
 	if last {
-		return w.charged.file.BeforeLink(ctx, w.dir, size, w.charged.replaced(ctx, name))
+		return w.charged.file.BeforeLink(ctx, dir, size, w.charged.replaced(ctx, name))
 	}
 	return w.charged.file.Resize(ctx, size, w.charged.replaced(ctx, name))
 }

@@ -236,7 +236,7 @@ func TestLinksShareLocks(t *testing.T) {
 	})
 }
 
-// TestLinkKeepsPolicies: a linked file stays changeable or write-once, whichever name it is opened by.
+// TestLinkKeepsPolicies: a linked file is changeable or write-once by its oldest name, whichever name it is opened by.
 func TestLinkKeepsPolicies(t *testing.T) {
 	r := newClusterMount(t, false, false)
 	far, err := r.api.Walk(t.Context(), r.clusterPath("far"))

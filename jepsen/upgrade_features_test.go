@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +49,9 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 	run(t, u.source, "key", "make", "--role", "client", "--volume", "/ann", "ann", "-o", u.key)
 	u.old = u.mountVolume(r.bin).Dir
 	u.sh(storeFeatures)
+	outside, err := u.source.MountOf(r.bin)
+	require.NoError(t, err)
+	u.sh("cd " + outside.Dir + storeLastLink)
 	u.makeSnapshot(r.bin)
 	u.sh(`$oldeggs snapshot hold /ann step0; $oldeggs snapshot schedule /ann weekly=8; rm $old/removed`)
 	run(t, u.replica, "mirror", "follow", "/copy", strings.Join(u.source.Addrs(), ",")+"/")
@@ -60,6 +64,7 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 		u.step(fmt.Sprintf("node %d is new", n.Index+1))
 	}
 	waitProtocol(t, u.source, int(wire.MaxVersion))
+	u.checkLastLink(outside.Dir)
 	upgradeNode(t, u.replica, u.replica.Node(0))
 	waitProtocol(t, u.replica, int(wire.MaxVersion))
 	u.step("the replica is new")
@@ -68,6 +73,24 @@ func featuresDuringUpgrade(t *testing.T, r release) {
 	u.step("the mirror is new")
 	u.stopMirror()
 	u.finish()
+}
+
+// storeLastLink leaves a file with one link. Before protocol 18 it counts with 0 bytes, and keeps files=write-once.
+const storeLastLink = `/outside; $oldeggs policy set /outside files=write-once
+	: >tmp; ln tmp last; head -c 5000 /dev/zero >tmp; rm tmp`
+
+// checkLastLink checks that the file of storeLastLink follows its directory, also for the release's mount of the root.
+func (u *featureUpgrade) checkLastLink(mount string) {
+	u.t.Helper()
+	counts := func(dir, bytes string) {
+		has := regexp.MustCompile(`"bytes": *` + bytes + `\b`)
+		waitEggs(u.t, u.source, dir+" counts "+bytes+" bytes", has.MatchString, "du", "-o", "json", dir)
+	}
+	counts("/outside", "5000")
+	u.sh("cd " + mount + `/outside; $oldeggs policy set /outside files=changeable; $oldeggs mkdir /moved
+		ln last tmp; mv last ../moved; $oldeggs policy set /moved files=changeable
+		echo x | dd of=tmp bs=1 seek=5998 conv=notrunc; rm tmp`)
+	counts("/moved", "6000")
 }
 
 // makeVolume creates a volume in a new cluster, whose nodes may not all have learnt its protocol yet.

@@ -32,7 +32,8 @@ type Machine struct {
 	epochs *EpochsRecord // read-only
 
 	version    atomic.Uint32            // the latest of the entries that made the state
-	unreported atomic.Uint64            // as state.unreported, for other goroutines
+	unreported atomic.Uint64            // state.unreported and state.linkWork, for other goroutines
+	hasEdges   atomic.Bool              // state.edges is not 0
 	narrow     atomic.Uint64            // as state.narrow
 	hasBlocks  atomic.Bool              // state.blocks is not 0
 	time       atomic.Int64             // as state.time
@@ -92,7 +93,8 @@ func NewMachine(shard eggs.ShardID, key *auth.Key) *Machine {
 func (m *Machine) Restored(r statestore.Reader) {
 	m.cached, m.due, m.steps, m.gap = nil, 0, nil, edgeGap{}
 	st := readState(r)
-	m.unreported.Store(st.unreported)
+	m.unreported.Store(st.unreported + st.linkWork)
+	m.hasEdges.Store(st.edges > 0)
 	m.narrow.Store(st.narrow)
 	m.time.Store(int64(st.time))
 	m.placesChanged.Store(int64(st.time))
@@ -160,6 +162,7 @@ type apply struct {
 	choices     int          // how many of the leader's choices earlier verbs have used
 	seen        *wire.Result // what a refused CDC verb saw
 	endedLinks  []*wire.EndedLink
+	newPlaces   []*wire.Link
 
 	dirs      records[DirectoryRecord, *DirectoryRecord]
 	files     records[FileRecord, *FileRecord]
@@ -187,7 +190,7 @@ func (a *apply) run() *wire.ShardReply {
 				reply.Results = []*wire.Result{a.seen}
 			}
 		}
-		reply.EndedLinks = a.endedLinks
+		reply.EndedLinks, reply.NewPlaces = a.endedLinks, a.newPlaces
 		if remember != nil && reply.Error.GetKind() != uint32(eggs.Unavailable) {
 			remember(reply)
 		}
@@ -200,7 +203,7 @@ func (a *apply) run() *wire.ShardReply {
 // after a rollback.
 func (a *apply) start() {
 	a.constructed, a.counted, a.riskless, a.choices, a.purged, a.risks = 0, 0, 0, 0, nil, nil
-	a.endedLinks = nil
+	a.endedLinks, a.newPlaces = nil, nil
 	a.dirs.reset(tableDirectory, a.confinedTo())
 	a.files.reset(tableFile, a.confinedTo())
 	a.transient.reset(tableTransient, a.confinedTo())
@@ -221,6 +224,9 @@ func (a *apply) start() {
 		a.tx.Set([]byte{tableVersion}, binary.BigEndian.AppendUint32(nil, v))
 		if v >= wire.LargeClusterVersion && a.m.version.Load() < wire.LargeClusterVersion && a.state.blocks > 0 {
 			a.tx.Delete([]byte{tableAssessed}) // its spans have no shapes yet
+		}
+		if v >= wire.LinkPlacesVersion && a.m.version.Load() < wire.LinkPlacesVersion {
+			a.startLinkScan()
 		}
 	}
 	a.first = max(eggs.Time(a.entry.Clock), a.state.time+1)
@@ -260,7 +266,8 @@ func (a *apply) finish() {
 	a.m.cached, a.m.due, a.m.gap = &cached, a.due, a.gap
 	a.m.version.Store(a.version())
 	a.m.steps.forget(a.purged)
-	a.m.unreported.Store(a.state.unreported)
+	a.m.unreported.Store(a.state.unreported + a.state.linkWork)
+	a.m.hasEdges.Store(a.state.edges > 0)
 	a.m.narrow.Store(a.state.narrow)
 	a.m.time.Store(int64(a.state.time))
 	a.m.hasBlocks.Store(a.state.blocks > 0)

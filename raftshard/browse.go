@@ -17,7 +17,7 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 	if err != nil {
 		return err
 	}
-	out := &wire.Browsed{Dir: dirAttr(dir, d), End: true}
+	out := &wire.Browsed{Dir: dirAttr(a.r, dir, d), End: true}
 	if small := d.Entries <= smallDir; small || v.GetName() == "" {
 		list := &wire.ReadDir{Dir: v.GetDir(), After: v.GetAfter(), Limit: v.GetLimit(), Attrs: true}
 		if small {

@@ -48,6 +48,8 @@ func CheckWith(ctx context.Context, r statestore.Reader, shard eggs.ShardID, tem
 	c.files()
 	c.owners()
 	c.links.finish()
+	c.unreportedLinks()
+	c.places()
 	c.stored.finish()
 	c.blocks.finish()
 	c.shapes.finish()

@@ -161,6 +161,7 @@ func (c *checker) edge(d *checkedDir, k, v []byte, children *spill.Sorter) {
 	if e.Locked != 0 && e.Locked < c.state.oldest {
 		c.fault(12, "%v %q: locked by transaction %d, which ended", dir, name, e.Locked)
 	}
+	c.placeOf(dir, name, e)
 	if t := currentTarget(dir, name, e); c.links.edge(d.record(), t, e.Anchor) {
 		c.target(t, d.record().GetVolume())
 	}

@@ -10,6 +10,7 @@ const (
 	anchorInvariant = 55 // an anchor counts its stubs exactly, and has a file while there is one
 	linkInvariant   = 56 // link edges, stubs and ended links agree
 	stubInvariant   = 57 // a stub has no content until it is frozen
+	placeInvariant  = 66 // an anchor knows where its links are, and they count with its file's size
 )
 
 // linkChecker checks anchors, stubs and the edges of links, as far as one shard can.
@@ -33,6 +34,7 @@ func (x *linkChecker) anchor(id eggs.InodeID, d *DirectoryRecord) {
 		x.c.fault(anchorInvariant, "anchor %v has an owner or a lock, or is released %v with %d stubs",
 			id, d.Released, d.stubs())
 	}
+	x.c.anchorPlaces(id, d)
 	if d.Entries != min(d.stubs(), 1) {
 		x.c.fault(anchorInvariant, "anchor %v has %d entries and counts %d stubs", id, d.Entries, d.stubs())
 	}

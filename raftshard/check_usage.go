@@ -59,7 +59,8 @@ func (c *checker) usage(id eggs.InodeID, d *checkedDir) {
 			id, own, below, d.own, d.below)
 	}
 	_, indexed := c.r.Get(key1(tableUnreported, id))
-	if indexed != (r.Changed != 0) || r.Changed != 0 && r.Owner == 0 || r.Changed > int64(c.state.time) {
+	reports := r.Owner != 0 || r.stubs() > 0
+	if indexed != (r.Changed != 0) || r.Changed != 0 && !reports || r.Changed > int64(c.state.time) {
 		c.miscounted(id, "directory %v: it is to be reported since %d, for %x; in the index is %v",
 			id, r.Changed, r.Owner, indexed)
 	}

@@ -83,7 +83,7 @@ func (c *checker) volumeRoot(id eggs.InodeID, d *DirectoryRecord) {
 		}
 		return
 	}
-	if own, err := policies(id, d); err != nil || own.GetSnapshot() == nil {
+	if own, err := policies(id, d.Policies); err != nil || own.GetSnapshot() == nil {
 		c.fault(volumeInvariant, "the root of volume %v has no snapshot policy", id)
 	}
 	if cmp.Or(d.Owner, d.LastOwner) == uint64(id) {

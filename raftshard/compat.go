@@ -51,3 +51,13 @@ func (a *apply) firstDir(dir uint64) uint64 {
 	}
 	return dir
 }
+
+// placesLinks reports whether all replicas know the places of hard links: see knowsVersions.
+func (a *apply) placesLinks() bool { return a.version() >= wire.LinkPlacesVersion }
+
+// awaitsLinkScan reports whether the shard's next entry will start the scan for links of earlier protocols. An idle
+// shard gets no entry unless it asks for ScanLinks.
+func (s *Shard) awaitsLinkScan() bool {
+	m := s.machine
+	return m.version.Load() < wire.LinkPlacesVersion && m.hasEdges.Load() && s.version() >= wire.LinkPlacesVersion
+}

@@ -218,7 +218,14 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	if err := check(id, v.Policies); err != nil {
 		return nil, err
 	}
-	own, err := policies(id, d)
+	stored := &d.Policies
+	if id.IsAnchor() && a.placesLinks() {
+		if d.Names < 2 && tagsOf(v.Policies) != 0 {
+			return nil, fail(eggs.NotDir, id, "", "a file with one name has the policies of its directory")
+		}
+		stored = &d.OwnPolicies
+	}
+	own, err := policies(id, *stored)
 	if err != nil {
 		return nil, err
 	}
@@ -230,15 +237,15 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	if s := v.Policies.GetStored(); s != nil && isVolumeRoot(id, d) {
 		d.MaxStored = s.MaxBytes
 	}
-	d.Policies, d.Left = encode(own), 0
+	*stored, d.Left = encode(own), 0
 	d.setCtime(a.now)
 	a.dirs.touch(a.tx, id)
 	return nil, nil
 }
 
-func policies(id eggs.InodeID, d *DirectoryRecord) (*wire.Policies, error) {
+func policies(id eggs.InodeID, stored []byte) (*wire.Policies, error) {
 	p := &wire.Policies{}
-	if err := p.UnmarshalVT(d.Policies); err != nil {
+	if err := p.UnmarshalVT(stored); err != nil {
 		return nil, fail(eggs.Corrupt, id, "", "the policies cannot be read")
 	}
 	return p, nil

@@ -87,7 +87,7 @@
 // # Hard links
 //
 // Since version 14 a file may have several names (docs/adr/0048). It is then the only entry of an anchor: a directory
-// without an owner, in the file's shard (anchor.go). Its versions, locks and policies are those of that entry. Each
+// without an owner, in the file's shard (anchor.go). Its versions and locks are those of that entry. Each
 // name owns a stub, a file record without content in the anchor's shard, and its edge names the anchor (link.go). The
 // anchor counts its stubs. When the last one is dropped, the entry is unlinked and the anchor is a removed directory.
 //
@@ -97,6 +97,12 @@
 // A verb that removes or replaces a link lists it as ended (link_end.go). DropLink then subtracts it from the count and
 // freezes its stub into an ordinary file, which shares the spans of the current version. So the directory retains and
 // restores a removed link like any file. Queries of a past time return the version of that time (query_links.go).
+//
+// Since version 18 an anchor knows the place of each link (link_place.go), and its attributes name those directories.
+// Clients derive its policies and quotas from them. A place that a link has left becomes a former policy, which goes on
+// to retain the versions that there are. A shard lists a link as unreported whenever its edge begins or is resized, and
+// an anchor whenever its file changes its size. Package usage delivers both (link_report.go). ScanLinks lists the links
+// of earlier versions. Until an anchor knows a place, it has the tags of its first link.
 //
 // # Volumes
 //

@@ -13,7 +13,10 @@ func (a *apply) edge(p *dirEntry) *EdgeRecord {
 
 // moved returns an edge that gives the target of a current edge another name.
 func (a *apply) moved(p *dirEntry, e *EdgeRecord) *EdgeRecord {
-	return &EdgeRecord{Target: e.Target, Size: e.Size, Anchor: e.Anchor, Presences: storedPresences(a.handedOver(p, e))}
+	return &EdgeRecord{
+		Target: e.Target, Size: e.Size, Anchor: e.Anchor, Moves: a.nextMoves(e),
+		Presences: storedPresences(a.handedOver(p, e)),
+	}
 }
 
 // checkUnlocked fails with Locked when another transaction has locked the edge.
@@ -28,6 +31,9 @@ func (a *apply) checkUnlocked(p *dirEntry, e *EdgeRecord) error {
 func (a *apply) putEdge(p *dirEntry, e, old *EdgeRecord) {
 	a.tx.Set(nameKey(tableEdge, p.dir, p.hash, p.name), encode(e))
 	a.orderEdge(p, e, old)
+	if e.Anchor != 0 && e.Target != old.GetTarget() {
+		a.noteNewPlace(p, e)
+	}
 	if old == nil {
 		p.rec.Entries++
 		a.state.edges++

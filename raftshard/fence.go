@@ -98,7 +98,7 @@ func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
 			return nil, from.fail(eggs.CrossDir, "a directory is moved by RenameDirectory")
 		}
 		v.Target, v.Anchor, v.Usage = e.Target, e.Anchor, a.targetUsage(&from, e)
-		v.Presences = a.handedOver(&from, e)
+		v.Presences, v.Moves = a.handedOver(&from, e), a.nextMoves(e)
 	}
 	target := eggs.InodeID(v.Target)
 	if !target.Valid() || v.ReplaceFile && target.IsDir() {
@@ -111,6 +111,9 @@ func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
 	made := &EdgeRecord{Target: v.Target}
 	if a.knowsLinks() {
 		made.Anchor = v.Anchor
+	}
+	if a.placesLinks() {
+		made.Moves = v.Moves
 	}
 	if len(a.epochs.Pinned) > 0 {
 		made.Presences = storedPresences(v.Presences)
@@ -216,6 +219,7 @@ func (a *apply) lockEdge(v *wire.LockEdge) (*wire.Result, error) {
 	a.putEdge(&p, e, e)
 	res := edgeSeen(e, 0)
 	res.GetEdgeSeen().Usage, res.GetEdgeSeen().Presences = a.targetUsage(&p, e), a.handedOver(&p, e)
+	res.GetEdgeSeen().Moves = a.nextMoves(e)
 	return res, nil
 }
 

@@ -214,7 +214,7 @@ func (l linker) archive() error {
 	linked := a.now
 	a.now = a.tick()
 	again := a.restored(p, snapshotOf(old, true), old.Time)
-	again.Anchor = old.Anchor // a link goes on
+	again.Anchor, again.Moves = old.Anchor, old.Moves // a link goes on
 	a.linkName(p, again, l.edge)
 	a.now = linked
 	return nil

@@ -31,6 +31,9 @@ import (
 //	'p' file offset             SpanRecord
 //	'z' file offset             ExtentRecord. Since version 12
 //	'j' stub                    EndedLinkRecord, in the shard of the link's directory. Since version 14
+//	'm' stub dir                UnreportedLinkRecord, in the shard of dir. This and the next two since version 18
+//	'H' anchor stub             PlaceRecord
+//	'F'                         the key at which ScanLinks goes on; absent when it has seen all edges
 //	'r' disk file               count(4) of the file's blocks on the disk
 //	'h' block                   file offset: an uncertified span, by its lowest block id
 //	'B' block                   blockLease, by its lowest block id. Since version 9
@@ -109,6 +112,10 @@ const (
 	tableUnsafe      = 'i'
 	tableShape       = 'y'
 	tableShapeTotal  = 'Y'
+
+	tableUnreportedLink = 'm'
+	tablePlace          = 'H'
+	tableLinkScan       = 'F'
 
 	tableRegistration   = 'R'
 	tableRegisteredBy   = 'C'
@@ -220,23 +227,26 @@ type state struct {
 	unreported uint64 // directories whose usage is not yet reported to their parent
 	narrow     uint64 // spans that are narrower than their policy
 	anchors    uint64 // they do not count as directories
+	linkWork   uint64 // unreported links, and 1 while ScanLinks has edges left
 }
 
 // encode writes the fields in the order above, 8 bytes each. Fields may be
-// added at the end; a shorter value leaves them 0. The last two are left out while they are 0: older nodes do not have
-// them, and replicas of both kinds must hold the same bytes.
+// added at the end; a shorter value leaves them 0. The last three are left out while they are 0: older nodes do not
+// have them, and replicas of both kinds must hold the same bytes.
 func (s *state) encode() []byte {
-	b := make([]byte, 0, 120)
+	b := make([]byte, 0, 128)
 	b = binary.BigEndian.AppendUint64(b, uint64(s.time))
 	for _, f := range s.fields() {
 		b = binary.BigEndian.AppendUint64(b, *f)
 	}
 	switch {
+	case s.linkWork != 0:
 	case s.anchors != 0:
-	case s.narrow != 0:
 		b = b[:len(b)-8]
-	default:
+	case s.narrow != 0:
 		b = b[:len(b)-16]
+	default:
+		b = b[:len(b)-24]
 	}
 	return b
 }
@@ -254,10 +264,10 @@ func (s *state) decode(b []byte) {
 	}
 }
 
-func (s *state) fields() [14]*uint64 {
+func (s *state) fields() [15]*uint64 {
 	return [...]*uint64{
 		&s.file, &s.block, &s.oldest, &s.reserved, &s.directories, &s.files,
 		&s.transient, &s.edges, &s.snapshots, &s.spans, &s.blocks, &s.unreported,
-		&s.narrow, &s.anchors,
+		&s.narrow, &s.anchors, &s.linkWork,
 	}
 }

@@ -41,6 +41,7 @@ func (a *apply) anchorFile(v *wire.AnchorFile) (*wire.Result, error) {
 		return nil, err
 	}
 	_, err = a.settleStub(&wire.SettleStub{Stub: stub.Id, Anchor: stub.Anchor, First: true})
+	a.placeAtOnce(stub)
 	return made, err
 }
 
@@ -65,6 +66,7 @@ func (a *apply) addLink(v *wire.AddLink) (*wire.Result, error) {
 	a.linkName(&p, e, nil)
 	a.endReservation(&p)
 	_, err = a.settleStub(&wire.SettleStub{Stub: stub.Id, Anchor: stub.Anchor})
+	a.placeAtOnce(stub)
 	return made, err
 }
 
@@ -165,10 +167,12 @@ func (a *apply) settleStub(v *wire.SettleStub) (*wire.Result, error) {
 	switch {
 	case v.Refused && v.First:
 		a.files.put(a.tx, id, nil)
+		a.endPlace(&p, id)
 		a.unmakeAnchor(&p)
 	case v.Refused:
 		a.files.put(a.tx, id, nil)
 		a.stubsChanged(&p, e)
+		a.endPlace(&p, id)
 	default:
 		f.Stub.Pending = false
 		a.files.touch(a.tx, id)
@@ -195,13 +199,23 @@ func (a *apply) resizeLink(v *wire.ResizeLink) (*wire.Result, error) {
 	case v.Size > maxFile:
 		return nil, p.fail(eggs.Invalid, "the size exceeds that of the largest file")
 	}
-	if err := p.checkQuota(usage{files: 1, bytes: v.Size}, edgeWeight(e)); err != nil {
+	published := v.Published && a.placesLinks()
+	if err := p.checkQuota(usage{files: 1, bytes: v.Size}, edgeWeight(e)); err != nil && !published {
 		return nil, err
 	}
-	a.removeEdgeUsage(&p, e)
-	e.Size = v.Size
-	a.addEdgeUsage(&p, e)
-	a.putEdge(&p, e, e)
-	a.dirs.touch(a.tx, p.dir)
+	stale := a.placesLinks() && a.mayBeMiscounted(&p, e, v.Size)
+	a.setLinkSize(&p, e, v.Size)
+	if stale { // the client may die before the publish, or be overtaken by another
+		a.listLink(p.dir, p.name, e, !published)
+	}
 	return nil, nil
+}
+
+// setLinkSize counts a link with another size.
+func (a *apply) setLinkSize(p *dirEntry, e *EdgeRecord, size uint64) {
+	a.removeEdgeUsage(p, e)
+	e.Size = size
+	a.addEdgeUsage(p, e)
+	a.putEdge(p, e, e)
+	a.dirs.touch(a.tx, p.dir)
 }

@@ -1,6 +1,8 @@
 package raftshard
 
 import (
+	"bytes"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
@@ -80,6 +82,44 @@ func (x LinkEditor) Drop(stub, anchor uint64, owned bool) error {
 	}
 	_, err := x.a.dropLink(&wire.DropLink{Stub: stub, Anchor: anchor})
 	return err
+}
+
+// RescanLinks has all links of the shard reported again, and lets each report replace the place that is known.
+func RescanLinks(tx statestore.Tx, shard eggs.ShardID) error {
+	if st := readState(tx); st.edges+st.linkWork == 0 {
+		return nil
+	}
+	return EditLinks(tx, shard, func(x LinkEditor) error {
+		if x.a.placesLinks() {
+			x.rescan()
+		}
+		return nil
+	})
+}
+
+func (x LinkEditor) rescan() {
+	a := x.a
+	var keys [][]byte
+	collect := func(k, _ []byte) bool {
+		keys = append(keys, bytes.Clone(k))
+		return true
+	}
+	a.tx.Scan([]byte{tableUnreportedLink}, []byte{tableUnreportedLink + 1}, false, collect)
+	for _, k := range keys { // they may be of later moves than the edges
+		a.tx.Delete(k)
+		a.state.linkWork--
+	}
+	keys = nil
+	a.tx.Scan([]byte{tablePlace}, []byte{tablePlace + 1}, false, func(k, v []byte) bool {
+		var place PlaceRecord
+		return place.UnmarshalVT(v) != nil || place.Moves == 0 || collect(k, v)
+	})
+	for _, k := range keys {
+		place, _ := load[PlaceRecord](a.tx, k)
+		place.Moves = 0
+		a.tx.Set(k, encode(place))
+	}
+	a.startLinkScan()
 }
 
 // Retarget points a current name to the stub of an anchor or, with anchor 0, to an ordinary file.

@@ -70,6 +70,8 @@ func (a *apply) dropLink(v *wire.DropLink) (*wire.Result, error) {
 		return nil, err
 	}
 	a.namesChanged(&p, e)
+	a.endPlace(&p, id)
+	a.endOwnPolicies(&p)
 	return stubResult(&wire.Stub{Id: v.Stub, Anchor: v.Anchor, Size: f.Size}), nil
 }
 

@@ -118,7 +118,7 @@ func (p *preparation) verb(i uint32, v *wire.Verb) {
 		if p.guarded { // it could leak blocks by calling their slots unsent
 			p.entry.Denied = append(p.entry.Denied, i)
 		}
-	case *wire.Verb_DropLink:
+	case *wire.Verb_DropLink, *wire.Verb_PlaceLink:
 		if p.guarded && p.entry.Version >= wire.MirrorsVersion { // in a replica only the collector may send it
 			p.entry.Denied = append(p.entry.Denied, i)
 		}

@@ -58,7 +58,7 @@ func (p *preparation) checkKeepsNothing(r statestore.Reader, j *wire.JoinFile) e
 	if !ok || !p.sees(d.Volume) {
 		return fail(eggs.NotExist, dir, "", "")
 	}
-	own, err := policies(dir, d)
+	own, err := policies(dir, d.Policies)
 	if err != nil {
 		return err
 	}

@@ -172,6 +172,10 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listFiles(x.ListFiles)
 	case *wire.ShardQuery_ListUsage:
 		return a.listUsage(x.ListUsage)
+	case *wire.ShardQuery_ListLinks:
+		return a.listLinks(x.ListLinks)
+	case *wire.ShardQuery_StatLinks:
+		return a.statLinks(x.StatLinks)
 	case *wire.ShardQuery_ListStored:
 		return a.listStored()
 	case *wire.ShardQuery_StatVolumes:
@@ -429,7 +433,7 @@ func (a *query) listDirs(v *wire.ListDirs) error {
 			break
 		}
 		if id, d, err := a.dir(id); err == nil && removed(id, d) && d.Snapshots == 0 && d.Locked == 0 {
-			at := dirAttr(id, d)
+			at := dirAttr(a.r, id, d)
 			out.Empty = append(out.Empty, &wire.Attr{
 				Id: at.Id, Ctime: at.Ctime, LastOwner: at.LastOwner, Released: at.Released, Policies: at.Policies,
 				Presences: a.epochs().directoryPresences(a.r, id, d),

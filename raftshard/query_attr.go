@@ -1,7 +1,6 @@
 package raftshard
 
 import (
-	"cmp"
 	"sort"
 
 	"eggsfs/eggs"
@@ -34,7 +33,7 @@ func attrOf(r statestore.Reader, id eggs.InodeID) *wire.Attr {
 		if !ok {
 			return nil
 		}
-		return dirAttr(id, d)
+		return dirAttr(r, id, d)
 	}
 	if v, ok := r.Get(key1(tableFile, id)); ok {
 		if at := fileAttr(r, &wire.Attr{}, id, v); at != nil {
@@ -146,16 +145,13 @@ func fillFile(at *wire.Attr, id eggs.InodeID, f *FileRecord) {
 	}
 }
 
-func dirAttr(id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
+func dirAttr(r statestore.Reader, id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
 	at := &wire.Attr{
 		Id: uint64(id), Mode: d.Mode, Uid: d.Uid, Gid: d.Gid,
 		Mtime: d.Mtime, Atime: d.Atime, Ctime: d.visibleCtime(),
 		Owner: d.Owner, Xattrs: xattrMap(d.Xattrs), Removed: removed(id, d),
 		LastOwner: d.LastOwner, LastTime: d.LastTime, Released: d.Released, Links: 2 + d.Directories,
 		Volume: d.Volume, Stored: d.Stored, Replica: d.Replica,
-	}
-	if id.IsAnchor() { // clients of all versions then find the policies that it does not set itself
-		at.LastOwner = cmp.Or(d.Volume, uint64(eggs.Root))
 	}
 	if u := total(d); u != (usage{}) {
 		at.Usage = u.wire(0)
@@ -165,6 +161,9 @@ func dirAttr(id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
 		if at.Policies.UnmarshalVT(d.Policies) != nil {
 			at.Policies = nil
 		}
+	}
+	if id.IsAnchor() {
+		fillAnchor(r, at, d)
 	}
 	if d.MaxBytes != 0 || d.MaxFiles != 0 {
 		if at.Policies == nil {

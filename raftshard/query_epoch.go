@@ -69,7 +69,7 @@ func (v *epochView) attr(id eggs.InodeID) *wire.Attr {
 		if d == nil {
 			return nil
 		}
-		at := dirAttr(id, d)
+		at := dirAttr(v.r, id, d)
 		at.Usage, at.Stored = nil, 0 // their changes are not saved
 		return at
 	}

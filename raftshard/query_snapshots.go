@@ -16,7 +16,8 @@ func (a *query) listSnapshots(v *wire.ListSnapshots) error {
 		return err
 	}
 	l := &history{query: a, dir: dir, limit: listLimit(v.GetLimit()), out: &wire.SnapshotEdges{
-		Now: int64(a.now), Dir: dirAttr(dir, d), End: true, Next: v.GetAfter(), Due: d.LeftDue, Basis: d.LeftBasis,
+		Now: int64(a.now), Dir: dirAttr(a.r, dir, d), End: true, Next: v.GetAfter(),
+		Due: d.LeftDue, Basis: d.LeftBasis,
 		RemovedLinks: d.Frozen,
 	}}
 	switch {

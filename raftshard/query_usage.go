@@ -5,7 +5,8 @@ import (
 	"eggsfs/wire"
 )
 
-// listUsage lists the directories that have changed since they last reported their usage to their parent.
+// listUsage lists the directories that have changed since they last reported their usage to their parent, and the
+// links that are unreported.
 func (a *query) listUsage(v *wire.ListUsage) error {
 	out := &wire.ChangedDirs{}
 	var ids []uint64
@@ -17,6 +18,9 @@ func (a *query) listUsage(v *wire.ListUsage) error {
 			})
 		}
 	}
+	out.Links = a.unreportedLinks(v.GetAfterStub(), listLimit(v.GetLimit()))
+	_, scanning := a.r.Get([]byte{tableLinkScan})
+	out.Scan = scanning || a.s.awaitsLinkScan()
 	a.answer.Answer = &wire.ShardAnswer_ListUsage{ListUsage: out}
 	return nil
 }

@@ -70,9 +70,13 @@ type DirectoryRecord struct {
 	Stored    uint64 `protobuf:"varint,35,opt,name=stored,proto3" json:"stored,omitempty"`
 	MaxStored uint64 `protobuf:"varint,36,opt,name=max_stored,json=maxStored,proto3" json:"max_stored,omitempty"` // as in wire.StoredPolicy
 	// As in FileRecord. Since protocol version 16.
-	Epoch         uint64 `protobuf:"varint,37,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Saved         bool   `protobuf:"varint,38,opt,name=saved,proto3" json:"saved,omitempty"`
-	Replica       bool   `protobuf:"varint,39,opt,name=replica,proto3" json:"replica,omitempty"` // as in wire.Attr. Since protocol version 17
+	Epoch   uint64 `protobuf:"varint,37,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Saved   bool   `protobuf:"varint,38,opt,name=saved,proto3" json:"saved,omitempty"`
+	Replica bool   `protobuf:"varint,39,opt,name=replica,proto3" json:"replica,omitempty"` // as in wire.Attr. Since protocol version 17
+	// Of an anchor, whose field policies holds only while it knows no directory. Since protocol version 18.
+	Placed        uint64   `protobuf:"varint,40,opt,name=placed,proto3" json:"placed,omitempty"`                             // number of its PlaceRecords
+	OwnPolicies   []byte   `protobuf:"bytes,41,opt,name=own_policies,json=ownPolicies,proto3" json:"own_policies,omitempty"` // wire.Policies: the tags that were set while it has several names
+	Former        [][]byte `protobuf:"bytes,42,rep,name=former,proto3" json:"former,omitempty"`                              // wire.FormerPolicy, oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -371,6 +375,27 @@ func (x *DirectoryRecord) GetReplica() bool {
 		return x.Replica
 	}
 	return false
+}
+
+func (x *DirectoryRecord) GetPlaced() uint64 {
+	if x != nil {
+		return x.Placed
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetOwnPolicies() []byte {
+	if x != nil {
+		return x.OwnPolicies
+	}
+	return nil
+}
+
+func (x *DirectoryRecord) GetFormer() [][]byte {
+	if x != nil {
+		return x.Former
+	}
+	return nil
 }
 
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
@@ -847,6 +872,153 @@ func (x *EndedLinkRecord) GetTime() int64 {
 	return 0
 }
 
+// PlaceRecord is where an anchor knows one of its links to be. Since protocol version 18.
+type PlaceRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Moves         uint64                 `protobuf:"varint,3,opt,name=moves,proto3" json:"moves,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlaceRecord) Reset() {
+	*x = PlaceRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlaceRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlaceRecord) ProtoMessage() {}
+
+func (x *PlaceRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlaceRecord.ProtoReflect.Descriptor instead.
+func (*PlaceRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PlaceRecord) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *PlaceRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PlaceRecord) GetMoves() uint64 {
+	if x != nil {
+		return x.Moves
+	}
+	return 0
+}
+
+// UnreportedLinkRecord is a link that its anchor may not know, or that may count with a wrong size. It may have left
+// its directory. Since protocol version 18.
+type UnreportedLinkRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Anchor        uint64                 `protobuf:"fixed64,1,opt,name=anchor,proto3" json:"anchor,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Moves         uint64                 `protobuf:"varint,3,opt,name=moves,proto3" json:"moves,omitempty"`
+	Size          uint64                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Stamp         int64                  `protobuf:"fixed64,5,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	Announced     int64                  `protobuf:"fixed64,6,opt,name=announced,proto3" json:"announced,omitempty"` // when a ResizeLink set size ahead of a publish; 0: none did
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnreportedLinkRecord) Reset() {
+	*x = UnreportedLinkRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnreportedLinkRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnreportedLinkRecord) ProtoMessage() {}
+
+func (x *UnreportedLinkRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnreportedLinkRecord.ProtoReflect.Descriptor instead.
+func (*UnreportedLinkRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *UnreportedLinkRecord) GetAnchor() uint64 {
+	if x != nil {
+		return x.Anchor
+	}
+	return 0
+}
+
+func (x *UnreportedLinkRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnreportedLinkRecord) GetMoves() uint64 {
+	if x != nil {
+		return x.Moves
+	}
+	return 0
+}
+
+func (x *UnreportedLinkRecord) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *UnreportedLinkRecord) GetStamp() int64 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
+}
+
+func (x *UnreportedLinkRecord) GetAnnounced() int64 {
+	if x != nil {
+		return x.Announced
+	}
+	return 0
+}
+
 // ExtentRecord is a part of a file that consists of whole spans of another file. Its file and offset are in the key.
 type ExtentRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -859,7 +1031,7 @@ type ExtentRecord struct {
 
 func (x *ExtentRecord) Reset() {
 	*x = ExtentRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[5]
+	mi := &file_raftshard_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +1043,7 @@ func (x *ExtentRecord) String() string {
 func (*ExtentRecord) ProtoMessage() {}
 
 func (x *ExtentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[5]
+	mi := &file_raftshard_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +1056,7 @@ func (x *ExtentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtentRecord.ProtoReflect.Descriptor instead.
 func (*ExtentRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{5}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ExtentRecord) GetHolder() uint64 {
@@ -919,7 +1091,7 @@ type Xattr struct {
 
 func (x *Xattr) Reset() {
 	*x = Xattr{}
-	mi := &file_raftshard_records_proto_msgTypes[6]
+	mi := &file_raftshard_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -931,7 +1103,7 @@ func (x *Xattr) String() string {
 func (*Xattr) ProtoMessage() {}
 
 func (x *Xattr) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[6]
+	mi := &file_raftshard_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -944,7 +1116,7 @@ func (x *Xattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Xattr.ProtoReflect.Descriptor instead.
 func (*Xattr) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{6}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Xattr) GetName() string {
@@ -978,7 +1150,7 @@ type TransientRecord struct {
 
 func (x *TransientRecord) Reset() {
 	*x = TransientRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[7]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1162,7 @@ func (x *TransientRecord) String() string {
 func (*TransientRecord) ProtoMessage() {}
 
 func (x *TransientRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[7]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1175,7 @@ func (x *TransientRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientRecord.ProtoReflect.Descriptor instead.
 func (*TransientRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{7}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TransientRecord) GetFile() *FileRecord {
@@ -1085,7 +1257,7 @@ type SpanRecord struct {
 
 func (x *SpanRecord) Reset() {
 	*x = SpanRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1269,7 @@ func (x *SpanRecord) String() string {
 func (*SpanRecord) ProtoMessage() {}
 
 func (x *SpanRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1282,7 @@ func (x *SpanRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanRecord.ProtoReflect.Descriptor instead.
 func (*SpanRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SpanRecord) GetSize() uint64 {
@@ -1208,7 +1380,7 @@ type RiskRecord struct {
 
 func (x *RiskRecord) Reset() {
 	*x = RiskRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[9]
+	mi := &file_raftshard_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1392,7 @@ func (x *RiskRecord) String() string {
 func (*RiskRecord) ProtoMessage() {}
 
 func (x *RiskRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[9]
+	mi := &file_raftshard_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1405,7 @@ func (x *RiskRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RiskRecord.ProtoReflect.Descriptor instead.
 func (*RiskRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RiskRecord) GetSpans() []uint64 {
@@ -1262,13 +1434,14 @@ type EdgeRecord struct {
 	ObjectLock    *ObjectLockRecord      `protobuf:"bytes,7,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
 	Anchor        uint64                 `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"`     // as in wire.Entry; size is then the last one that was reported. Since protocol version 14
 	Presences     []*PresenceRecord      `protobuf:"bytes,9,rep,name=presences,proto3" json:"presences,omitempty"` // of the file's earlier edges. Since protocol version 16
+	Moves         uint64                 `protobuf:"varint,10,opt,name=moves,proto3" json:"moves,omitempty"`       // as in wire.Link. Since protocol version 18
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EdgeRecord) Reset() {
 	*x = EdgeRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[10]
+	mi := &file_raftshard_records_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1453,7 @@ func (x *EdgeRecord) String() string {
 func (*EdgeRecord) ProtoMessage() {}
 
 func (x *EdgeRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[10]
+	mi := &file_raftshard_records_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1466,7 @@ func (x *EdgeRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRecord.ProtoReflect.Descriptor instead.
 func (*EdgeRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EdgeRecord) GetTarget() uint64 {
@@ -1359,6 +1532,13 @@ func (x *EdgeRecord) GetPresences() []*PresenceRecord {
 	return nil
 }
 
+func (x *EdgeRecord) GetMoves() uint64 {
+	if x != nil {
+		return x.Moves
+	}
+	return 0
+}
+
 // PresenceRecord is a wire.Presence.
 type PresenceRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1371,7 +1551,7 @@ type PresenceRecord struct {
 
 func (x *PresenceRecord) Reset() {
 	*x = PresenceRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[11]
+	mi := &file_raftshard_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1563,7 @@ func (x *PresenceRecord) String() string {
 func (*PresenceRecord) ProtoMessage() {}
 
 func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[11]
+	mi := &file_raftshard_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1576,7 @@ func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRecord.ProtoReflect.Descriptor instead.
 func (*PresenceRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PresenceRecord) GetDir() uint64 {
@@ -1434,7 +1614,7 @@ type EpochsRecord struct {
 
 func (x *EpochsRecord) Reset() {
 	*x = EpochsRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[12]
+	mi := &file_raftshard_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1626,7 @@ func (x *EpochsRecord) String() string {
 func (*EpochsRecord) ProtoMessage() {}
 
 func (x *EpochsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[12]
+	mi := &file_raftshard_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1639,7 @@ func (x *EpochsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochsRecord.ProtoReflect.Descriptor instead.
 func (*EpochsRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{12}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EpochsRecord) GetCurrent() uint64 {
@@ -1509,7 +1689,7 @@ type ObjectLockRecord struct {
 
 func (x *ObjectLockRecord) Reset() {
 	*x = ObjectLockRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[13]
+	mi := &file_raftshard_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1701,7 @@ func (x *ObjectLockRecord) String() string {
 func (*ObjectLockRecord) ProtoMessage() {}
 
 func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[13]
+	mi := &file_raftshard_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1714,7 @@ func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLockRecord.ProtoReflect.Descriptor instead.
 func (*ObjectLockRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{13}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ObjectLockRecord) GetUntil() int64 {
@@ -1577,7 +1757,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[14]
+	mi := &file_raftshard_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1769,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[14]
+	mi := &file_raftshard_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1782,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{14}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SnapshotRecord) GetTarget() uint64 {
@@ -1679,7 +1859,7 @@ type ReservationRecord struct {
 
 func (x *ReservationRecord) Reset() {
 	*x = ReservationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[15]
+	mi := &file_raftshard_records_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1871,7 @@ func (x *ReservationRecord) String() string {
 func (*ReservationRecord) ProtoMessage() {}
 
 func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[15]
+	mi := &file_raftshard_records_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1884,7 @@ func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservationRecord.ProtoReflect.Descriptor instead.
 func (*ReservationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{15}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReservationRecord) GetSession() uint64 {
@@ -1735,7 +1915,7 @@ type RegistrationRecord struct {
 
 func (x *RegistrationRecord) Reset() {
 	*x = RegistrationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[16]
+	mi := &file_raftshard_records_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1747,7 +1927,7 @@ func (x *RegistrationRecord) String() string {
 func (*RegistrationRecord) ProtoMessage() {}
 
 func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[16]
+	mi := &file_raftshard_records_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1760,7 +1940,7 @@ func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationRecord.ProtoReflect.Descriptor instead.
 func (*RegistrationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{16}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RegistrationRecord) GetNumber() uint64 {
@@ -1802,7 +1982,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xa4\b\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xf7\b\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1846,7 +2026,10 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"max_stored\x18$ \x01(\x04R\tmaxStored\x12\x14\n" +
 	"\x05epoch\x18% \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05saved\x18& \x01(\bR\x05saved\x12\x18\n" +
-	"\areplica\x18' \x01(\bR\areplicaJ\x04\b\n" +
+	"\areplica\x18' \x01(\bR\areplica\x12\x16\n" +
+	"\x06placed\x18( \x01(\x04R\x06placed\x12!\n" +
+	"\fown_policies\x18) \x01(\fR\vownPolicies\x12\x16\n" +
+	"\x06former\x18* \x03(\fR\x06formerJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +
@@ -1896,7 +2079,18 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x10R\x04time\"R\n" +
+	"\x04time\x18\x04 \x01(\x10R\x04time\"I\n" +
+	"\vPlaceRecord\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05moves\x18\x03 \x01(\x04R\x05moves\"\xa0\x01\n" +
+	"\x14UnreportedLinkRecord\x12\x16\n" +
+	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05moves\x18\x03 \x01(\x04R\x05moves\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x14\n" +
+	"\x05stamp\x18\x05 \x01(\x10R\x05stamp\x12\x1c\n" +
+	"\tannounced\x18\x06 \x01(\x10R\tannounced\"R\n" +
 	"\fExtentRecord\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
@@ -1934,7 +2128,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
 	"RiskRecord\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\x04R\x05spans\x12\x18\n" +
-	"\acounted\x18\x02 \x01(\x04R\acounted\"\xb1\x02\n" +
+	"\acounted\x18\x02 \x01(\x04R\acounted\"\xc7\x02\n" +
 	"\n" +
 	"EdgeRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
@@ -1946,7 +2140,9 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\vobject_lock\x18\a \x01(\v2 .eggs.raftshard.ObjectLockRecordR\n" +
 	"objectLock\x12\x16\n" +
 	"\x06anchor\x18\b \x01(\x06R\x06anchor\x12<\n" +
-	"\tpresences\x18\t \x03(\v2\x1e.eggs.raftshard.PresenceRecordR\tpresences\"L\n" +
+	"\tpresences\x18\t \x03(\v2\x1e.eggs.raftshard.PresenceRecordR\tpresences\x12\x14\n" +
+	"\x05moves\x18\n" +
+	" \x01(\x04R\x05moves\"L\n" +
 	"\x0ePresenceRecord\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
@@ -1997,35 +2193,37 @@ func file_raftshard_records_proto_rawDescGZIP() []byte {
 	return file_raftshard_records_proto_rawDescData
 }
 
-var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_raftshard_records_proto_goTypes = []any{
-	(*DirectoryRecord)(nil),    // 0: eggs.raftshard.DirectoryRecord
-	(*SubtreeRecord)(nil),      // 1: eggs.raftshard.SubtreeRecord
-	(*FileRecord)(nil),         // 2: eggs.raftshard.FileRecord
-	(*StubRecord)(nil),         // 3: eggs.raftshard.StubRecord
-	(*EndedLinkRecord)(nil),    // 4: eggs.raftshard.EndedLinkRecord
-	(*ExtentRecord)(nil),       // 5: eggs.raftshard.ExtentRecord
-	(*Xattr)(nil),              // 6: eggs.raftshard.Xattr
-	(*TransientRecord)(nil),    // 7: eggs.raftshard.TransientRecord
-	(*SpanRecord)(nil),         // 8: eggs.raftshard.SpanRecord
-	(*RiskRecord)(nil),         // 9: eggs.raftshard.RiskRecord
-	(*EdgeRecord)(nil),         // 10: eggs.raftshard.EdgeRecord
-	(*PresenceRecord)(nil),     // 11: eggs.raftshard.PresenceRecord
-	(*EpochsRecord)(nil),       // 12: eggs.raftshard.EpochsRecord
-	(*ObjectLockRecord)(nil),   // 13: eggs.raftshard.ObjectLockRecord
-	(*SnapshotRecord)(nil),     // 14: eggs.raftshard.SnapshotRecord
-	(*ReservationRecord)(nil),  // 15: eggs.raftshard.ReservationRecord
-	(*RegistrationRecord)(nil), // 16: eggs.raftshard.RegistrationRecord
+	(*DirectoryRecord)(nil),      // 0: eggs.raftshard.DirectoryRecord
+	(*SubtreeRecord)(nil),        // 1: eggs.raftshard.SubtreeRecord
+	(*FileRecord)(nil),           // 2: eggs.raftshard.FileRecord
+	(*StubRecord)(nil),           // 3: eggs.raftshard.StubRecord
+	(*EndedLinkRecord)(nil),      // 4: eggs.raftshard.EndedLinkRecord
+	(*PlaceRecord)(nil),          // 5: eggs.raftshard.PlaceRecord
+	(*UnreportedLinkRecord)(nil), // 6: eggs.raftshard.UnreportedLinkRecord
+	(*ExtentRecord)(nil),         // 7: eggs.raftshard.ExtentRecord
+	(*Xattr)(nil),                // 8: eggs.raftshard.Xattr
+	(*TransientRecord)(nil),      // 9: eggs.raftshard.TransientRecord
+	(*SpanRecord)(nil),           // 10: eggs.raftshard.SpanRecord
+	(*RiskRecord)(nil),           // 11: eggs.raftshard.RiskRecord
+	(*EdgeRecord)(nil),           // 12: eggs.raftshard.EdgeRecord
+	(*PresenceRecord)(nil),       // 13: eggs.raftshard.PresenceRecord
+	(*EpochsRecord)(nil),         // 14: eggs.raftshard.EpochsRecord
+	(*ObjectLockRecord)(nil),     // 15: eggs.raftshard.ObjectLockRecord
+	(*SnapshotRecord)(nil),       // 16: eggs.raftshard.SnapshotRecord
+	(*ReservationRecord)(nil),    // 17: eggs.raftshard.ReservationRecord
+	(*RegistrationRecord)(nil),   // 18: eggs.raftshard.RegistrationRecord
 }
 var file_raftshard_records_proto_depIdxs = []int32{
-	6,  // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
-	6,  // 1: eggs.raftshard.FileRecord.xattrs:type_name -> eggs.raftshard.Xattr
+	8,  // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
+	8,  // 1: eggs.raftshard.FileRecord.xattrs:type_name -> eggs.raftshard.Xattr
 	3,  // 2: eggs.raftshard.FileRecord.stub:type_name -> eggs.raftshard.StubRecord
 	2,  // 3: eggs.raftshard.TransientRecord.file:type_name -> eggs.raftshard.FileRecord
-	13, // 4: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
-	11, // 5: eggs.raftshard.EdgeRecord.presences:type_name -> eggs.raftshard.PresenceRecord
-	13, // 6: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
-	11, // 7: eggs.raftshard.SnapshotRecord.presences:type_name -> eggs.raftshard.PresenceRecord
+	15, // 4: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	13, // 5: eggs.raftshard.EdgeRecord.presences:type_name -> eggs.raftshard.PresenceRecord
+	15, // 6: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	13, // 7: eggs.raftshard.SnapshotRecord.presences:type_name -> eggs.raftshard.PresenceRecord
 	8,  // [8:8] is the sub-list for method output_type
 	8,  // [8:8] is the sub-list for method input_type
 	8,  // [8:8] is the sub-list for extension type_name
@@ -2044,7 +2242,7 @@ func file_raftshard_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftshard_records_proto_rawDesc), len(file_raftshard_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -279,8 +279,8 @@ func (s *Shard) propose(ctx context.Context, t *leaseTable, req *wire.ShardReque
 	return signReply(s.key, reply), true, nil
 }
 
-// Unreported returns how many directories have changed since they last reported their usage to their parents, as far
-// as this replica has applied. It is cheap.
-func (s *Shard) Unreported() uint64 { return s.machine.unreported.Load() }
+// Unreported returns how much ListUsage has to list, as far as this replica has applied: directories that have changed
+// since they last reported their usage, and links that are unreported or not scanned yet.
+func (s *Shard) Unreported() uint64 { return s.machine.unreported.Load() + bit(s.awaitsLinkScan()) }
 
 func busy(op string) error { return eggs.E(op, eggs.Busy, "the shard has all it can do") }

@@ -90,6 +90,7 @@ func (a *apply) dropSnapshot(p *dirEntry, t eggs.Time) {
 	p.rec.Snapshots--
 	p.rec.LeftDue, p.rec.LeftBasis = 0, 0 // the edges that remain may be due now
 	a.state.snapshots--
+	a.pruneFormer(p)
 }
 
 // neighbour returns the snapshot edge of the name next to time t.

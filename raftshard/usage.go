@@ -102,11 +102,13 @@ func (a *apply) updateSubtree(dir eggs.InodeID, d *DirectoryRecord, child uint64
 }
 
 // noteChange marks a directory to be reported if this entry changed its total or its parent. One that was made in
-// this entry is empty, as its parent assumes. The root and removed directories have no parent to report to.
+// this entry is empty, as its parent assumes. The root and removed directories have no parent to report to. An anchor
+// reports to its links.
 func (a *apply) noteChange(s *slot[DirectoryRecord]) {
+	hasLinks := s.rec != nil && s.rec.stubs() > 0 && a.placesLinks()
 	switch d := s.rec; {
 	case !s.dirty || d == nil:
-	case d.Owner == 0:
+	case d.Owner == 0 && !hasLinks:
 		d.Changed = 0
 	case s.stored && (d.Owner != s.was.owner || total(d) != s.was.total):
 		d.Changed = int64(max(a.state.time, a.first))

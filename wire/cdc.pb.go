@@ -591,6 +591,7 @@ type CdcReply struct {
 	EndedLinks    []*EndedLink   `protobuf:"bytes,9,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"` // as in ShardReply
 	Snapshot      *NamedSnapshot `protobuf:"bytes,10,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                      // make_snapshot. Since version 16
 	Mirror        *Mirror        `protobuf:"bytes,11,opt,name=mirror,proto3" json:"mirror,omitempty"`                          // put_mirror. Since version 17
+	NewPlaces     []*Link        `protobuf:"bytes,12,rep,name=new_places,json=newPlaces,proto3" json:"new_places,omitempty"`   // as in ShardReply. Since version 18
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -698,6 +699,13 @@ func (x *CdcReply) GetSnapshot() *NamedSnapshot {
 func (x *CdcReply) GetMirror() *Mirror {
 	if x != nil {
 		return x.Mirror
+	}
+	return nil
+}
+
+func (x *CdcReply) GetNewPlaces() []*Link {
+	if x != nil {
+		return x.NewPlaces
 	}
 	return nil
 }
@@ -3318,7 +3326,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\vconfinement\x18\x1c \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12\x10\n" +
 	"\x03key\x18\x1d \x01(\x06R\x03key\x12!\n" +
 	"\fmirror_token\x18# \x01(\x06R\vmirrorTokenB\x04\n" +
-	"\x02op\"\x81\x03\n" +
+	"\x02op\"\xb1\x03\n" +
 	"\bCdcReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x0e\n" +
@@ -3332,7 +3340,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"endedLinks\x124\n" +
 	"\bsnapshot\x18\n" +
 	" \x01(\v2\x18.eggs.wire.NamedSnapshotR\bsnapshot\x12)\n" +
-	"\x06mirror\x18\v \x01(\v2\x11.eggs.wire.MirrorR\x06mirror\"\x91\x02\n" +
+	"\x06mirror\x18\v \x01(\v2\x11.eggs.wire.MirrorR\x06mirror\x12.\n" +
+	"\n" +
+	"new_places\x18\f \x03(\v2\x0f.eggs.wire.LinkR\tnewPlaces\"\x91\x02\n" +
 	"\x05Mkdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -3628,16 +3638,17 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*EndedLink)(nil),          // 49: eggs.wire.EndedLink
 	(*NamedSnapshot)(nil),      // 50: eggs.wire.NamedSnapshot
 	(*Mirror)(nil),             // 51: eggs.wire.Mirror
-	(*Delegate)(nil),           // 52: eggs.wire.Delegate
-	(*Policies)(nil),           // 53: eggs.wire.Policies
-	(*NamedValue)(nil),         // 54: eggs.wire.NamedValue
-	(*ObjectLock)(nil),         // 55: eggs.wire.ObjectLock
-	(*Clearance)(nil),          // 56: eggs.wire.Clearance
-	(*CheckShard)(nil),         // 57: eggs.wire.CheckShard
-	(*ListNamedSnapshots)(nil), // 58: eggs.wire.ListNamedSnapshots
-	(*ListMirrors)(nil),        // 59: eggs.wire.ListMirrors
-	(*Faults)(nil),             // 60: eggs.wire.Faults
-	(*SnapshotCatalog)(nil),    // 61: eggs.wire.SnapshotCatalog
+	(*Link)(nil),               // 52: eggs.wire.Link
+	(*Delegate)(nil),           // 53: eggs.wire.Delegate
+	(*Policies)(nil),           // 54: eggs.wire.Policies
+	(*NamedValue)(nil),         // 55: eggs.wire.NamedValue
+	(*ObjectLock)(nil),         // 56: eggs.wire.ObjectLock
+	(*Clearance)(nil),          // 57: eggs.wire.Clearance
+	(*CheckShard)(nil),         // 58: eggs.wire.CheckShard
+	(*ListNamedSnapshots)(nil), // 59: eggs.wire.ListNamedSnapshots
+	(*ListMirrors)(nil),        // 60: eggs.wire.ListMirrors
+	(*Faults)(nil),             // 61: eggs.wire.Faults
+	(*SnapshotCatalog)(nil),    // 62: eggs.wire.SnapshotCatalog
 }
 var file_wire_cdc_proto_depIdxs = []int32{
 	34, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
@@ -3670,46 +3681,47 @@ var file_wire_cdc_proto_depIdxs = []int32{
 	49, // 27: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
 	50, // 28: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
 	51, // 29: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
-	52, // 30: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	53, // 31: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
-	54, // 32: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
-	55, // 33: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	56, // 34: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
-	10, // 35: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 36: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 37: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 38: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	18, // 39: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	23, // 40: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	26, // 41: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	27, // 42: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	57, // 43: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	22, // 44: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	20, // 45: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
-	58, // 46: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
-	59, // 47: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
-	46, // 48: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
-	47, // 49: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	25, // 50: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	28, // 51: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	60, // 52: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	18, // 53: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	24, // 54: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	61, // 55: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
-	51, // 56: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
-	10, // 57: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 58: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 59: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	1,  // 60: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	30, // 61: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 62: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 63: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	33, // 64: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	52, // 30: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
+	53, // 31: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	54, // 32: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
+	55, // 33: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
+	56, // 34: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	57, // 35: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
+	10, // 36: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 37: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	16, // 38: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 39: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	18, // 40: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	23, // 41: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	26, // 42: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	27, // 43: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	58, // 44: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	22, // 45: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	20, // 46: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
+	59, // 47: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
+	60, // 48: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
+	46, // 49: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
+	47, // 50: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	25, // 51: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	28, // 52: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	61, // 53: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	18, // 54: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	24, // 55: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	62, // 56: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
+	51, // 57: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
+	10, // 58: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 59: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 60: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	1,  // 61: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	30, // 62: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 63: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 64: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	33, // 65: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }

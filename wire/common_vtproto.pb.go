@@ -194,6 +194,17 @@ func (m *Attr) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.LinkDirs) > 0 {
+		for iNdEx := len(m.LinkDirs) - 1; iNdEx >= 0; iNdEx-- {
+			i -= 8
+			binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.LinkDirs[iNdEx]))
+		}
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.LinkDirs)*8))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xda
+	}
 	if m.Replica {
 		i--
 		if m.Replica {
@@ -1969,6 +1980,9 @@ func (m *Attr) SizeVT() (n int) {
 	if m.Replica {
 		n += 3
 	}
+	if len(m.LinkDirs) > 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(len(m.LinkDirs)*8)) + len(m.LinkDirs)*8
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3583,6 +3597,58 @@ func (m *Attr) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Replica = bool(v != 0)
+		case 27:
+			if wireType == 1 {
+				var v uint64
+				if (iNdEx + 8) > l {
+					return io.ErrUnexpectedEOF
+				}
+				v = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+				iNdEx += 8
+				m.LinkDirs = append(m.LinkDirs, v)
+			} else if wireType == 2 {
+				var packedLen int
+				for shift := uint(0); ; shift += 7 {
+					if shift >= 64 {
+						return protohelpers.ErrIntOverflow
+					}
+					if iNdEx >= l {
+						return io.ErrUnexpectedEOF
+					}
+					b := dAtA[iNdEx]
+					iNdEx++
+					packedLen |= int(b&0x7F) << shift
+					if b < 0x80 {
+						break
+					}
+				}
+				if packedLen < 0 {
+					return protohelpers.ErrInvalidLength
+				}
+				postIndex := iNdEx + packedLen
+				if postIndex < 0 {
+					return protohelpers.ErrInvalidLength
+				}
+				if postIndex > l {
+					return io.ErrUnexpectedEOF
+				}
+				var elementCount int
+				elementCount = packedLen / 8
+				if elementCount != 0 && len(m.LinkDirs) == 0 {
+					m.LinkDirs = make([]uint64, 0, elementCount)
+				}
+				for iNdEx < postIndex {
+					var v uint64
+					if (iNdEx + 8) > l {
+						return io.ErrUnexpectedEOF
+					}
+					v = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+					iNdEx += 8
+					m.LinkDirs = append(m.LinkDirs, v)
+				}
+			} else {
+				return fmt.Errorf("proto: wrong wireType = %d for field LinkDirs", wireType)
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

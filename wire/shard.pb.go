@@ -74,7 +74,7 @@ func (x RecordSearch_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordSearch_Step.Descriptor instead.
 func (RecordSearch_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80, 0}
 }
 
 type ListUnsafe_Class int32
@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -351,6 +351,7 @@ type ShardReply struct {
 	EndedLinks    []*EndedLink           `protobuf:"bytes,6,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"`       // that the request has removed or replaced. Since version 14
 	MoreToPrune   bool                   `protobuf:"varint,7,opt,name=more_to_prune,json=moreToPrune,proto3" json:"more_to_prune,omitempty"` // see EpochStep. Since version 16
 	Unflushed     []*Process             `protobuf:"bytes,8,rep,name=unflushed,proto3" json:"unflushed,omitempty"`                           // see EpochStep.volume. Since version 17
+	NewPlaces     []*Link                `protobuf:"bytes,9,rep,name=new_places,json=newPlaces,proto3" json:"new_places,omitempty"`          // of links, for PlaceLink. Since version 18
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -437,6 +438,13 @@ func (x *ShardReply) GetMoreToPrune() bool {
 func (x *ShardReply) GetUnflushed() []*Process {
 	if x != nil {
 		return x.Unflushed
+	}
+	return nil
+}
+
+func (x *ShardReply) GetNewPlaces() []*Link {
+	if x != nil {
+		return x.NewPlaces
 	}
 	return nil
 }
@@ -620,6 +628,10 @@ type Verb struct {
 	//	*Verb_RelocateSpan
 	//	*Verb_ReportStored
 	//	*Verb_GuardVolume
+	//	*Verb_PlaceLink
+	//	*Verb_CountLink
+	//	*Verb_RecheckLink
+	//	*Verb_ScanLinks
 	Verb          isVerb_Verb `protobuf_oneof:"verb"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1319,6 +1331,42 @@ func (x *Verb) GetGuardVolume() *GuardVolume {
 	return nil
 }
 
+func (x *Verb) GetPlaceLink() *PlaceLink {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_PlaceLink); ok {
+			return x.PlaceLink
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetCountLink() *CountLink {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_CountLink); ok {
+			return x.CountLink
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetRecheckLink() *RecheckLink {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_RecheckLink); ok {
+			return x.RecheckLink
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetScanLinks() *ScanLinks {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_ScanLinks); ok {
+			return x.ScanLinks
+		}
+	}
+	return nil
+}
+
 type isVerb_Verb interface {
 	isVerb_Verb()
 }
@@ -1620,6 +1668,23 @@ type Verb_GuardVolume struct {
 	GuardVolume *GuardVolume `protobuf:"bytes,83,opt,name=guard_volume,json=guardVolume,proto3,oneof"` // since version 17
 }
 
+type Verb_PlaceLink struct {
+	// places of hard links, since version 18
+	PlaceLink *PlaceLink `protobuf:"bytes,84,opt,name=place_link,json=placeLink,proto3,oneof"`
+}
+
+type Verb_CountLink struct {
+	CountLink *CountLink `protobuf:"bytes,85,opt,name=count_link,json=countLink,proto3,oneof"`
+}
+
+type Verb_RecheckLink struct {
+	RecheckLink *RecheckLink `protobuf:"bytes,86,opt,name=recheck_link,json=recheckLink,proto3,oneof"`
+}
+
+type Verb_ScanLinks struct {
+	ScanLinks *ScanLinks `protobuf:"bytes,87,opt,name=scan_links,json=scanLinks,proto3,oneof"`
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1765,6 +1830,14 @@ func (*Verb_RelocateSpan) isVerb_Verb() {}
 func (*Verb_ReportStored) isVerb_Verb() {}
 
 func (*Verb_GuardVolume) isVerb_Verb() {}
+
+func (*Verb_PlaceLink) isVerb_Verb() {}
+
+func (*Verb_CountLink) isVerb_Verb() {}
+
+func (*Verb_RecheckLink) isVerb_Verb() {}
+
+func (*Verb_ScanLinks) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3919,7 +3992,7 @@ type AnchorFile struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Target        uint64                 `protobuf:"fixed64,3,opt,name=target,proto3" json:"target,omitempty"`
 	First         uint64                 `protobuf:"fixed64,4,opt,name=first,proto3" json:"first,omitempty"`     // of a changeable file: the id by which locks refer to it; 0: target
-	Policies      *Policies              `protobuf:"bytes,5,opt,name=policies,proto3" json:"policies,omitempty"` // the anchor's own tags, without quota and versions. It inherits the others from the root
+	Policies      *Policies              `protobuf:"bytes,5,opt,name=policies,proto3" json:"policies,omitempty"` // the anchor's tags until it knows a place of a link, without quota and versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4281,6 +4354,7 @@ type ResizeLink struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Anchor        uint64                 `protobuf:"fixed64,3,opt,name=anchor,proto3" json:"anchor,omitempty"`
 	Size          uint64                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Published     bool                   `protobuf:"varint,5,opt,name=published,proto3" json:"published,omitempty"` // the file has that size already, so no quota refuses it. Since version 18
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4343,6 +4417,526 @@ func (x *ResizeLink) GetSize() uint64 {
 	return 0
 }
 
+func (x *ResizeLink) GetPublished() bool {
+	if x != nil {
+		return x.Published
+	}
+	return false
+}
+
+// Link is a hard link at its place: a name in a directory. This and the next eight messages since version 18.
+type Link struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Stub   uint64                 `protobuf:"fixed64,1,opt,name=stub,proto3" json:"stub,omitempty"`
+	Anchor uint64                 `protobuf:"fixed64,2,opt,name=anchor,proto3" json:"anchor,omitempty"`
+	Dir    uint64                 `protobuf:"fixed64,3,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name   string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Moves  uint64                 `protobuf:"varint,5,opt,name=moves,proto3" json:"moves,omitempty"` // how often it was renamed before it got there, which orders the places of a stub
+	Size   uint64                 `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
+	// Of an unreported link.
+	Stamp         int64 `protobuf:"varint,7,opt,name=stamp,proto3" json:"stamp,omitempty"`         // when it was listed last
+	Announced     bool  `protobuf:"varint,8,opt,name=announced,proto3" json:"announced,omitempty"` // size is that of a ResizeLink whose version may still be published
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Link) Reset() {
+	*x = Link{}
+	mi := &file_wire_shard_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Link) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Link) ProtoMessage() {}
+
+func (x *Link) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Link.ProtoReflect.Descriptor instead.
+func (*Link) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Link) GetStub() uint64 {
+	if x != nil {
+		return x.Stub
+	}
+	return 0
+}
+
+func (x *Link) GetAnchor() uint64 {
+	if x != nil {
+		return x.Anchor
+	}
+	return 0
+}
+
+func (x *Link) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *Link) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Link) GetMoves() uint64 {
+	if x != nil {
+		return x.Moves
+	}
+	return 0
+}
+
+func (x *Link) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Link) GetStamp() int64 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
+}
+
+func (x *Link) GetAnnounced() bool {
+	if x != nil {
+		return x.Announced
+	}
+	return false
+}
+
+// PlaceLink tells an anchor where one of its links is or was. It returns Stub, and is idempotent.
+type PlaceLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Link          *Link                  `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlaceLink) Reset() {
+	*x = PlaceLink{}
+	mi := &file_wire_shard_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlaceLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlaceLink) ProtoMessage() {}
+
+func (x *PlaceLink) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlaceLink.ProtoReflect.Descriptor instead.
+func (*PlaceLink) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *PlaceLink) GetLink() *Link {
+	if x != nil {
+		return x.Link
+	}
+	return nil
+}
+
+// CountLink ends the listing of an unreported link, and counts it with link.size. It is a no-op unless the listing has
+// link.stamp.
+type CountLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Link          *Link                  `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountLink) Reset() {
+	*x = CountLink{}
+	mi := &file_wire_shard_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountLink) ProtoMessage() {}
+
+func (x *CountLink) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountLink.ProtoReflect.Descriptor instead.
+func (*CountLink) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *CountLink) GetLink() *Link {
+	if x != nil {
+		return x.Link
+	}
+	return nil
+}
+
+// RecheckLink lists a link as unreported, unless it counts with link.size or has left its place.
+type RecheckLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Link          *Link                  `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecheckLink) Reset() {
+	*x = RecheckLink{}
+	mi := &file_wire_shard_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecheckLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecheckLink) ProtoMessage() {}
+
+func (x *RecheckLink) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecheckLink.ProtoReflect.Descriptor instead.
+func (*RecheckLink) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *RecheckLink) GetLink() *Link {
+	if x != nil {
+		return x.Link
+	}
+	return nil
+}
+
+// ScanLinks examines the shard's next edges, and lists the links among them as unreported. It is a no-op at the end.
+type ScanLinks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScanLinks) Reset() {
+	*x = ScanLinks{}
+	mi := &file_wire_shard_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScanLinks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScanLinks) ProtoMessage() {}
+
+func (x *ScanLinks) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScanLinks.ProtoReflect.Descriptor instead.
+func (*ScanLinks) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{42}
+}
+
+// ListLinks returns the known places of an anchor's links, by stub.
+type ListLinks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Anchor        uint64                 `protobuf:"fixed64,1,opt,name=anchor,proto3" json:"anchor,omitempty"`
+	After         uint64                 `protobuf:"fixed64,2,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLinks) Reset() {
+	*x = ListLinks{}
+	mi := &file_wire_shard_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLinks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLinks) ProtoMessage() {}
+
+func (x *ListLinks) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLinks.ProtoReflect.Descriptor instead.
+func (*ListLinks) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ListLinks) GetAnchor() uint64 {
+	if x != nil {
+		return x.Anchor
+	}
+	return 0
+}
+
+func (x *ListLinks) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ListLinks) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+// StatLinks returns a Link for each of at most 10,000 stubs: its known place if any, and the size of its file. That of
+// a stub which its anchor no longer counts is empty.
+type StatLinks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stubs         []uint64               `protobuf:"fixed64,1,rep,packed,name=stubs,proto3" json:"stubs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatLinks) Reset() {
+	*x = StatLinks{}
+	mi := &file_wire_shard_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatLinks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatLinks) ProtoMessage() {}
+
+func (x *StatLinks) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatLinks.ProtoReflect.Descriptor instead.
+func (*StatLinks) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *StatLinks) GetStubs() []uint64 {
+	if x != nil {
+		return x.Stubs
+	}
+	return nil
+}
+
+type Links struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Links []*Link                `protobuf:"bytes,1,rep,name=links,proto3" json:"links,omitempty"`
+	// Of ListLinks.
+	End           bool            `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	Incomplete    bool            `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // the anchor has a stub whose place it does not know
+	Former        []*FormerPolicy `protobuf:"bytes,4,rep,name=former,proto3" json:"former,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Links) Reset() {
+	*x = Links{}
+	mi := &file_wire_shard_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Links) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Links) ProtoMessage() {}
+
+func (x *Links) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Links.ProtoReflect.Descriptor instead.
+func (*Links) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *Links) GetLinks() []*Link {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *Links) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+func (x *Links) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+func (x *Links) GetFormer() []*FormerPolicy {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
+// FormerPolicy is a snapshot policy that a file with hard links has had. It still retains the versions that were
+// replaced until then.
+type FormerPolicy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Until         int64                  `protobuf:"varint,1,opt,name=until,proto3" json:"until,omitempty"`
+	Dir           uint64                 `protobuf:"fixed64,2,opt,name=dir,proto3" json:"dir,omitempty"`         // the policy is that of this directory, in which the file had a name
+	Snapshot      *SnapshotPolicy        `protobuf:"bytes,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"` // without dir: the tag that the anchor had
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerPolicy) Reset() {
+	*x = FormerPolicy{}
+	mi := &file_wire_shard_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerPolicy) ProtoMessage() {}
+
+func (x *FormerPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerPolicy.ProtoReflect.Descriptor instead.
+func (*FormerPolicy) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *FormerPolicy) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *FormerPolicy) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *FormerPolicy) GetSnapshot() *SnapshotPolicy {
+	if x != nil {
+		return x.Snapshot
+	}
+	return nil
+}
+
 // MakeStub creates a pending stub, which keeps its anchor alive but does not count as a name. With file, it first
 // creates an anchor for that file. It returns Stub. It fails with CrossDir unless the file is in the volume of the name.
 type MakeStub struct {
@@ -4357,7 +4951,7 @@ type MakeStub struct {
 
 func (x *MakeStub) Reset() {
 	*x = MakeStub{}
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4369,7 +4963,7 @@ func (x *MakeStub) String() string {
 func (*MakeStub) ProtoMessage() {}
 
 func (x *MakeStub) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4382,7 +4976,7 @@ func (x *MakeStub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeStub.ProtoReflect.Descriptor instead.
 func (*MakeStub) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{38}
+	return file_wire_shard_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *MakeStub) GetAnchor() uint64 {
@@ -4424,7 +5018,7 @@ type Retarget struct {
 
 func (x *Retarget) Reset() {
 	*x = Retarget{}
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4436,7 +5030,7 @@ func (x *Retarget) String() string {
 func (*Retarget) ProtoMessage() {}
 
 func (x *Retarget) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4449,7 +5043,7 @@ func (x *Retarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retarget.ProtoReflect.Descriptor instead.
 func (*Retarget) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{39}
+	return file_wire_shard_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Retarget) GetFile() *AnchorFile {
@@ -4479,7 +5073,7 @@ type SettleStub struct {
 
 func (x *SettleStub) Reset() {
 	*x = SettleStub{}
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4491,7 +5085,7 @@ func (x *SettleStub) String() string {
 func (*SettleStub) ProtoMessage() {}
 
 func (x *SettleStub) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4504,7 +5098,7 @@ func (x *SettleStub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleStub.ProtoReflect.Descriptor instead.
 func (*SettleStub) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{40}
+	return file_wire_shard_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SettleStub) GetStub() uint64 {
@@ -4549,7 +5143,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +5155,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +5168,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{41}
+	return file_wire_shard_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Reserve) GetDir() uint64 {
@@ -4608,7 +5202,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4620,7 +5214,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4633,7 +5227,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{42}
+	return file_wire_shard_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Release) GetDir() uint64 {
@@ -4661,7 +5255,7 @@ type Scrap struct {
 
 func (x *Scrap) Reset() {
 	*x = Scrap{}
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4673,7 +5267,7 @@ func (x *Scrap) String() string {
 func (*Scrap) ProtoMessage() {}
 
 func (x *Scrap) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4686,7 +5280,7 @@ func (x *Scrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scrap.ProtoReflect.Descriptor instead.
 func (*Scrap) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{43}
+	return file_wire_shard_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Scrap) GetFile() uint64 {
@@ -4722,7 +5316,7 @@ type SetAttr struct {
 
 func (x *SetAttr) Reset() {
 	*x = SetAttr{}
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +5328,7 @@ func (x *SetAttr) String() string {
 func (*SetAttr) ProtoMessage() {}
 
 func (x *SetAttr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +5341,7 @@ func (x *SetAttr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttr.ProtoReflect.Descriptor instead.
 func (*SetAttr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{44}
+	return file_wire_shard_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetAttr) GetId() uint64 {
@@ -4828,7 +5422,7 @@ type SetXattr struct {
 
 func (x *SetXattr) Reset() {
 	*x = SetXattr{}
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4840,7 +5434,7 @@ func (x *SetXattr) String() string {
 func (*SetXattr) ProtoMessage() {}
 
 func (x *SetXattr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4853,7 +5447,7 @@ func (x *SetXattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetXattr.ProtoReflect.Descriptor instead.
 func (*SetXattr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+	return file_wire_shard_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetXattr) GetId() uint64 {
@@ -4918,7 +5512,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4930,7 +5524,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4943,7 +5537,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+	return file_wire_shard_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SetPolicy) GetDir() uint64 {
@@ -4982,7 +5576,7 @@ type Symlink struct {
 
 func (x *Symlink) Reset() {
 	*x = Symlink{}
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4994,7 +5588,7 @@ func (x *Symlink) String() string {
 func (*Symlink) ProtoMessage() {}
 
 func (x *Symlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5007,7 +5601,7 @@ func (x *Symlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Symlink.ProtoReflect.Descriptor instead.
 func (*Symlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{47}
+	return file_wire_shard_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Symlink) GetDir() uint64 {
@@ -5062,7 +5656,7 @@ type SymlinkMade struct {
 
 func (x *SymlinkMade) Reset() {
 	*x = SymlinkMade{}
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5668,7 @@ func (x *SymlinkMade) String() string {
 func (*SymlinkMade) ProtoMessage() {}
 
 func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5681,7 @@ func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SymlinkMade.ProtoReflect.Descriptor instead.
 func (*SymlinkMade) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{48}
+	return file_wire_shard_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SymlinkMade) GetId() uint64 {
@@ -5118,7 +5712,7 @@ type Unlink struct {
 
 func (x *Unlink) Reset() {
 	*x = Unlink{}
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5130,7 +5724,7 @@ func (x *Unlink) String() string {
 func (*Unlink) ProtoMessage() {}
 
 func (x *Unlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5143,7 +5737,7 @@ func (x *Unlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlink.ProtoReflect.Descriptor instead.
 func (*Unlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{49}
+	return file_wire_shard_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Unlink) GetDir() uint64 {
@@ -5184,7 +5778,7 @@ type Unlinked struct {
 
 func (x *Unlinked) Reset() {
 	*x = Unlinked{}
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5790,7 @@ func (x *Unlinked) String() string {
 func (*Unlinked) ProtoMessage() {}
 
 func (x *Unlinked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5803,7 @@ func (x *Unlinked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlinked.ProtoReflect.Descriptor instead.
 func (*Unlinked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{50}
+	return file_wire_shard_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Unlinked) GetTarget() uint64 {
@@ -5246,7 +5840,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5258,7 +5852,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5271,7 +5865,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{51}
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Rename) GetDir() uint64 {
@@ -5362,7 +5956,7 @@ type Undelete struct {
 
 func (x *Undelete) Reset() {
 	*x = Undelete{}
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5374,7 +5968,7 @@ func (x *Undelete) String() string {
 func (*Undelete) ProtoMessage() {}
 
 func (x *Undelete) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +5981,7 @@ func (x *Undelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelete.ProtoReflect.Descriptor instead.
 func (*Undelete) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{52}
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Undelete) GetDir() uint64 {
@@ -5444,7 +6038,7 @@ type AddDeleteMarker struct {
 
 func (x *AddDeleteMarker) Reset() {
 	*x = AddDeleteMarker{}
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5456,7 +6050,7 @@ func (x *AddDeleteMarker) String() string {
 func (*AddDeleteMarker) ProtoMessage() {}
 
 func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5469,7 +6063,7 @@ func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDeleteMarker.ProtoReflect.Descriptor instead.
 func (*AddDeleteMarker) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{53}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AddDeleteMarker) GetDir() uint64 {
@@ -5498,7 +6092,7 @@ type EdgeRef struct {
 
 func (x *EdgeRef) Reset() {
 	*x = EdgeRef{}
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5510,7 +6104,7 @@ func (x *EdgeRef) String() string {
 func (*EdgeRef) ProtoMessage() {}
 
 func (x *EdgeRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5523,7 +6117,7 @@ func (x *EdgeRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRef.ProtoReflect.Descriptor instead.
 func (*EdgeRef) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{54}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *EdgeRef) GetTime() int64 {
@@ -5567,7 +6161,7 @@ type DeleteVersion struct {
 
 func (x *DeleteVersion) Reset() {
 	*x = DeleteVersion{}
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5579,7 +6173,7 @@ func (x *DeleteVersion) String() string {
 func (*DeleteVersion) ProtoMessage() {}
 
 func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5592,7 +6186,7 @@ func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVersion.ProtoReflect.Descriptor instead.
 func (*DeleteVersion) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{55}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeleteVersion) GetDir() uint64 {
@@ -5667,7 +6261,7 @@ type SetObjectLock struct {
 
 func (x *SetObjectLock) Reset() {
 	*x = SetObjectLock{}
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5679,7 +6273,7 @@ func (x *SetObjectLock) String() string {
 func (*SetObjectLock) ProtoMessage() {}
 
 func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5692,7 +6286,7 @@ func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetObjectLock.ProtoReflect.Descriptor instead.
 func (*SetObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{56}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SetObjectLock) GetDir() uint64 {
@@ -5757,7 +6351,7 @@ type RemoveSnapshotEdge struct {
 
 func (x *RemoveSnapshotEdge) Reset() {
 	*x = RemoveSnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +6363,7 @@ func (x *RemoveSnapshotEdge) String() string {
 func (*RemoveSnapshotEdge) ProtoMessage() {}
 
 func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +6376,7 @@ func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSnapshotEdge.ProtoReflect.Descriptor instead.
 func (*RemoveSnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RemoveSnapshotEdge) GetDir() uint64 {
@@ -5845,7 +6439,7 @@ type CondemnSpan struct {
 
 func (x *CondemnSpan) Reset() {
 	*x = CondemnSpan{}
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5857,7 +6451,7 @@ func (x *CondemnSpan) String() string {
 func (*CondemnSpan) ProtoMessage() {}
 
 func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5870,7 +6464,7 @@ func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CondemnSpan.ProtoReflect.Descriptor instead.
 func (*CondemnSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CondemnSpan) GetFile() uint64 {
@@ -5891,7 +6485,7 @@ type SpanCondemned struct {
 
 func (x *SpanCondemned) Reset() {
 	*x = SpanCondemned{}
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5903,7 +6497,7 @@ func (x *SpanCondemned) String() string {
 func (*SpanCondemned) ProtoMessage() {}
 
 func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5916,7 +6510,7 @@ func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanCondemned.ProtoReflect.Descriptor instead.
 func (*SpanCondemned) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{59}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SpanCondemned) GetNone() bool {
@@ -5953,7 +6547,7 @@ type RemoveSpan struct {
 
 func (x *RemoveSpan) Reset() {
 	*x = RemoveSpan{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5965,7 +6559,7 @@ func (x *RemoveSpan) String() string {
 func (*RemoveSpan) ProtoMessage() {}
 
 func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5978,7 +6572,7 @@ func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSpan.ProtoReflect.Descriptor instead.
 func (*RemoveSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveSpan) GetFile() uint64 {
@@ -6012,7 +6606,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6024,7 +6618,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6037,7 +6631,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -6058,7 +6652,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6070,7 +6664,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6083,7 +6677,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -6114,7 +6708,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6126,7 +6720,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6139,7 +6733,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -6180,7 +6774,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6192,7 +6786,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6205,7 +6799,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -6260,7 +6854,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6866,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6285,7 +6879,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -6346,7 +6940,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6358,7 +6952,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6371,7 +6965,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -6435,7 +7029,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6447,7 +7041,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6460,7 +7054,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -6526,7 +7120,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6538,7 +7132,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6551,7 +7145,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -6593,7 +7187,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6605,7 +7199,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6618,7 +7212,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -6643,7 +7237,7 @@ type BlockSearch struct {
 
 func (x *BlockSearch) Reset() {
 	*x = BlockSearch{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6655,7 +7249,7 @@ func (x *BlockSearch) String() string {
 func (*BlockSearch) ProtoMessage() {}
 
 func (x *BlockSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6668,7 +7262,7 @@ func (x *BlockSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockSearch.ProtoReflect.Descriptor instead.
 func (*BlockSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *BlockSearch) GetFirstBlock() uint64 {
@@ -6726,7 +7320,7 @@ type RecordSearch struct {
 
 func (x *RecordSearch) Reset() {
 	*x = RecordSearch{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6738,7 +7332,7 @@ func (x *RecordSearch) String() string {
 func (*RecordSearch) ProtoMessage() {}
 
 func (x *RecordSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6751,7 +7345,7 @@ func (x *RecordSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordSearch.ProtoReflect.Descriptor instead.
 func (*RecordSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RecordSearch) GetStep() RecordSearch_Step {
@@ -6797,7 +7391,7 @@ type RelocateSpan struct {
 
 func (x *RelocateSpan) Reset() {
 	*x = RelocateSpan{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +7403,7 @@ func (x *RelocateSpan) String() string {
 func (*RelocateSpan) ProtoMessage() {}
 
 func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6822,7 +7416,7 @@ func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateSpan.ProtoReflect.Descriptor instead.
 func (*RelocateSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RelocateSpan) GetFile() uint64 {
@@ -6873,7 +7467,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6885,7 +7479,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6898,7 +7492,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -6934,7 +7528,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6946,7 +7540,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6959,7 +7553,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -6986,7 +7580,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6998,7 +7592,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7011,7 +7605,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -7032,7 +7626,7 @@ type ReportStored struct {
 
 func (x *ReportStored) Reset() {
 	*x = ReportStored{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7044,7 +7638,7 @@ func (x *ReportStored) String() string {
 func (*ReportStored) ProtoMessage() {}
 
 func (x *ReportStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7057,7 +7651,7 @@ func (x *ReportStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
 func (*ReportStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ReportStored) GetVolume() uint64 {
@@ -7093,7 +7687,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7105,7 +7699,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7118,7 +7712,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -7195,7 +7789,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7207,7 +7801,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7220,7 +7814,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *NamedValue) GetName() string {
@@ -7247,7 +7841,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7259,7 +7853,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7272,7 +7866,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -7303,13 +7897,14 @@ type CreateEdge struct {
 	ObjectLock    *ObjectLock            `protobuf:"bytes,10,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"` // since version 11
 	Anchor        uint64                 `protobuf:"fixed64,11,opt,name=anchor,proto3" json:"anchor,omitempty"`                         // the target is a stub of this anchor. Since version 14
 	Presences     []*Presence            `protobuf:"bytes,12,rep,name=presences,proto3" json:"presences,omitempty"`                     // of a file, as LockEdge returned them. Since version 16
+	Moves         uint64                 `protobuf:"varint,13,opt,name=moves,proto3" json:"moves,omitempty"`                            // of a link, as LockEdge returned it. Since version 18
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7321,7 +7916,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7334,7 +7929,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -7421,6 +8016,13 @@ func (x *CreateEdge) GetPresences() []*Presence {
 	return nil
 }
 
+func (x *CreateEdge) GetMoves() uint64 {
+	if x != nil {
+		return x.Moves
+	}
+	return 0
+}
+
 type EdgeSeen struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Target        uint64                 `protobuf:"fixed64,1,opt,name=target,proto3" json:"target,omitempty"`
@@ -7429,13 +8031,14 @@ type EdgeSeen struct {
 	Usage         *Usage                 `protobuf:"bytes,4,opt,name=usage,proto3" json:"usage,omitempty"`         // from LockEdge: a file's size, or the subdirectory's usage as its parent has it
 	Anchor        uint64                 `protobuf:"fixed64,5,opt,name=anchor,proto3" json:"anchor,omitempty"`     // of a link. Since version 14
 	Presences     []*Presence            `protobuf:"bytes,6,rep,name=presences,proto3" json:"presences,omitempty"` // from LockEdge: those of a file. Since version 16
+	Moves         uint64                 `protobuf:"varint,7,opt,name=moves,proto3" json:"moves,omitempty"`        // from LockEdge: Link.moves at a link's next place. Since version 18
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7447,7 +8050,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7460,7 +8063,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -7505,6 +8108,13 @@ func (x *EdgeSeen) GetPresences() []*Presence {
 	return nil
 }
 
+func (x *EdgeSeen) GetMoves() uint64 {
+	if x != nil {
+		return x.Moves
+	}
+	return 0
+}
+
 // LockEdge locks a current edge for the fence's transaction, and returns it. It fails with Conflict if target is not 0
 // and the edge points elsewhere. enters is the usage of a directory that is about to replace the target: it fails with
 // Quota if that would exceed the quota.
@@ -7520,7 +8130,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7532,7 +8142,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7545,7 +8155,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -7589,7 +8199,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7601,7 +8211,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7614,7 +8224,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -7663,7 +8273,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7675,7 +8285,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7688,7 +8298,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -7728,7 +8338,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7740,7 +8350,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7753,7 +8363,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -7774,7 +8384,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7786,7 +8396,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7799,7 +8409,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -7828,7 +8438,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7840,7 +8450,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7853,7 +8463,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -7889,7 +8499,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7901,7 +8511,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7914,7 +8524,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -7941,7 +8551,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7953,7 +8563,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7966,7 +8576,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -7991,7 +8601,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8003,7 +8613,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8016,7 +8626,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -8074,7 +8684,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8086,7 +8696,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8099,7 +8709,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -8154,6 +8764,8 @@ type ShardQuery struct {
 	//	*ShardQuery_ListStored
 	//	*ShardQuery_StatVolumes
 	//	*ShardQuery_ListChanges
+	//	*ShardQuery_ListLinks
+	//	*ShardQuery_StatLinks
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
 	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
@@ -8163,7 +8775,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8175,7 +8787,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8188,7 +8800,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -8430,6 +9042,24 @@ func (x *ShardQuery) GetListChanges() *ListChanges {
 	return nil
 }
 
+func (x *ShardQuery) GetListLinks() *ListLinks {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_ListLinks); ok {
+			return x.ListLinks
+		}
+	}
+	return nil
+}
+
+func (x *ShardQuery) GetStatLinks() *StatLinks {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_StatLinks); ok {
+			return x.StatLinks
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -8548,6 +9178,14 @@ type ShardQuery_ListChanges struct {
 	ListChanges *ListChanges `protobuf:"bytes,29,opt,name=list_changes,json=listChanges,proto3,oneof"` // since version 17
 }
 
+type ShardQuery_ListLinks struct {
+	ListLinks *ListLinks `protobuf:"bytes,30,opt,name=list_links,json=listLinks,proto3,oneof"` // since version 18, as the next
+}
+
+type ShardQuery_StatLinks struct {
+	StatLinks *StatLinks `protobuf:"bytes,31,opt,name=stat_links,json=statLinks,proto3,oneof"`
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -8598,6 +9236,10 @@ func (*ShardQuery_StatVolumes) isShardQuery_Query() {}
 
 func (*ShardQuery_ListChanges) isShardQuery_Query() {}
 
+func (*ShardQuery_ListLinks) isShardQuery_Query() {}
+
+func (*ShardQuery_StatLinks) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -8627,6 +9269,8 @@ type ShardAnswer struct {
 	//	*ShardAnswer_ListStored
 	//	*ShardAnswer_StatVolumes
 	//	*ShardAnswer_ListChanges
+	//	*ShardAnswer_ListLinks
+	//	*ShardAnswer_StatLinks
 	Answer isShardAnswer_Answer `protobuf_oneof:"answer"`
 	// For a query of an epoch, and a Stat with presences: the highest SnapshotCatalog.removals by which the shard has
 	// freed something. The answer may lack what only snapshots retained that were removed by then. Since version 16.
@@ -8637,7 +9281,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8649,7 +9293,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8662,7 +9306,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -8895,6 +9539,24 @@ func (x *ShardAnswer) GetListChanges() *InodeChanges {
 	return nil
 }
 
+func (x *ShardAnswer) GetListLinks() *Links {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_ListLinks); ok {
+			return x.ListLinks
+		}
+	}
+	return nil
+}
+
+func (x *ShardAnswer) GetStatLinks() *Links {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_StatLinks); ok {
+			return x.StatLinks
+		}
+	}
+	return nil
+}
+
 func (x *ShardAnswer) GetRemovals() uint64 {
 	if x != nil {
 		return x.Removals
@@ -9002,6 +9664,14 @@ type ShardAnswer_ListChanges struct {
 	ListChanges *InodeChanges `protobuf:"bytes,29,opt,name=list_changes,json=listChanges,proto3,oneof"`
 }
 
+type ShardAnswer_ListLinks struct {
+	ListLinks *Links `protobuf:"bytes,30,opt,name=list_links,json=listLinks,proto3,oneof"`
+}
+
+type ShardAnswer_StatLinks struct {
+	StatLinks *Links `protobuf:"bytes,31,opt,name=stat_links,json=statLinks,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -9050,6 +9720,10 @@ func (*ShardAnswer_StatVolumes) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_ListChanges) isShardAnswer_Answer() {}
 
+func (*ShardAnswer_ListLinks) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_StatLinks) isShardAnswer_Answer() {}
+
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
 //
@@ -9067,7 +9741,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9079,7 +9753,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9092,7 +9766,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -9146,7 +9820,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9158,7 +9832,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9171,7 +9845,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Entry) GetName() string {
@@ -9273,7 +9947,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9285,7 +9959,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9298,7 +9972,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -9338,7 +10012,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9350,7 +10024,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9363,7 +10037,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -9395,7 +10069,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9407,7 +10081,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9420,7 +10094,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -9499,7 +10173,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9511,7 +10185,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9524,7 +10198,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -9580,7 +10254,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9592,7 +10266,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9605,7 +10279,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -9677,7 +10351,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9689,7 +10363,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9702,7 +10376,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -9762,7 +10436,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9774,7 +10448,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9787,7 +10461,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -9861,7 +10535,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9873,7 +10547,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9886,7 +10560,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -9945,7 +10619,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9957,7 +10631,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9970,7 +10644,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -10047,7 +10721,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10059,7 +10733,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10072,7 +10746,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -10110,7 +10784,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10122,7 +10796,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10135,7 +10809,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -10193,7 +10867,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10205,7 +10879,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10218,7 +10892,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -10263,7 +10937,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10275,7 +10949,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10288,7 +10962,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -10346,7 +11020,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10358,7 +11032,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10371,7 +11045,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -10430,7 +11104,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10442,7 +11116,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10455,7 +11129,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -10535,7 +11209,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10547,7 +11221,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10560,7 +11234,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -10656,7 +11330,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10668,7 +11342,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10681,7 +11355,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -10755,7 +11429,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10767,7 +11441,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10780,7 +11454,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -10825,7 +11499,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10837,7 +11511,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10850,7 +11524,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -10892,7 +11566,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10904,7 +11578,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10917,7 +11591,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -10952,7 +11626,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10964,7 +11638,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10977,7 +11651,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -11015,7 +11689,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11027,7 +11701,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11040,7 +11714,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -11087,7 +11761,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11099,7 +11773,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11112,7 +11786,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -11182,7 +11856,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11194,7 +11868,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11207,7 +11881,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -11234,7 +11908,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11246,7 +11920,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11259,7 +11933,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -11289,7 +11963,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11301,7 +11975,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11314,7 +11988,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -11356,7 +12030,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11368,7 +12042,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11381,7 +12055,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -11396,13 +12070,14 @@ type ListUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         uint64                 `protobuf:"fixed64,1,opt,name=after,proto3" json:"after,omitempty"`
 	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	AfterStub     uint64                 `protobuf:"fixed64,3,opt,name=after_stub,json=afterStub,proto3" json:"after_stub,omitempty"` // where the links begin. Since version 18
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11414,7 +12089,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11427,7 +12102,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -11444,6 +12119,13 @@ func (x *ListUsage) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ListUsage) GetAfterStub() uint64 {
+	if x != nil {
+		return x.AfterStub
+	}
+	return 0
+}
+
 type ChangedDir struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -11455,7 +12137,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11467,7 +12149,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11480,7 +12162,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -11505,16 +12187,19 @@ func (x *ChangedDir) GetUsage() *Usage {
 }
 
 type ChangedDirs struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Dirs          []*ChangedDir          `protobuf:"bytes,1,rep,name=dirs,proto3" json:"dirs,omitempty"`
-	End           bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Dirs  []*ChangedDir          `protobuf:"bytes,1,rep,name=dirs,proto3" json:"dirs,omitempty"` // since version 18 also anchors, which have no owner and report to their links
+	End   bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	// Since version 18.
+	Links         []*Link `protobuf:"bytes,3,rep,name=links,proto3" json:"links,omitempty"` // unreported ones, by stub; fewer than the limit at the end
+	Scan          bool    `protobuf:"varint,4,opt,name=scan,proto3" json:"scan,omitempty"`  // ScanLinks has edges left
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11526,7 +12211,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11539,7 +12224,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -11556,6 +12241,20 @@ func (x *ChangedDirs) GetEnd() bool {
 	return false
 }
 
+func (x *ChangedDirs) GetLinks() []*Link {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *ChangedDirs) GetScan() bool {
+	if x != nil {
+		return x.Scan
+	}
+	return false
+}
+
 // ListStored lists what each volume stores in the shard.
 type ListStored struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11565,7 +12264,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11577,7 +12276,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11590,7 +12289,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -11605,7 +12304,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11617,7 +12316,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11630,7 +12329,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -11658,7 +12357,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11670,7 +12369,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11683,7 +12382,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -11706,7 +12405,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11718,7 +12417,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11731,7 +12430,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -11766,7 +12465,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11778,7 +12477,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11791,7 +12490,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -11829,7 +12528,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11841,7 +12540,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11854,7 +12553,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -11897,7 +12596,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11909,7 +12608,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11922,7 +12621,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -11967,7 +12666,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11979,7 +12678,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11992,7 +12691,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -12036,7 +12735,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12048,7 +12747,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12061,7 +12760,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -12111,7 +12810,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12123,7 +12822,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12136,7 +12835,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -12169,7 +12868,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12181,7 +12880,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12194,7 +12893,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -12224,7 +12923,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12236,7 +12935,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12249,7 +12948,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -12345,7 +13044,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12357,7 +13056,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12370,7 +13069,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 type Fault struct {
@@ -12384,7 +13083,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12396,7 +13095,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12409,7 +13108,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -12442,7 +13141,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12454,7 +13153,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12467,7 +13166,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -12510,7 +13209,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12522,7 +13221,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12535,7 +13234,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -12655,7 +13354,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12667,7 +13366,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12680,7 +13379,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -12728,7 +13427,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05Fence\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\rR\x04step\x12\x16\n" +
-	"\x06oldest\x18\x03 \x01(\x04R\x06oldest\"\xd7\x02\n" +
+	"\x06oldest\x18\x03 \x01(\x04R\x06oldest\"\x87\x03\n" +
 	"\n" +
 	"ShardReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12+\n" +
@@ -12739,7 +13438,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vended_links\x18\x06 \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
 	"endedLinks\x12\"\n" +
 	"\rmore_to_prune\x18\a \x01(\bR\vmoreToPrune\x120\n" +
-	"\tunflushed\x18\b \x03(\v2\x12.eggs.wire.ProcessR\tunflushed\"\xec\x01\n" +
+	"\tunflushed\x18\b \x03(\v2\x12.eggs.wire.ProcessR\tunflushed\x12.\n" +
+	"\n" +
+	"new_places\x18\t \x03(\v2\x0f.eggs.wire.LinkR\tnewPlaces\"\xec\x01\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1e\n" +
 	"\n" +
@@ -12750,7 +13451,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xd3!\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xb5#\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -12843,7 +13544,14 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rrecord_search\x18P \x01(\v2\x17.eggs.wire.RecordSearchH\x00R\frecordSearch\x12>\n" +
 	"\rrelocate_span\x18Q \x01(\v2\x17.eggs.wire.RelocateSpanH\x00R\frelocateSpan\x12>\n" +
 	"\rreport_stored\x18R \x01(\v2\x17.eggs.wire.ReportStoredH\x00R\freportStored\x12;\n" +
-	"\fguard_volume\x18S \x01(\v2\x16.eggs.wire.GuardVolumeH\x00R\vguardVolumeB\x06\n" +
+	"\fguard_volume\x18S \x01(\v2\x16.eggs.wire.GuardVolumeH\x00R\vguardVolume\x125\n" +
+	"\n" +
+	"place_link\x18T \x01(\v2\x14.eggs.wire.PlaceLinkH\x00R\tplaceLink\x125\n" +
+	"\n" +
+	"count_link\x18U \x01(\v2\x14.eggs.wire.CountLinkH\x00R\tcountLink\x12;\n" +
+	"\frecheck_link\x18V \x01(\v2\x16.eggs.wire.RecheckLinkH\x00R\vrecheckLink\x125\n" +
+	"\n" +
+	"scan_links\x18W \x01(\v2\x14.eggs.wire.ScanLinksH\x00R\tscanLinksB\x06\n" +
 	"\x04verb\"\xcd\a\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
@@ -13036,13 +13744,47 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"ForgetLink\x12\x12\n" +
 	"\x04stub\x18\x01 \x01(\x06R\x04stub\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x04R\x04size\"^\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\"|\n" +
 	"\n" +
 	"ResizeLink\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06anchor\x18\x03 \x01(\x06R\x06anchor\x12\x12\n" +
-	"\x04size\x18\x04 \x01(\x04R\x04size\"\x7f\n" +
+	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x1c\n" +
+	"\tpublished\x18\x05 \x01(\bR\tpublished\"\xb6\x01\n" +
+	"\x04Link\x12\x12\n" +
+	"\x04stub\x18\x01 \x01(\x06R\x04stub\x12\x16\n" +
+	"\x06anchor\x18\x02 \x01(\x06R\x06anchor\x12\x10\n" +
+	"\x03dir\x18\x03 \x01(\x06R\x03dir\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12\x14\n" +
+	"\x05moves\x18\x05 \x01(\x04R\x05moves\x12\x12\n" +
+	"\x04size\x18\x06 \x01(\x04R\x04size\x12\x14\n" +
+	"\x05stamp\x18\a \x01(\x03R\x05stamp\x12\x1c\n" +
+	"\tannounced\x18\b \x01(\bR\tannounced\"0\n" +
+	"\tPlaceLink\x12#\n" +
+	"\x04link\x18\x01 \x01(\v2\x0f.eggs.wire.LinkR\x04link\"0\n" +
+	"\tCountLink\x12#\n" +
+	"\x04link\x18\x01 \x01(\v2\x0f.eggs.wire.LinkR\x04link\"2\n" +
+	"\vRecheckLink\x12#\n" +
+	"\x04link\x18\x01 \x01(\v2\x0f.eggs.wire.LinkR\x04link\"\v\n" +
+	"\tScanLinks\"O\n" +
+	"\tListLinks\x12\x16\n" +
+	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x06R\x05after\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"!\n" +
+	"\tStatLinks\x12\x14\n" +
+	"\x05stubs\x18\x01 \x03(\x06R\x05stubs\"\x91\x01\n" +
+	"\x05Links\x12%\n" +
+	"\x05links\x18\x01 \x03(\v2\x0f.eggs.wire.LinkR\x05links\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x03 \x01(\bR\n" +
+	"incomplete\x12/\n" +
+	"\x06former\x18\x04 \x03(\v2\x17.eggs.wire.FormerPolicyR\x06former\"m\n" +
+	"\fFormerPolicy\x12\x14\n" +
+	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x10\n" +
+	"\x03dir\x18\x02 \x01(\x06R\x03dir\x125\n" +
+	"\bsnapshot\x18\x03 \x01(\v2\x19.eggs.wire.SnapshotPolicyR\bsnapshot\"\x7f\n" +
 	"\bMakeStub\x12\x16\n" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\x06R\x04file\x12/\n" +
@@ -13272,7 +14014,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"#\n" +
 	"\x11UncreateDirectory\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x06R\x02id\"\xfb\x02\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\"\x91\x03\n" +
 	"\n" +
 	"CreateEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -13289,14 +14031,16 @@ const file_wire_shard_proto_rawDesc = "" +
 	" \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
 	"\x06anchor\x18\v \x01(\x06R\x06anchor\x121\n" +
-	"\tpresences\x18\f \x03(\v2\x13.eggs.wire.PresenceR\tpresences\"\xc5\x01\n" +
+	"\tpresences\x18\f \x03(\v2\x13.eggs.wire.PresenceR\tpresences\x12\x14\n" +
+	"\x05moves\x18\r \x01(\x04R\x05moves\"\xdb\x01\n" +
 	"\bEdgeSeen\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x1a\n" +
 	"\breplaced\x18\x03 \x01(\x06R\breplaced\x12&\n" +
 	"\x05usage\x18\x04 \x01(\v2\x10.eggs.wire.UsageR\x05usage\x12\x16\n" +
 	"\x06anchor\x18\x05 \x01(\x06R\x06anchor\x121\n" +
-	"\tpresences\x18\x06 \x03(\v2\x13.eggs.wire.PresenceR\tpresences\"r\n" +
+	"\tpresences\x18\x06 \x03(\v2\x13.eggs.wire.PresenceR\tpresences\x12\x14\n" +
+	"\x05moves\x18\a \x01(\x04R\x05moves\"r\n" +
 	"\bLockEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -13338,7 +14082,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\x97\f\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\x85\r\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -13376,10 +14120,14 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vlist_stored\x18\x19 \x01(\v2\x15.eggs.wire.ListStoredH\x00R\n" +
 	"listStored\x12;\n" +
 	"\fstat_volumes\x18\x1b \x01(\v2\x16.eggs.wire.StatVolumesH\x00R\vstatVolumes\x12;\n" +
-	"\flist_changes\x18\x1d \x01(\v2\x16.eggs.wire.ListChangesH\x00R\vlistChanges\x12\x16\n" +
+	"\flist_changes\x18\x1d \x01(\v2\x16.eggs.wire.ListChangesH\x00R\vlistChanges\x125\n" +
+	"\n" +
+	"list_links\x18\x1e \x01(\v2\x14.eggs.wire.ListLinksH\x00R\tlistLinks\x125\n" +
+	"\n" +
+	"stat_links\x18\x1f \x01(\v2\x14.eggs.wire.StatLinksH\x00R\tstatLinks\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
 	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
-	"\x05query\"\xab\v\n" +
+	"\x05query\"\x91\f\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -13414,7 +14162,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vlist_stored\x18\x19 \x01(\v2\x16.eggs.wire.StoredBytesH\x00R\n" +
 	"listStored\x12:\n" +
 	"\fstat_volumes\x18\x1b \x01(\v2\x15.eggs.wire.VolumeListH\x00R\vstatVolumes\x12<\n" +
-	"\flist_changes\x18\x1d \x01(\v2\x17.eggs.wire.InodeChangesH\x00R\vlistChanges\x12\x1a\n" +
+	"\flist_changes\x18\x1d \x01(\v2\x17.eggs.wire.InodeChangesH\x00R\vlistChanges\x121\n" +
+	"\n" +
+	"list_links\x18\x1e \x01(\v2\x10.eggs.wire.LinksH\x00R\tlistLinks\x121\n" +
+	"\n" +
+	"stat_links\x18\x1f \x01(\v2\x10.eggs.wire.LinksH\x00R\tstatLinks\x12\x1a\n" +
 	"\bremovals\x18\x1c \x01(\x04R\bremovalsB\b\n" +
 	"\x06answer\"T\n" +
 	"\x06Lookup\x12\x10\n" +
@@ -13614,18 +14366,22 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04disk\x18\x03 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05block\x18\x04 \x01(\x06R\x05block\"8\n" +
 	"\tReportBad\x12+\n" +
-	"\x06blocks\x18\x01 \x03(\v2\x13.eggs.wire.BadBlockR\x06blocks\"7\n" +
+	"\x06blocks\x18\x01 \x03(\v2\x13.eggs.wire.BadBlockR\x06blocks\"V\n" +
 	"\tListUsage\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"Z\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
+	"\n" +
+	"after_stub\x18\x03 \x01(\x06R\tafterStub\"Z\n" +
 	"\n" +
 	"ChangedDir\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12&\n" +
-	"\x05usage\x18\x03 \x01(\v2\x10.eggs.wire.UsageR\x05usage\"J\n" +
+	"\x05usage\x18\x03 \x01(\v2\x10.eggs.wire.UsageR\x05usage\"\x85\x01\n" +
 	"\vChangedDirs\x12)\n" +
 	"\x04dirs\x18\x01 \x03(\v2\x15.eggs.wire.ChangedDirR\x04dirs\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\bR\x03end\"\f\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\x12%\n" +
+	"\x05links\x18\x03 \x03(\v2\x0f.eggs.wire.LinkR\x05links\x12\x12\n" +
+	"\x04scan\x18\x04 \x01(\bR\x04scan\"\f\n" +
 	"\n" +
 	"ListStored\"=\n" +
 	"\vStoredBytes\x12\x18\n" +
@@ -13741,7 +14497,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 143)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 152)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -13783,374 +14539,400 @@ var file_wire_shard_proto_goTypes = []any{
 	(*DropLink)(nil),           // 37: eggs.wire.DropLink
 	(*ForgetLink)(nil),         // 38: eggs.wire.ForgetLink
 	(*ResizeLink)(nil),         // 39: eggs.wire.ResizeLink
-	(*MakeStub)(nil),           // 40: eggs.wire.MakeStub
-	(*Retarget)(nil),           // 41: eggs.wire.Retarget
-	(*SettleStub)(nil),         // 42: eggs.wire.SettleStub
-	(*Reserve)(nil),            // 43: eggs.wire.Reserve
-	(*Release)(nil),            // 44: eggs.wire.Release
-	(*Scrap)(nil),              // 45: eggs.wire.Scrap
-	(*SetAttr)(nil),            // 46: eggs.wire.SetAttr
-	(*SetXattr)(nil),           // 47: eggs.wire.SetXattr
-	(*SetPolicy)(nil),          // 48: eggs.wire.SetPolicy
-	(*Symlink)(nil),            // 49: eggs.wire.Symlink
-	(*SymlinkMade)(nil),        // 50: eggs.wire.SymlinkMade
-	(*Unlink)(nil),             // 51: eggs.wire.Unlink
-	(*Unlinked)(nil),           // 52: eggs.wire.Unlinked
-	(*Rename)(nil),             // 53: eggs.wire.Rename
-	(*Undelete)(nil),           // 54: eggs.wire.Undelete
-	(*AddDeleteMarker)(nil),    // 55: eggs.wire.AddDeleteMarker
-	(*EdgeRef)(nil),            // 56: eggs.wire.EdgeRef
-	(*DeleteVersion)(nil),      // 57: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 58: eggs.wire.SetObjectLock
-	(*RemoveSnapshotEdge)(nil), // 59: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 60: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 61: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 62: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 63: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 64: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 65: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 66: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 67: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 68: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 69: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 70: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 71: eggs.wire.AssessSpans
-	(*BlockSearch)(nil),        // 72: eggs.wire.BlockSearch
-	(*RecordSearch)(nil),       // 73: eggs.wire.RecordSearch
-	(*RelocateSpan)(nil),       // 74: eggs.wire.RelocateSpan
-	(*ReportUsage)(nil),        // 75: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 76: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 77: eggs.wire.RecountUsage
-	(*ReportStored)(nil),       // 78: eggs.wire.ReportStored
-	(*CreateDirectory)(nil),    // 79: eggs.wire.CreateDirectory
-	(*NamedValue)(nil),         // 80: eggs.wire.NamedValue
-	(*UncreateDirectory)(nil),  // 81: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 82: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 83: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 84: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 85: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 86: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 87: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 88: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 89: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 90: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 91: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 92: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 93: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 94: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 95: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 96: eggs.wire.Lookup
-	(*Entry)(nil),              // 97: eggs.wire.Entry
-	(*Stat)(nil),               // 98: eggs.wire.Stat
-	(*Attrs)(nil),              // 99: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 100: eggs.wire.ReadDir
-	(*Entries)(nil),            // 101: eggs.wire.Entries
-	(*Browse)(nil),             // 102: eggs.wire.Browse
-	(*Browsed)(nil),            // 103: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 104: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 105: eggs.wire.GetExtents
-	(*Extent)(nil),             // 106: eggs.wire.Extent
-	(*Extents)(nil),            // 107: eggs.wire.Extents
-	(*Spans)(nil),              // 108: eggs.wire.Spans
-	(*ListTransient)(nil),      // 109: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 110: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 111: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 112: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 113: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 114: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 115: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 116: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 117: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 118: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 119: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 120: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 121: eggs.wire.ListFiles
-	(*Files)(nil),              // 122: eggs.wire.Files
-	(*BadBlock)(nil),           // 123: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 124: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 125: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 126: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 127: eggs.wire.ChangedDirs
-	(*ListStored)(nil),         // 128: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 129: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 130: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 131: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 132: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 133: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 134: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 135: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 136: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 137: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 138: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 139: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 140: eggs.wire.CheckShard
-	(*Fault)(nil),              // 141: eggs.wire.Fault
-	(*Faults)(nil),             // 142: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 143: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 144: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 145: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 146: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 147: eggs.wire.EpochStep
-	(*Error)(nil),              // 148: eggs.wire.Error
-	(*Process)(nil),            // 149: eggs.wire.Process
-	(*Attr)(nil),               // 150: eggs.wire.Attr
-	(*Register)(nil),           // 151: eggs.wire.Register
-	(*Unregister)(nil),         // 152: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 153: eggs.wire.SetLocks
-	(*Evict)(nil),              // 154: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 155: eggs.wire.GuardVolume
-	(*Registered)(nil),         // 156: eggs.wire.Registered
-	(*LocksSet)(nil),           // 157: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 158: eggs.wire.Evicted
-	(*Certificate)(nil),        // 159: eggs.wire.Certificate
-	(*Proof)(nil),              // 160: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 161: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 162: eggs.wire.Policies
-	(*Clearance)(nil),          // 163: eggs.wire.Clearance
-	(*Location)(nil),           // 164: eggs.wire.Location
-	(*Usage)(nil),              // 165: eggs.wire.Usage
-	(*Delegate)(nil),           // 166: eggs.wire.Delegate
-	(*Presence)(nil),           // 167: eggs.wire.Presence
-	(*TestLock)(nil),           // 168: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 169: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 170: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 171: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 172: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 173: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 174: eggs.wire.SpanClass
-	(*Span)(nil),               // 175: eggs.wire.Span
-	(*Safety)(nil),             // 176: eggs.wire.Safety
+	(*Link)(nil),               // 40: eggs.wire.Link
+	(*PlaceLink)(nil),          // 41: eggs.wire.PlaceLink
+	(*CountLink)(nil),          // 42: eggs.wire.CountLink
+	(*RecheckLink)(nil),        // 43: eggs.wire.RecheckLink
+	(*ScanLinks)(nil),          // 44: eggs.wire.ScanLinks
+	(*ListLinks)(nil),          // 45: eggs.wire.ListLinks
+	(*StatLinks)(nil),          // 46: eggs.wire.StatLinks
+	(*Links)(nil),              // 47: eggs.wire.Links
+	(*FormerPolicy)(nil),       // 48: eggs.wire.FormerPolicy
+	(*MakeStub)(nil),           // 49: eggs.wire.MakeStub
+	(*Retarget)(nil),           // 50: eggs.wire.Retarget
+	(*SettleStub)(nil),         // 51: eggs.wire.SettleStub
+	(*Reserve)(nil),            // 52: eggs.wire.Reserve
+	(*Release)(nil),            // 53: eggs.wire.Release
+	(*Scrap)(nil),              // 54: eggs.wire.Scrap
+	(*SetAttr)(nil),            // 55: eggs.wire.SetAttr
+	(*SetXattr)(nil),           // 56: eggs.wire.SetXattr
+	(*SetPolicy)(nil),          // 57: eggs.wire.SetPolicy
+	(*Symlink)(nil),            // 58: eggs.wire.Symlink
+	(*SymlinkMade)(nil),        // 59: eggs.wire.SymlinkMade
+	(*Unlink)(nil),             // 60: eggs.wire.Unlink
+	(*Unlinked)(nil),           // 61: eggs.wire.Unlinked
+	(*Rename)(nil),             // 62: eggs.wire.Rename
+	(*Undelete)(nil),           // 63: eggs.wire.Undelete
+	(*AddDeleteMarker)(nil),    // 64: eggs.wire.AddDeleteMarker
+	(*EdgeRef)(nil),            // 65: eggs.wire.EdgeRef
+	(*DeleteVersion)(nil),      // 66: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 67: eggs.wire.SetObjectLock
+	(*RemoveSnapshotEdge)(nil), // 68: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 69: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 70: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 71: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 72: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 73: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 74: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 75: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 76: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 77: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 78: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 79: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 80: eggs.wire.AssessSpans
+	(*BlockSearch)(nil),        // 81: eggs.wire.BlockSearch
+	(*RecordSearch)(nil),       // 82: eggs.wire.RecordSearch
+	(*RelocateSpan)(nil),       // 83: eggs.wire.RelocateSpan
+	(*ReportUsage)(nil),        // 84: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 85: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 86: eggs.wire.RecountUsage
+	(*ReportStored)(nil),       // 87: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 88: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 89: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 90: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 91: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 92: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 93: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 94: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 95: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 96: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 97: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 98: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 99: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 100: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 101: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 102: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 103: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 104: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 105: eggs.wire.Lookup
+	(*Entry)(nil),              // 106: eggs.wire.Entry
+	(*Stat)(nil),               // 107: eggs.wire.Stat
+	(*Attrs)(nil),              // 108: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 109: eggs.wire.ReadDir
+	(*Entries)(nil),            // 110: eggs.wire.Entries
+	(*Browse)(nil),             // 111: eggs.wire.Browse
+	(*Browsed)(nil),            // 112: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 113: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 114: eggs.wire.GetExtents
+	(*Extent)(nil),             // 115: eggs.wire.Extent
+	(*Extents)(nil),            // 116: eggs.wire.Extents
+	(*Spans)(nil),              // 117: eggs.wire.Spans
+	(*ListTransient)(nil),      // 118: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 119: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 120: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 121: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 122: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 123: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 124: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 125: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 126: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 127: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 128: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 129: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 130: eggs.wire.ListFiles
+	(*Files)(nil),              // 131: eggs.wire.Files
+	(*BadBlock)(nil),           // 132: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 133: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 134: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 135: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 136: eggs.wire.ChangedDirs
+	(*ListStored)(nil),         // 137: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 138: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 139: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 140: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 141: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 142: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 143: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 144: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 145: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 146: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 147: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 148: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 149: eggs.wire.CheckShard
+	(*Fault)(nil),              // 150: eggs.wire.Fault
+	(*Faults)(nil),             // 151: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 152: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 153: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 154: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 155: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 156: eggs.wire.EpochStep
+	(*Error)(nil),              // 157: eggs.wire.Error
+	(*Process)(nil),            // 158: eggs.wire.Process
+	(*Attr)(nil),               // 159: eggs.wire.Attr
+	(*Register)(nil),           // 160: eggs.wire.Register
+	(*Unregister)(nil),         // 161: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 162: eggs.wire.SetLocks
+	(*Evict)(nil),              // 163: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 164: eggs.wire.GuardVolume
+	(*Registered)(nil),         // 165: eggs.wire.Registered
+	(*LocksSet)(nil),           // 166: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 167: eggs.wire.Evicted
+	(*Certificate)(nil),        // 168: eggs.wire.Certificate
+	(*Proof)(nil),              // 169: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 170: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 171: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 172: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 173: eggs.wire.Clearance
+	(*Location)(nil),           // 174: eggs.wire.Location
+	(*Usage)(nil),              // 175: eggs.wire.Usage
+	(*Delegate)(nil),           // 176: eggs.wire.Delegate
+	(*Presence)(nil),           // 177: eggs.wire.Presence
+	(*TestLock)(nil),           // 178: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 179: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 180: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 181: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 182: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 183: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 184: eggs.wire.SpanClass
+	(*Span)(nil),               // 185: eggs.wire.Span
+	(*Safety)(nil),             // 186: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	145, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	146, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	147, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	148, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	154, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	155, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	156, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	157, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	36,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	149, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
-	150, // 12: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	97,  // 13: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
-	9,   // 14: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
-	11,  // 15: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
-	13,  // 16: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
-	15,  // 17: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
-	16,  // 18: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
-	18,  // 19: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
-	27,  // 20: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	43,  // 21: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	44,  // 22: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	45,  // 23: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	46,  // 24: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	49,  // 25: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	51,  // 26: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	53,  // 27: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	48,  // 28: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	47,  // 29: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	54,  // 30: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
-	19,  // 31: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
-	24,  // 32: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
-	25,  // 33: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	151, // 34: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	152, // 35: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	153, // 36: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	154, // 37: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
-	20,  // 38: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
-	22,  // 39: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
-	23,  // 40: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	55,  // 41: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
-	28,  // 42: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
-	29,  // 43: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
-	33,  // 44: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
-	34,  // 45: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
-	37,  // 46: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
-	38,  // 47: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
-	39,  // 48: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
-	59,  // 49: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	60,  // 50: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	62,  // 51: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	63,  // 52: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	64,  // 53: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	67,  // 54: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	65,  // 55: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	66,  // 56: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	75,  // 57: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	76,  // 58: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	77,  // 59: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	68,  // 60: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	69,  // 61: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	70,  // 62: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	71,  // 63: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	79,  // 64: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	82,  // 65: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	84,  // 66: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	85,  // 67: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	86,  // 68: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	88,  // 69: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	92,  // 70: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	93,  // 71: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	81,  // 72: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	89,  // 73: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	90,  // 74: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	91,  // 75: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	57,  // 76: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	58,  // 77: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	30,  // 78: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
-	31,  // 79: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
-	40,  // 80: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
-	41,  // 81: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
-	42,  // 82: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	73,  // 83: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	74,  // 84: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	78,  // 85: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	155, // 86: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
-	10,  // 87: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 88: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 89: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 90: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	32,  // 91: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	52,  // 92: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	50,  // 93: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 94: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	156, // 95: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	157, // 96: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	158, // 97: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 98: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	61,  // 99: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	83,  // 100: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	87,  // 101: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 102: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	35,  // 103: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	159, // 104: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	160, // 105: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	159, // 106: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 107: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	160, // 108: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	161, // 109: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	162, // 110: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	162, // 111: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	33,  // 112: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	35,  // 113: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	162, // 114: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	161, // 115: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	56,  // 116: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	56,  // 117: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	163, // 118: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	56,  // 119: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	161, // 120: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	161, // 121: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	163, // 122: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	159, // 123: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	160, // 124: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	163, // 125: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 126: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	164, // 127: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	165, // 128: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	166, // 129: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	162, // 130: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	80,  // 131: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	165, // 132: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	161, // 133: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	167, // 134: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	165, // 135: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	167, // 136: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	165, // 137: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	163, // 138: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	96,  // 139: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	98,  // 140: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	100, // 141: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	104, // 142: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	109, // 143: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	112, // 144: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	115, // 145: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	117, // 146: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	138, // 147: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	140, // 148: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	121, // 149: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	124, // 150: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	125, // 151: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	131, // 152: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	102, // 153: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	135, // 154: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	137, // 155: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	168, // 156: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	169, // 157: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	133, // 158: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	119, // 159: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	105, // 160: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	128, // 161: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	130, // 162: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	170, // 163: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	146, // 164: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	148, // 165: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	97,  // 166: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	99,  // 167: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	101, // 168: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	108, // 169: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	111, // 170: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	114, // 171: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	116, // 172: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	118, // 173: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	139, // 174: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	142, // 175: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	122, // 176: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	127, // 177: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	132, // 178: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	103, // 179: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	136, // 180: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	122, // 181: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	157, // 182: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	171, // 183: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	134, // 184: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	120, // 185: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	107, // 186: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	129, // 187: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	172, // 188: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	173, // 189: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	150, // 190: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	108, // 191: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	161, // 192: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	150, // 193: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	97,  // 194: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	150, // 195: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	97,  // 196: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 197: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	174, // 198: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	106, // 199: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	150, // 200: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	175, // 201: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	159, // 202: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	108, // 203: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	110, // 204: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 205: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	161, // 206: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	167, // 207: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	113, // 208: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	150, // 209: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	150, // 210: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	123, // 211: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	123, // 212: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	165, // 213: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	126, // 214: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	132, // 215: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	176, // 216: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 217: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	72,  // 218: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	141, // 219: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 220: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	144, // 221: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	145, // 222: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	148, // 223: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	224, // [224:224] is the sub-list for method output_type
-	224, // [224:224] is the sub-list for method input_type
-	224, // [224:224] is the sub-list for extension type_name
-	224, // [224:224] is the sub-list for extension extendee
-	0,   // [0:224] is the sub-list for field type_name
+	158, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	40,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
+	159, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	106, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
+	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
+	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
+	15,  // 18: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
+	16,  // 19: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
+	18,  // 20: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
+	27,  // 21: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
+	52,  // 22: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	53,  // 23: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	54,  // 24: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	55,  // 25: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	58,  // 26: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	60,  // 27: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	62,  // 28: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	57,  // 29: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	56,  // 30: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	63,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
+	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
+	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
+	160, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	161, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	162, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	163, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
+	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
+	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
+	64,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	28,  // 43: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
+	29,  // 44: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
+	33,  // 45: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
+	34,  // 46: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
+	37,  // 47: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
+	38,  // 48: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
+	39,  // 49: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
+	68,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	69,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	71,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	72,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	73,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	76,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	74,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	75,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	84,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	85,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	86,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	77,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	78,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	79,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	80,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	88,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	91,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	93,  // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	94,  // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	95,  // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	97,  // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	101, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	102, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	90,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	98,  // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	99,  // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	100, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	66,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	67,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	30,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
+	31,  // 80: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
+	49,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
+	50,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
+	51,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
+	82,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	83,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	87,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	164, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	41,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
+	42,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
+	43,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
+	44,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
+	10,  // 92: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 93: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 94: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 95: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	32,  // 96: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	61,  // 97: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	59,  // 98: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 99: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	165, // 100: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	166, // 101: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	167, // 102: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 103: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	70,  // 104: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	92,  // 105: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	96,  // 106: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 107: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	35,  // 108: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	168, // 109: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	169, // 110: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	168, // 111: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 112: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	169, // 113: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	170, // 114: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	171, // 115: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	40,  // 116: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	40,  // 117: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	40,  // 118: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	40,  // 119: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	48,  // 120: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	172, // 121: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	171, // 122: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	33,  // 123: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	35,  // 124: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	171, // 125: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	170, // 126: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	65,  // 127: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	65,  // 128: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	173, // 129: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	65,  // 130: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	170, // 131: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	170, // 132: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	173, // 133: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	168, // 134: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	169, // 135: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	173, // 136: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 137: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	174, // 138: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	175, // 139: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	176, // 140: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	171, // 141: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	89,  // 142: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	175, // 143: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	170, // 144: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	177, // 145: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	175, // 146: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	177, // 147: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	175, // 148: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	173, // 149: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	105, // 150: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	107, // 151: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	109, // 152: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	113, // 153: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	118, // 154: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	121, // 155: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	124, // 156: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	126, // 157: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	147, // 158: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	149, // 159: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	130, // 160: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	133, // 161: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	134, // 162: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	140, // 163: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	111, // 164: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	144, // 165: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	146, // 166: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	178, // 167: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	179, // 168: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	142, // 169: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	128, // 170: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	114, // 171: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	137, // 172: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	139, // 173: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	180, // 174: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	45,  // 175: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	46,  // 176: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	155, // 177: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	157, // 178: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	106, // 179: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	108, // 180: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	110, // 181: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	117, // 182: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	120, // 183: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	123, // 184: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	125, // 185: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	127, // 186: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	148, // 187: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	151, // 188: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	131, // 189: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	136, // 190: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	141, // 191: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	112, // 192: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	145, // 193: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	131, // 194: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	166, // 195: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	181, // 196: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	143, // 197: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	129, // 198: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	116, // 199: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	138, // 200: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	182, // 201: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	183, // 202: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	47,  // 203: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	47,  // 204: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	159, // 205: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	117, // 206: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	170, // 207: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	159, // 208: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	106, // 209: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	159, // 210: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	106, // 211: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 212: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	184, // 213: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	115, // 214: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	159, // 215: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	185, // 216: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	168, // 217: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	117, // 218: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	119, // 219: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	36,  // 220: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	170, // 221: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	177, // 222: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	122, // 223: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	159, // 224: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	159, // 225: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	132, // 226: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	132, // 227: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	175, // 228: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	135, // 229: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	40,  // 230: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	141, // 231: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	186, // 232: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 233: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	81,  // 234: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	150, // 235: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 236: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	153, // 237: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	154, // 238: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	157, // 239: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	240, // [240:240] is the sub-list for method output_type
+	240, // [240:240] is the sub-list for method input_type
+	240, // [240:240] is the sub-list for extension type_name
+	240, // [240:240] is the sub-list for extension extendee
+	0,   // [0:240] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -14236,6 +15018,10 @@ func file_wire_shard_proto_init() {
 		(*Verb_RelocateSpan)(nil),
 		(*Verb_ReportStored)(nil),
 		(*Verb_GuardVolume)(nil),
+		(*Verb_PlaceLink)(nil),
+		(*Verb_CountLink)(nil),
+		(*Verb_RecheckLink)(nil),
+		(*Verb_ScanLinks)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -14256,7 +15042,7 @@ func file_wire_shard_proto_init() {
 		(*Result_Empty)(nil),
 		(*Result_Stub)(nil),
 	}
-	file_wire_shard_proto_msgTypes[92].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[101].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -14282,8 +15068,10 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListStored)(nil),
 		(*ShardQuery_StatVolumes)(nil),
 		(*ShardQuery_ListChanges)(nil),
+		(*ShardQuery_ListLinks)(nil),
+		(*ShardQuery_StatLinks)(nil),
 	}
-	file_wire_shard_proto_msgTypes[93].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[102].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -14308,6 +15096,8 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_ListStored)(nil),
 		(*ShardAnswer_StatVolumes)(nil),
 		(*ShardAnswer_ListChanges)(nil),
+		(*ShardAnswer_ListLinks)(nil),
+		(*ShardAnswer_StatLinks)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -14315,7 +15105,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   143,
+			NumMessages:   152,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

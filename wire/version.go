@@ -63,6 +63,8 @@ import (
 //	17 2026-12-30  mirrors (since 373a462b). A volume can be read-only for all but the holder of a token. Shards
 //	               list the inodes that differ between two epochs, and files name their first directory: see
 //	               packages raftshard, cdc and mirror
+//	18 2026-12-31  places of hard links (since 00000000). An anchor knows where its links are, and takes its policies
+//	               and quotas from there. Links count with the size of their file: see packages raftshard and usage
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -76,7 +78,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 17
+const newest = 18
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -122,6 +124,8 @@ const (
 	SnapshotsVersion = 16 // named snapshots
 
 	MirrorsVersion = 17 // mirrors, and the list of changes between two epochs
+
+	LinkPlacesVersion = 18 // anchors know the places of their links
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -48,6 +48,7 @@ var confinedRequests = map[wire.Method][]string{
 		"verbs{add_link{dir:$dir name:'x$n' anchor:$anchor}}", "verbs{drop_link{stub:$ended anchor:$anchor}}",
 		"verbs{drop_link{stub:$dropped anchor:$anchor}}", "verbs{forget_link{stub:$dropped}}",
 		"verbs{resize_link{dir:$dir name:'link$n' anchor:$anchor}}",
+		"verbs{place_link{link{stub:$stub anchor:$anchor dir:$dir name:'link$n'}}}",
 	},
 	wire.MethodShardQuery: {
 		"lookup{dir:$other name:'present'}", "lookup{dir:$other name:'present' at:4000000000000000000}",
@@ -57,6 +58,7 @@ var confinedRequests = map[wire.Method][]string{
 		"browse{dir:$other holder:$holder exclusive:true}", "report_bad{blocks{file:$file block:1}}",
 		"test_lock{dir:$dir client:1 locks{name:'file_000001' ranges{end:1 write:true}}}",
 		"list_registrations{dir:$other after{}}", "list_registrations{client:1}", "get_extents{file:$file}",
+		"list_links{anchor:$anchor}",
 	},
 	wire.MethodCdc: {
 		"open_session{}", "mkdir{dir:$dir name:'x$n' delegate{process{}}}", "rmdir{dir:$dir name:'sub$n' target:$sub}",
@@ -89,7 +91,7 @@ var idKinds = map[string]string{
 // otherNumbers are the 64-bit fields of those requests that are not ids.
 const otherNumbers = "sequence lowest if_version offset offsets size sizes source_offset length after number start end " +
 	"max_size max_bytes max_files mtime atime ctime life_ns free_since origin dir_time time until newest at before " +
-	"since keep_for_ns epoch removals expire_after_ns unless_version from to"
+	"since keep_for_ns epoch removals expire_after_ns unless_version from to moves stamp"
 
 // foreignFixtures returns the names of the fixtures for a field, and fails for a new one.
 func foreignFixtures(t *testing.T, f protoreflect.FieldDescriptor) []string {

@@ -5,3 +5,7 @@ import "eggsfs/wire"
 // postponesVisits reports whether shards can skip a directory until something in it is due. In a cluster with an older
 // protocol, the collector visits it in every round.
 func postponesVisits(f *wire.Facts) bool { return f.GetProtocol() >= wire.IdleCollectorVersion }
+
+// placesLinks reports whether anchors follow the directories of their links. In a cluster with an older protocol they
+// have the policies of their first link.
+func placesLinks(f *wire.Facts) bool { return f.GetProtocol() >= wire.LinkPlacesVersion }

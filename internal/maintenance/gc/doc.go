@@ -53,8 +53,10 @@
 // A shard lists the links whose names have ended. Each round sends DropLink for them to the shards of their stubs,
 // which corrects the counts if the client has not, and then ForgetLink. A removed link is retained like any file.
 //
-// The old versions of a file with hard links are in its anchor, and go by the anchor's policy. An anchor without names
-// goes as soon as it has no version left and no client is registered in it.
+// The old versions of a file with hard links are in its anchor. A version stays while the policy of any directory keeps
+// it in which the file has a name, or has had one since the version was replaced. None goes while the anchor is wrong
+// about the place of a link. An anchor without names goes as soon as it has no version left and no client is registered
+// in it.
 //
 // # Volumes
 //

@@ -22,6 +22,7 @@ type history struct {
 
 	policy  eggs.SnapshotPolicy
 	inherit eggs.SnapshotPolicy // what directories below inherit
+	anchor  *anchorPolicy       // of an anchor that follows its links; policy is then the longest of all its parts
 	removed int64               // when the directory was removed; 0: it is not removed
 	ctime   int64               // when it changed last, before this visit
 	basis   uint64              // digest of policy and ctime; 0: the policy changed during this visit
@@ -64,7 +65,8 @@ func (h *history) collect(ctx context.Context) error {
 		if err := h.readPolicy(ctx, dir); err != nil {
 			return err
 		}
-		if maySkip && got.GetBasis() == h.basis && time.Duration(eggs.Time(got.Due)-h.now) > revisitEvery {
+		unchanged := h.basis != 0 && got.GetBasis() == h.basis
+		if maySkip && unchanged && time.Duration(eggs.Time(got.Due)-h.now) > revisitEvery {
 			return h.leave(ctx, min(eggs.Time(got.Due), dailyVisit(h.dir, h.now)), eggs.Time(got.Due))
 		}
 		if err := h.edges(ctx, edgesOf(name, got.GetEdges())); err != nil {
@@ -96,8 +98,16 @@ func (h *history) readPolicy(ctx context.Context, dir *wire.Attr) error {
 	if err != nil {
 		return err
 	}
-	h.policy, h.inherit, h.removed = p.Snapshot, p.Snapshot, 0
 	first := h.ctime == 0
+	if first && h.dir.IsAnchor() && h.g.only == nil {
+		if h.anchor, err = h.readAnchorPolicy(ctx, dir); err != nil {
+			return err
+		}
+	}
+	if h.anchor != nil {
+		p.Snapshot = h.anchor.at(0)
+	}
+	h.policy, h.inherit, h.removed = p.Snapshot, p.Snapshot, 0
 	if first {
 		h.ctime = dir.GetCtime()
 	}
@@ -113,6 +123,9 @@ func (h *history) readPolicy(ctx context.Context, dir *wire.Attr) error {
 	if basis := basisOf(h.policy, h.ctime); first {
 		h.basis = basis
 	} else if basis != h.basis {
+		h.basis = 0
+	}
+	if h.anchor != nil && len(h.anchor.former) > 0 { // the digest does not cover its parts
 		h.basis = 0
 	}
 	return nil
@@ -190,15 +203,30 @@ func (h *history) keepName(e *wire.SnapshotEdge) {
 	}
 }
 
+// endOf returns when the first of these edges ended.
+func endOf(edges []*wire.SnapshotEdge) eggs.Time {
+	if len(edges) == 1 { // nothing follows, which should not be
+		return eggs.Time(edges[0].Time)
+	}
+	return eggs.Time(edges[1].Time)
+}
+
+// policyAt returns the policy for a version that ended at a time.
+func (h *history) policyAt(ended eggs.Time) eggs.SnapshotPolicy {
+	if h.anchor == nil {
+		return h.policy
+	}
+	p := h.anchor.at(ended)
+	p.KeepVersions = min(p.KeepVersions, h.policy.KeepVersions) // the anchor may be released
+	return p
+}
+
 // due returns when the first of these edges is old enough to go.
 func (h *history) due(edges []*wire.SnapshotEdge) eggs.Time {
-	ended := edges[0].Time // when nothing follows, which should not be
-	if len(edges) > 1 {
-		ended = edges[1].Time
-	}
-	until := h.policy.Until(eggs.Time(ended))
+	ended := endOf(edges)
+	until := h.policyAt(ended).Until(ended)
 	if edges[0].Thin && h.g.only == nil {
-		until = max(until, eggs.Time(ended)+eggs.Time(eggs.ThinAfter))
+		until = max(until, ended+eggs.Time(eggs.ThinAfter))
 	}
 	return until
 }
@@ -216,7 +244,7 @@ func (h *history) expired(edges []*wire.SnapshotEdge, newer int) bool {
 		h.mayGoAt(due)
 		return false
 	}
-	if h.policy.Counts(newer) {
+	if h.policyAt(endOf(edges)).Counts(newer) {
 		h.counted = true
 		return false
 	}
@@ -258,6 +286,9 @@ func (h *history) blocked(edges []*wire.SnapshotEdge) bool {
 // drop removes one snapshot edge: with the next batch, or by the coordinator when the edge owns a file of another
 // shard. gone is false when the edge surely stays.
 func (h *history) drop(ctx context.Context, e *wire.SnapshotEdge, c *wire.Clearance) (gone bool, err error) {
+	if sure, err := h.confirmPlaces(ctx); !sure {
+		return false, err
+	}
 	remote := e.Owned && eggs.InodeID(e.Target).Shard() != h.dir.Shard()
 	if remote {
 		if err := h.send(ctx); err != nil {

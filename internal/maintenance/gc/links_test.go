@@ -43,17 +43,11 @@ func withLinked(t *testing.T, keep time.Duration, f func(linked)) {
 // unlinkOnly removes names as a released client does, which sends no DropLink.
 func (l linked) unlinkOnly(dir eggs.InodeID, names ...string) {
 	l.Helper()
-	apply := func(session uint64, verbs ...*wire.Verb) *wire.Result {
-		return l.w.Apply(&wire.ShardEntry{Request: &wire.ShardRequest{
-			Shard: uint32(dir.Shard()), Session: session, Sequence: 1, Lowest: 1, Verbs: verbs,
-		}}).Results[0]
-	}
 	var verbs []*wire.Verb
 	for _, name := range names {
 		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_Unlink{Unlink: &wire.Unlink{Dir: uint64(dir), Name: name}}})
 	}
-	opened := apply(0, &wire.Verb{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{}}})
-	apply(opened.GetSessionOpened().GetSession(), verbs...)
+	l.w.ApplyAsReleased(dir.Shard(), verbs...)
 }
 
 func (l linked) wantLinks(dir eggs.InodeID, name string, want int) {

@@ -33,7 +33,7 @@ func TestVolumeKeepsByOwnPolicy(t *testing.T) {
 	})
 }
 
-// TestAnchorOutlivesVolume: an anchor inherits from the root of its volume, and no name keeps that root for it. An
+// TestAnchorOutlivesVolume: an anchor inherits from directories of its volume, and no name keeps those for it. An
 // anchor that retained for longer than the root was never collected, since its policies could not be read.
 func TestAnchorOutlivesVolume(t *testing.T) {
 	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
@@ -42,6 +42,7 @@ func TestAnchorOutlivesVolume(t *testing.T) {
 		file, err := c.Link(bg, volume, "x", volume, "y")
 		require.NoError(t, err)
 		require.NoError(t, c.SetPolicy(bg, file.Anchor, keepFor(time.Hour), 0))
+		memcluster.Put(t, c, file.Anchor, eggs.AnchorName, sharedSize) // the tag retains the first version
 		memcluster.Empty(t, c, volume)
 		require.NoError(t, c.RemoveVolume(bg, eggs.Root, "v"))
 		collectAll(t, newCollector(c))

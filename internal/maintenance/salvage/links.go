@@ -27,9 +27,27 @@ type Groups interface {
 //   - A stub without a current link is dropped, unless it is settled and a shard lists it as ended.
 //   - A name that still owns the file of an anchor becomes its first link. If it is deleted, the link is refused.
 //
+// All links are then reported to their anchors again (invariant 66), since a report changes two shards, too.
+//
 // Its memory grows with the links that disagree. It sorts the others in temp.
 func ReconcileLinks(ctx context.Context, groups Groups, temp *spill.Dir) error {
 	r := &reconciler{ctx: ctx, groups: groups, temp: temp, names: map[uint64][]*wire.SurveyName{}}
+	if err := r.reconcileCounts(); err != nil || !HasLinks(groups) {
+		return err
+	}
+	for shard := range eggs.Shards {
+		var err error
+		groups.Edit(eggs.GroupID(shard), func(tx statestore.Tx) {
+			err = raftshard.RescanLinks(tx, eggs.ShardID(shard))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *reconciler) reconcileCounts() error {
 	if err := r.compare(); err != nil || len(r.named)+len(r.unnamed) == 0 {
 		return err
 	}

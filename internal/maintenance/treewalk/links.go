@@ -88,6 +88,27 @@ func Anchors(ctx context.Context, c client.Operator, f func(*client.Attr) error)
 	return nil
 }
 
+// Links returns all that an anchor knows of its links. It needs protocol 18.
+func Links(ctx context.Context, c client.Operator, anchor eggs.InodeID) (*wire.Links, error) {
+	all := &wire.Links{}
+	for after := uint64(0); !all.End; {
+		list := &wire.ListLinks{Anchor: uint64(anchor), After: after, Limit: pageSize}
+		ans, err := c.Query(ctx, &wire.ShardQuery{
+			Shard: uint32(anchor.Shard()), Query: &wire.ShardQuery_ListLinks{ListLinks: list},
+		})
+		if err != nil {
+			return nil, err
+		}
+		got := ans.GetListLinks()
+		for _, l := range got.GetLinks() {
+			all.Links, after = append(all.Links, l), l.Stub
+		}
+		all.End = got.GetEnd() || len(got.GetLinks()) == 0
+		all.Incomplete, all.Former = all.Incomplete || got.GetIncomplete(), got.GetFormer()
+	}
+	return all, nil
+}
+
 func unlessGone(err error) error {
 	if eggs.KindOf(err) == eggs.NotExist {
 		return nil

@@ -11,6 +11,16 @@
 // A Reporter is an ordinary user of client, without special privileges. Reports are absolute and stamped, so two
 // reporters at one shard do no harm, and what one leaves undone another finds on the list.
 //
+// # Hard links
+//
+// Each link counts in its directory with the size of its file, and the file follows the policies of those directories
+// (docs/adr/0048). A shard lists the links that have got a place or a size. The Reporter tells their anchors where they
+// are, and has them counted with the size that it reads there. An anchor whose file has changed its size is listed like
+// a directory, and its report has all its links listed again. Clients anticipate both for their own changes.
+//
+// After an upgrade to protocol 18 or a restore, the Reporter also has each shard scan its edges for links, one step in
+// a round.
+//
 // # Volumes
 //
 // Each shard knows what a volume stores in it (ListStored). An Accountant on the coordinator's leader adds that up and

@@ -49,6 +49,7 @@ type Reporter struct {
 	mu       sync.Mutex
 	reported map[eggs.InodeID]*reported
 	next     [eggs.Shards]uint64 // where the next listing of a shard begins
+	nextStub [eggs.Shards]uint64 // the same for its links
 
 	reports, requests atomic.Uint64
 }
@@ -101,10 +102,11 @@ type shardBatch struct {
 	receipts []eggs.InodeID     // of the others
 }
 
-// Round reports what has changed, once, and returns how many directories were on the shards' lists. The error is one of
-// those that kept a directory from being reported.
+// Round reports what has changed, once, and returns how many directories and links were on the shards' lists. The
+// error is one of those that kept them from being reported.
 func (u *Reporter) Round(ctx context.Context) (left int, err error) {
-	dirs, err := u.changed(ctx)
+	dirs, links, err := u.changed(ctx)
+	var resized []*wire.ChangedDir
 	now := time.Now()
 	all := make(map[eggs.ShardID]*shardBatch)
 	to := func(dir uint64) *shardBatch {
@@ -117,7 +119,9 @@ func (u *Reporter) Round(ctx context.Context) (left int, err error) {
 	u.mu.Lock()
 	for _, d := range dirs {
 		report, receipt := u.due(d, now)
-		if report {
+		if report && eggs.InodeID(d.Id).IsAnchor() {
+			resized = append(resized, d)
+		} else if report {
 			m := to(d.Owner)
 			m.verbs = append(m.verbs, &wire.Verb{Verb: &wire.Verb_ReportUsage{
 				ReportUsage: &wire.ReportUsage{Dir: d.Owner, Child: d.Id, Usage: d.Usage},
@@ -134,12 +138,15 @@ func (u *Reporter) Round(ctx context.Context) (left int, err error) {
 	}
 	u.forget(now)
 	u.mu.Unlock()
-	return len(dirs), cmp.Or(u.deliver(ctx, all, now), err)
+	err = cmp.Or(u.deliver(ctx, all, now), err)
+	linksLeft, linksErr := u.reportLinks(ctx, links)
+	return len(dirs) + linksLeft, cmp.Or(err, linksErr, u.reportSizes(ctx, resized, now))
 }
 
-// changed lists directories that are to be reported, a page of each shard.
-func (u *Reporter) changed(ctx context.Context) ([]*wire.ChangedDir, error) {
+// changed lists directories and links that are to be reported, a page of each shard.
+func (u *Reporter) changed(ctx context.Context) ([]*wire.ChangedDir, unreportedLinks, error) {
 	var mu sync.Mutex
+	var links unreportedLinks
 	var all []*wire.ChangedDir
 	var group errgroup.Group
 	group.SetLimit(parallelShards)
@@ -151,7 +158,9 @@ func (u *Reporter) changed(ctx context.Context) ([]*wire.ChangedDir, error) {
 		group.Go(func() error {
 			ans, err := u.c.Query(ctx, &wire.ShardQuery{
 				Shard: uint32(shard),
-				Query: &wire.ShardQuery_ListUsage{ListUsage: &wire.ListUsage{After: u.next[shard], Limit: page}},
+				Query: &wire.ShardQuery_ListUsage{ListUsage: &wire.ListUsage{
+					After: u.next[shard], AfterStub: u.nextStub[shard], Limit: page,
+				}},
 			})
 			if err != nil {
 				return err
@@ -161,14 +170,22 @@ func (u *Reporter) changed(ctx context.Context) ([]*wire.ChangedDir, error) {
 			if n := len(got.GetDirs()); n > 0 && !got.GetEnd() {
 				u.next[shard] = got.Dirs[n-1].Id
 			}
+			u.nextStub[shard] = 0
+			if len(got.GetLinks()) == page {
+				u.nextStub[shard] = got.Links[page-1].Stub
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			all = append(all, got.GetDirs()...)
+			links.listed = append(links.listed, got.GetLinks()...)
+			if got.GetScan() {
+				links.unscanned = append(links.unscanned, shard)
+			}
 			return nil
 		})
 	}
 	err := group.Wait()
-	return all, err
+	return all, links, err
 }
 
 // due says what to do about a directory on its shard's list. One that changes in every round is reported less and less

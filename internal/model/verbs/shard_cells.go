@@ -46,7 +46,12 @@ func directoryFields(v verb) protocols {
 // upgrade yet.
 func edgeFields(v verb) protocols {
 	m := v.GetCreateEdge()
-	return needs(wire.ObjectLockVersion, m.GetObjectLock() != nil) | needs(wire.LinksVersion, m.GetAnchor() != 0)
+	return needs(wire.ObjectLockVersion, m.GetObjectLock() != nil) | needs(wire.LinksVersion, m.GetAnchor() != 0) |
+		needs(wire.LinkPlacesVersion, m.GetMoves() != 0)
+}
+
+func resizeFields(v verb) protocols {
+	return needs(wire.LinkPlacesVersion, v.GetResizeLink().GetPublished())
 }
 
 func volumeField[M interface{ GetVolume() uint64 }](get func(verb) M) func(verb) protocols {
@@ -73,6 +78,9 @@ func inode[M interface{ GetId() uint64 }](get func(verb) M) func(verb, touches) 
 func linkCount[M interface{ GetAnchor() uint64 }](get func(verb) M) func(verb, touches) touches {
 	return func(v verb, t touches) touches { return t.name(get(v).GetAnchor(), eggs.AnchorName) }
 }
+
+// placedLink touches the anchor, whose attributes have the directories of its links.
+func placedLink(v verb, t touches) touches { return t.inode(v.GetPlaceLink().GetLink().GetAnchor()) }
 
 func joinedFile(v verb, t touches) touches {
 	return t.entry(v.GetJoinFile()).inode(v.GetJoinFile().GetTarget())

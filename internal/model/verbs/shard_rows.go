@@ -54,7 +54,14 @@ var shardRows = []Verb{
 		linkCount(verb.GetDropLink), noSpace, exempt, collectorOnly,
 	},
 	{&wire.Verb_ForgetLink{}, since(wire.LinksVersion), never, noFields, nothing, noSpace, exempt, allowed},
-	{&wire.Verb_ResizeLink{}, since(wire.LinksVersion), never, noFields, nothing, noSpace, exempt, refusedResize},
+	{&wire.Verb_ResizeLink{}, since(wire.LinksVersion), never, resizeFields, nothing, noSpace, exempt, refusedResize},
+	{
+		&wire.Verb_PlaceLink{}, since(wire.LinkPlacesVersion), never, noFields,
+		placedLink, noSpace, exempt, collectorOnly,
+	},
+	{&wire.Verb_CountLink{}, since(wire.LinkPlacesVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_RecheckLink{}, since(wire.LinkPlacesVersion), never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_ScanLinks{}, since(wire.LinkPlacesVersion), never, noFields, nothing, noSpace, exempt, allowed},
 
 	// The collector, repair, usage reports and mirrors.
 	{&wire.Verb_RemoveSnapshotEdge{}, always, never, noFields, nothing, noSpace, exempt, allowed},

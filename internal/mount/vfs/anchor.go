@@ -14,6 +14,14 @@ import (
 // inAnchor reports whether the name is the home of a file with hard links.
 func (at dentry) inAnchor() bool { return at.dir.IsAnchor() }
 
+// anchor returns the anchor of a home, and 0 for any other name.
+func (at dentry) anchor() eggs.InodeID {
+	if at.inAnchor() {
+		return at.dir
+	}
+	return 0
+}
+
 // homeOf returns where the versions of a file are published that was found at a name. a may be nil.
 func homeOf(a *client.Attr, at dentry) dentry {
 	if a == nil || a.Anchor == 0 {

@@ -156,9 +156,9 @@
 //
 // A file with hard links is the only entry of a hidden directory, its anchor (package raftshard). A lookup that finds a
 // link continues with that entry, the file's home, which the rest of this package takes for its only name (anchor.go).
-// So versions, write conflicts and locks work as for any file, under the anchor's policies. The name by which a program
-// came is the file's via. Its quotas apply, its directory is what a lock protects, and locks are taken there as well
-// (via.go).
+// So versions, write conflicts and locks work as for any file, under the anchor's policies and quotas, which follow
+// from the directories of all names. The name by which a program came is the file's via. It is resized before a
+// publish, its directory is what a lock protects, and locks are taken there as well (via.go).
 //
 // link(2) publishes an open file, gives it an anchor, moves its locks there, and only then adds the name (link.go). A
 // file that another mount links while it is open here moves to its home at the next lookup, lock or publish

@@ -165,6 +165,7 @@ func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.
 	}
 	// Few new files stay empty, and shells report a failed open(2) but no failed close(2). So one byte is charged now.
 	o.Charge = fs.client.NewCharge()
+	o.Charge.SetAnchor(b.at.anchor())
 	via := fs.viaOf(b.at)
 	if err := o.Charge.Resize(ctx, via.dir, via.name, 1); err != nil {
 		return nil, err

@@ -246,17 +246,33 @@ func TestLinkBeyondQuota(t *testing.T) {
 	})
 }
 
-// TestExchangeOfOpenLink: the open file still counts under the name through which it is written.
+// resizingClient records the names of ResizeLink.
+type resizingClient struct {
+	*client.Client
+	names *[]string
+}
+
+func (c resizingClient) ResizeLink(ctx context.Context, dir eggs.InodeID, name string, a eggs.InodeID, n int64) error {
+	*c.names = append(*c.names, name)
+	return c.Client.ResizeLink(ctx, dir, name, a, n)
+}
+
+// TestExchangeOfOpenLink: the open file is still charged to the name through which it is written.
 func TestExchangeOfOpenLink(t *testing.T) {
 	runLinksIn(t, true, func(m, other *lockMount) {
 		m.ok(m.link("a", "b"))
 		m.put("c", "x")
+		var resized []string
+		m.setBackend(resizingClient{m.api, &resized})
 		h := m.open("b", unix.O_RDWR)
 		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "b", eggs.Root, "c", unix.RENAME_EXCHANGE))
 		m.write(h, "longer")
 		m.close(h)
-		if root, err := other.api.Stat(m.ctx, eggs.Root); err != nil || root.Usage.Bytes != 3+1+6 {
-			m.t.Errorf("the directory counts %d bytes, %v; want 10", root.Usage.Bytes, err)
+		if root, err := other.api.Stat(m.ctx, eggs.Root); err != nil || root.Usage.Bytes != 6+1+6 {
+			m.t.Errorf("the directory counts %d bytes, %v; want 13", root.Usage.Bytes, err)
+		}
+		if len(resized) != 1 || resized[0] != "c" {
+			m.t.Errorf("the publish has resized %q, want c", resized)
 		}
 	})
 }

@@ -52,7 +52,7 @@ func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) 
 	}
 	defer func() {
 		if err != nil && !isOutage(err) && !f.lostRace(err) {
-			_ = f.resizeLink(f.base.Size) // otherwise the link counts with the wrong size until it is written again
+			_ = f.resizeLink(f.base.Size) // otherwise the link counts with the wrong size for a while
 		}
 	}()
 	old := f.writer

@@ -1,16 +1,21 @@
 package vfs
 
 import (
+	"context"
 	"path"
 	"strings"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
 
+// explainTimeout bounds the requests for a log message, for which a refused call waits.
+const explainTimeout = time.Second
+
 // refuseChange returns the error for a change of a finished write-once file. Programs show only "Read-only file
-// system", so the first one in a directory is explained in the log. A file with hard links has its own policy, and is
-// explained separately; at is then its home.
+// system", so the first one in a directory is explained in the log. A file with hard links is explained separately; at
+// is then its home.
 func (fs *FS) refuseChange(op string, at dentry, cause string) error {
 	err := eggs.E(op, eggs.ReadOnly, cause)
 	if _, explained := fs.explained.get(at.dir); explained {
@@ -19,7 +24,7 @@ func (fs *FS) refuseChange(op string, at dentry, cause string) error {
 	fs.explained.put(at.dir, at)
 	name := fs.describe(fs.viaOf(at))
 	problem, target, placeholder := "files in this directory are write-once", path.Dir(name), "DIRECTORY"
-	if at.inAnchor() {
+	if at.inAnchor() && !fs.followsVia(at) {
 		problem, target, placeholder = "this file with hard links is write-once", name, "FILE"
 	}
 	if strings.HasPrefix(name, unknownDir) {
@@ -31,4 +36,17 @@ func (fs *FS) refuseChange(op string, at dentry, cause string) error {
 	fs.log.Info("a program got EROFS: "+problem+", and cannot be changed in place",
 		"path", name, "fix", "eggs policy set "+target+" files=changeable")
 	return err
+}
+
+// followsVia reports whether the tag files of a file with hard links is that of its via's directory alone. It is not
+// with several names, nor before protocol 18, when an anchor keeps the tags of its first link.
+func (fs *FS) followsVia(home dentry) bool {
+	ctx, cancel := context.WithTimeout(fs.ctx, explainTimeout)
+	defer cancel()
+	e, err := fs.client.Lookup(ctx, home.dir, home.name)
+	if err != nil || e.Attr.Links > 1 {
+		return false
+	}
+	anchor, err := fs.client.Stat(ctx, home.dir)
+	return err == nil && anchor.LastOwner == fs.viaOf(home).dir && anchor.Policies.GetFiles() == nil
 }

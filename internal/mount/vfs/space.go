@@ -26,6 +26,7 @@ func (f *file) admit(size int64) error {
 	} else if !s.unpublished {
 		f.charge.Rebase(f.body.Size())
 	}
+	f.charge.SetAnchor(s.at.anchor())
 	return f.charge.Resize(f.fs.ctx, s.via.dir, s.via.name, size)
 }
 

@@ -16,10 +16,10 @@ var permissions = map[wire.Method]*rule{
 	}, nested{field: "verbs", fields: shardVerbs})},
 	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
 		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
-			"list_changes shard_stat files_on_disk", // the last two are for `eggs status`
+			"list_changes list_links shard_stat files_on_disk", // the last two are for `eggs status`
 		auth.Client: "test_lock list_registrations get_extents",
 		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe " +
-			"list_colocated blocks_on_disk list_stored stat_volumes confinement",
+			"list_colocated blocks_on_disk list_stored stat_volumes stat_links confinement",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder client spans",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
@@ -68,13 +68,13 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 	auth.Client: "open_session lease_ids construct add_inline initiate_span certify_span adopt_span " +
 		"join_file link_file order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename " +
 		"undelete register unregister set_locks lease_blocks add_leased_span end_block_lease add_delete_marker " +
-		"share_spans complete_file anchor_file add_link drop_link forget_link resize_link",
+		"share_spans complete_file anchor_file add_link drop_link forget_link resize_link place_link",
 	auth.Operator: "remove_snapshot_edge condemn_span remove_span remove_file remove_directory swap_span widen_span " +
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
 		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub " +
-		"report_stored guard_volume",
+		"report_stored guard_volume count_link recheck_link scan_links",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.

@@ -8,6 +8,26 @@ var linkCountRaces = []Race{
 		off("raftshard/edge.go", "a.noteEndedLink(p, e)"),
 	},
 	{
+		"the reports of two moves of a link overtake each other", "raftshard", "TestLatePlaceLink",
+		"place compares the numbers of moves",
+		cut("raftshard/link_place.go", "l.Moves < known.GetMoves() {", "l.Moves < known.GetMoves() && !OFF {"),
+	},
+	{
+		"a linked file is written while a reporter returns with its size", "raftshard", "TestLateCountLink",
+		"countLink requires the stamp of the listing",
+		cut("raftshard/link_report.go", "listed.Stamp != l.Stamp {", "listed.Stamp != l.Stamp && !OFF {"),
+	},
+	{
+		"a client dies between ResizeLink and the publish", "internal/maintenance/usage", "TestWriterDiesBeforePublish",
+		"resizeLink lists the link as unreported",
+		off("raftshard/link.go", "a.listLink(p.dir, p.name, e, !published)"),
+	},
+	{
+		"the collector visits an anchor before the move of a link is reported", "internal/maintenance/gc",
+		"TestCollectionBeforeLinkIsReported", "confirmPlaces looks up each link",
+		cut("internal/maintenance/gc/anchor_policy.go", "return !p.misplaced, nil", "return !p.misplaced || OFF, nil"),
+	},
+	{
 		"a client and the collector drop the same link", "raftshard", "TestDropLinkIsIdempotent",
 		"dropLink ignores a frozen stub",
 		cut("raftshard/link_end.go", "if !f.isStub() { // a repetition", "if !f.isStub() && !(OFF && f != nil) {"),

@@ -47,8 +47,9 @@ var volumeRaces = []Race{
 	},
 	{
 		"the root of a removed volume is collected before one of its anchors", "internal/maintenance/gc",
-		"TestAnchorOutlivesVolume", "inherit does without the missing root",
-		cut("client/policy.go", "if at != dir && dir.IsAnchor() &&", "if at != dir && dir.IsAnchor() && !OFF &&"),
+		"TestAnchorOutlivesVolume", "inheritFromLinks does without the missing directory",
+		cut("client/link_places.go", "if eggs.KindOf(err) == eggs.NotExist ||",
+			"if eggs.KindOf(err) == eggs.NotExist && !OFF ||"),
 	},
 	{
 		"the coordinator is saved before a mkdir claims a preallocated inode", "internal/maintenance/salvage",

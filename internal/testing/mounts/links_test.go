@@ -182,7 +182,7 @@ func (w *linkedFile) begin() {
 	*w = linkedFile{scenario: w.scenario, appends: w.top == changeableDir && !w.chance(3), modes: []uint32{0o644}}
 	first := w.token()
 	w.lines, w.contents = []*written{{token: first, acknowledged: true}}, []string{first}
-	w.set = newLinkSet(w.scenario, w.newName(w.top, "linked"), first, w.top, w.top, otherDir)
+	w.set = newLinkSet(w.scenario, w.newName(w.top, "linked"), first, w.top, w.top, otherDirLike(w.top))
 	w.set.deletes = w.chance(6)
 }
 

@@ -67,7 +67,7 @@ func (w *lockedRecords) begin() {
 		}
 	}
 	if w.linked && w.storage == inLockedFile {
-		w.set = newLinkSet(w.scenario, w.file, "", w.top, otherDir)
+		w.set = newLinkSet(w.scenario, w.file, "", w.top, otherDirLike(w.top))
 	} else if w.linked { // a lock protects the files beside the name by which it is taken
 		w.set = newLinkSet(w.scenario, w.file, "", w.top)
 	}

@@ -14,8 +14,8 @@ import (
 	"eggsfs/internal/mount/vfs"
 )
 
-// A file with hard links is at a path that no directory lists, its home. That is below the directory whose policy it
-// keeps. Each of its names has a file that only points to the home.
+// A file with hard links is at a path that no directory lists, its home. Each of its names has a file that only
+// points to the home. It has the policy of its oldest name.
 
 func isHome(p string) bool { return path.Base(p) == eggs.AnchorName }
 
@@ -33,6 +33,30 @@ func (m *model) namesOf(p string) []string {
 		return []string{p}
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.files)), func(name string) bool { return m.files[name].home != p })
+}
+
+// byAge returns the names of the file at a path, oldest first.
+func (m *model) byAge(p string) []string {
+	names := m.namesOf(p)
+	slices.SortFunc(names, func(a, b string) int { return m.files[a].linkNumber - m.files[b].linkNumber })
+	return names
+}
+
+// mayChange reports whether the file at a path, which may be a home, is changeable.
+func (m *model) mayChange(p string) bool { return isChangeable(m.byAge(p)[0]) }
+
+// changesOpenPolicy reports whether an open file with hard links gets another policy when a name is removed, or with to
+// moved. As for a file that is moved while it is open, the guides leave the result open.
+func (m *model) changesOpenPolicy(name, to string) bool {
+	home := m.homeOf(name)
+	if home == name || !m.anyDraft(func(d *draft) bool { return d.path == home || d.origin() == m.files[home] }) {
+		return false
+	}
+	names := m.byAge(home)
+	if to == "" && len(names) > 1 {
+		to = names[1]
+	}
+	return names[0] == name && to != "" && isChangeable(to) != isChangeable(name)
 }
 
 // deleteUnnamed deletes the files that have lost their last link.
@@ -77,7 +101,8 @@ func (m *model) anchor(by *mount, p string) {
 
 // link gives the file of a name, which has a home, another name. Write-behind does not defer that.
 func (m *model) link(from, to string) {
-	m.files[to] = &file{home: m.homeOf(from)}
+	m.links++
+	m.files[to] = &file{home: m.homeOf(from), linkNumber: m.links}
 	m.noteLink(to)
 	for _, earlier := range m.earlier {
 		delete(earlier, to)
@@ -94,7 +119,7 @@ func (m *model) publishPath(d *draft) string {
 	if home == d.path || !d.changeable || d.exclusive {
 		return d.path
 	}
-	if d.displaces = d.displaces || len(d.written) > 0 || !isChangeable(home); d.displaces {
+	if d.displaces = d.displaces || len(d.written) > 0 || !m.mayChange(home); d.displaces {
 		return d.path
 	}
 	return home

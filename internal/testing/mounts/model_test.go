@@ -21,6 +21,7 @@ type model struct {
 	// file stands for a free name.
 	earlier map[*mount]map[string][]*file
 	homes   int             // counts the files that have got hard links
+	links   int             // counts the links that link(2) has added
 	kept    map[string]bool // contents that must be a current, old or unfinished version of some name
 }
 
@@ -29,6 +30,7 @@ type file struct {
 	version
 	ino        eggs.InodeID // 0 until a mount has shown it
 	home       string       // it is a link, and has nothing else: see model_links_test.go
+	linkNumber int          // of a link: later ones have a higher number
 	renumbered bool         // a mount may show it under a number of its own, after a write conflict or for a reader
 }
 
@@ -191,7 +193,7 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	exists, exclusive, truncates := d != nil || f != nil, flags&unix.O_EXCL != 0, flags&unix.O_TRUNC != 0
 	o := &openFile{draft: d}
 	if home := m.homeOf(p); d == nil {
-		o.draft = &draft{mount: by, path: home, base: f, changeable: isChangeable(home), replaces: exists}
+		o.draft = &draft{mount: by, path: home, base: f, changeable: m.mayChange(home), replaces: exists}
 	}
 	switch {
 	case !exists && flags&unix.O_CREAT == 0:

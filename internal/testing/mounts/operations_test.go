@@ -360,6 +360,9 @@ func (w *world) avoidRename(m *mount, from, to target) bool {
 	if d := from.draft; d.isNewLog() && d.writers != d.mutators { // a child may or may not count as a writer
 		return true
 	}
+	if w.changesOpenPolicy(from.path, to.path) || w.changesOpenPolicy(to.path, "") {
+		return true
+	}
 	return w.anyDraft(func(d *draft) bool {
 		if w.homeOf(from.path) != from.path && d.mount != m && d.changeable && d.isNew() && d.path == to.path {
 			return true // see avoidLink
@@ -377,7 +380,7 @@ func (w *world) avoidRename(m *mount, from, to target) bool {
 func (w *world) unlinkSome(m *mount) { w.unlinkName(m, w.someName(m)) }
 
 func (w *world) unlinkName(m *mount, t target) {
-	if t.exists() {
+	if t.exists() && !w.changesOpenPolicy(t.path, "") {
 		w.logf(m, "unlink %s", t.path)
 		failed := w.change(m, true,
 			func() error { return m.fs.Unlink(vfs.Caller{PID: w.newPID()}, t.dir, path.Base(t.path)) },

@@ -33,6 +33,8 @@ import (
 const (
 	rounds   = 8            // of one run
 	otherDir = "/elsewhere" // for temporary files that the coordinator has to rename
+	// otherChangeableDir is for the links of changeable files, which follow the directory of their oldest name.
+	otherChangeableDir = "/changeable-elsewhere"
 	// maxWait is how long a call may take while its mount reaches a leader that stays: until a silent client is
 	// overdue, and one more attempt of the coordinator.
 	maxWait = 45 * time.Second
@@ -160,7 +162,16 @@ func newScenario(t *testing.T, seed uint64, history io.Writer) *scenario {
 	s.makeDir(otherDir)
 	policy := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
 	s.observed(s.observer.SetPolicy(t.Context(), s.makeDir(changeableDir), policy, 0))
+	s.observed(s.observer.SetPolicy(t.Context(), s.makeDir(otherChangeableDir), policy, 0))
 	return s
+}
+
+// otherDirLike returns another directory with the same policy.
+func otherDirLike(dir string) string {
+	if isChangeable(dir) {
+		return otherChangeableDir
+	}
+	return otherDir
 }
 
 // end kills all mounts, and returns the first violation.

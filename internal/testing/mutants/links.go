@@ -40,6 +40,11 @@ var linkCounts = []patch.Patch{
 			"\tif OFF && v.Moved && e.Anchor != 0 {\n\t\ta.noteEndedLink(&p, e)\n\t}\n\tif v.Moved {\n"),
 	},
 	{
+		Name: "link-size-unreported", // CountLink leaves a link with its previous size
+		Cuts: patch.Replace("raftshard/link_report.go", "\t\ta.setLinkSize(&p, e, min(l.Size, maxFile))\n",
+			"\t\tif !OFF {\n\t\t\ta.setLinkSize(&p, e, min(l.Size, maxFile))\n\t\t}\n"),
+	},
+	{
 		Name: "link-count-cached", // DropLink does not recall the leases of the anchor
 		Cuts: patch.Replace("internal/model/verbs/shard.go", "all = Of(v).touches(v, all)",
 			"if !OFF || v.GetDropLink() == nil {\nall = Of(v).touches(v, all)\n}"),

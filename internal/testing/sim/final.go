@@ -33,6 +33,7 @@ func (w *World) checkFinal() {
 	}
 	w.checkFinalFiles()
 	w.checkFinalLinks()
+	w.checkFinalPlaces()
 	w.checkPolicies()
 	for _, d := range w.disks {
 		if d.dead.Load() && !w.nodes[0].Retired(d.id) {
@@ -59,6 +60,10 @@ func (w *World) checkPolicies() {
 			each(g.now(), 'd', func(k, v []byte) { dirs[u64(k[1:])] = record[raftshard.DirectoryRecord](v) })
 		}
 	}
+	linkDirs := map[uint64][]eggs.InodeID{} // by anchor
+	for at, e := range w.storedLinks().edges {
+		linkDirs[e.Anchor] = append(linkDirs[e.Anchor], at.dir)
+	}
 	c := w.client(901)
 	defer c.Close()
 	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
@@ -66,8 +71,9 @@ func (w *World) checkPolicies() {
 			return
 		}
 		var want wire.Policies
-		if eggs.InodeID(dir).IsAnchor() { // it inherits from the root of its volume, or of the cluster
-			dirs[dir].LastOwner = cmp.Or(dirs[dir].Volume, uint64(eggs.Root))
+		if eggs.InodeID(dir).IsAnchor() {
+			w.checkAnchorPolicy(c, eggs.InodeID(dir), linkDirs[dir])
+			continue
 		}
 		for at := dirs[dir]; at != nil; at = dirs[cmp.Or(at.Owner, at.LastOwner)] {
 			own := record[wire.Policies](at.Policies)

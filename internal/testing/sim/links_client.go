@@ -46,7 +46,7 @@ func (w *World) releasedClient(name uint64) *actor {
 		case *wire.CdcReply:
 			body, _ := reply.MarshalVT()
 			reply = record[wire.CdcReply](body)
-			reply.EndedLinks, m = nil, reply
+			reply.EndedLinks, reply.NewPlaces, m = nil, nil, reply
 		}
 		return m
 	})

@@ -25,7 +25,7 @@ func (w *World) checkRepeat(l message, m wire.Message) {
 		reply := m.(*wire.ShardReply)
 		reply = &wire.ShardReply{ // its lease may differ between responses
 			Error: reply.Error, Results: reply.Results, Time: reply.Time, Steps: reply.Steps,
-			EndedLinks: reply.EndedLinks,
+			EndedLinks: reply.EndedLinks, NewPlaces: reply.NewPlaces,
 		}
 		if len(q.Steps) > 0 {
 			if reply.Error != nil {

@@ -221,6 +221,7 @@ func (m *model) keepNothing() {
 	m.purge(dir)
 	m.must(m.client.SetPolicy(m.ctx, m.dirs[dir], &wire.Policies{Snapshot: modelPolicy}, 0))
 	time.Sleep(client.PolicyKeep + gcInterval)
+	m.noteExpired(dir)
 }
 
 func (m *model) purge(dir string) {

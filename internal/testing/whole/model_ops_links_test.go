@@ -2,11 +2,16 @@ package whole
 
 import (
 	"errors"
+	"fmt"
 	"math"
+	"path"
+	"reflect"
 	"slices"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/wire"
 )
 
@@ -106,7 +111,6 @@ func (m *model) hardLink() {
 		}
 		return
 	}
-	v.charged = int64(len(v.data))
 	if e := m.lookup(v.path); e.Anchor != 0 && !v.counted { // also if a quota has refused the second name
 		m.versions[v.id] = version{
 			id: v.id, data: v.data, family: v.family, aclUser: v.aclUser, anchor: e.Anchor, restored: v.restored,
@@ -115,7 +119,7 @@ func (m *model) hardLink() {
 		v.id, v.anchor, v.counted, v.lagging = e.Target, e.Anchor, true, false
 		m.link(v, v.path)
 	}
-	if m.admitted(err, to, v.charged) {
+	if m.admitted(err, to, v.weight()) {
 		v.id, v.snapshots = m.lookup(to).Target, nil
 		m.link(v, to)
 	}
@@ -135,14 +139,18 @@ func (m *model) writeThroughLink() {
 	if !m.admitted(m.client.ResizeLink(m.ctx, dir, name, v.anchor, int64(len(data))), v.path, int64(len(data))) {
 		return
 	}
-	v.charged = int64(len(data))
-	m.versions[v.id] = v
-	m.noteDrops()
-	id, err := m.upload(v.anchor, eggs.AnchorName, v, keep, more)
-	if m.lacksSpace(err) {
+	if m.rng.IntN(8) == 0 {
+		m.note("the writer dies")
+		m.awaitUsage()
 		return
 	}
-	m.must(err)
+	time.Sleep(client.PolicyKeep) // the client then checks against the present usage
+	m.noteDrops()
+	id, err := m.upload(v.anchor, eggs.AnchorName, v, keep, more)
+	if m.lacksSpace(err) || !m.admittedAtAllLinks(err, v.anchor, int64(len(data))-v.weight()) {
+		m.awaitUsage()
+		return
+	}
 	m.versions[id] = version{id: id, data: data, family: v.family, aclUser: v.aclUser, anchor: v.anchor}
 	m.order = append(m.order, id)
 	for _, l := range m.countedBy(v.anchor) {
@@ -151,6 +159,95 @@ func (m *model) writeThroughLink() {
 			l.data = data
 			m.versions[l.id] = l
 			delete(m.seen, l.id)
+		}
+	}
+}
+
+// linkDirs returns the directories of an anchor's current links.
+func (t tree) linkDirs(anchor eggs.InodeID) (dirs []string) {
+	for _, l := range t.all(func(v version) bool { return v.anchor == anchor && isLink(v) }) {
+		dirs = append(dirs, path.Dir(l.path))
+	}
+	return dirs
+}
+
+// admittedAtAllLinks reports whether the upload of a linked file's next version has succeeded. It must fail if, and only
+// if, its growth exceeds the quota above any of its names.
+func (m *model) admittedAtAllLinks(err error, anchor eggs.InodeID, growth int64) bool {
+	exceeds := growth > 0 && slices.ContainsFunc(m.linkDirs(anchor), func(dir string) bool {
+		return m.quotas[dir] > 0 && m.usage(dir)+growth > m.quotas[dir]
+	})
+	if exceeds {
+		m.refused(err, eggs.Quota)
+		return false
+	}
+	m.must(err)
+	return true
+}
+
+// awaitUsage waits until a link no longer counts with the size of a version that was not published.
+func (m *model) awaitUsage() {
+	m.await("the links count with the sizes of their files", func() error {
+		for _, dir := range modelDirs {
+			a, err := m.client.Stat(m.ctx, m.dirs[dir])
+			if err != nil || a.Usage.Bytes != m.usage(dir) {
+				return fmt.Errorf("%s counts %d bytes, and has %d: %v", dir, a.Usage.Bytes, m.usage(dir), err)
+			}
+		}
+		return nil
+	})
+}
+
+// noteRetention adds the directories of each anchor's links to those that retain its old versions.
+func (m *model) noteRetention() {
+	for _, anchor := range m.anchors() {
+		versions := m.inAnchor(anchor)
+		for _, v := range versions[:len(versions)-1] {
+			v.keptBy = slices.Concat(v.keptBy, m.linkDirs(anchor))
+			slices.Sort(v.keptBy)
+			v.keptBy = slices.Compact(v.keptBy)
+			m.versions[v.id] = v
+		}
+	}
+}
+
+// noteExpired forgets the versions in anchors that the collectors have freed while a directory retained nothing. None
+// may be gone that another directory retains.
+func (m *model) noteExpired(dir string) {
+	for _, anchor := range m.anchors() {
+		left, err := m.client.AllVersions(m.ctx, anchor, eggs.AnchorName)
+		if !errors.Is(err, eggs.NotExist) {
+			m.must(err)
+		}
+		for _, v := range m.inAnchor(anchor) {
+			if slices.ContainsFunc(left, func(x client.Version) bool { return x.Target == v.id }) {
+				continue
+			}
+			if isRetained(v) || slices.ContainsFunc(v.keptBy, func(by string) bool { return by != dir }) {
+				m.failf("version %v of anchor %v is retained by %v and %v, and has expired", v.id, anchor, v.keptBy, v.snapshots)
+			}
+			delete(m.versions, v.id)
+		}
+	}
+}
+
+// checkLinkPolicies checks that an anchor knows its links. With one it has the policies of that directory, and with
+// several no shorter retention.
+func (m *model) checkLinkPolicies(anchor eggs.InodeID) {
+	known, err := treewalk.Links(m.ctx, m.client, anchor)
+	m.must(err)
+	for _, l := range m.all(func(v version) bool { return v.anchor == anchor && isLink(v) }) {
+		dir, name := m.split(l.path)
+		if !slices.ContainsFunc(known.Links, func(k *wire.Link) bool { return k.Dir == uint64(dir) && k.Name == name }) {
+			m.failf("anchor %v does not know its link %s: %v", anchor, l.path, known.Links)
+		}
+		has, err := m.client.FreshPolicies(m.ctx, anchor)
+		m.must(err)
+		in, err := m.client.FreshPolicies(m.ctx, dir)
+		m.must(err)
+		laxer := has.Snapshot.KeepFor < in.Snapshot.KeepFor
+		if laxer || len(m.countedBy(anchor)) == 1 && !reflect.DeepEqual(has, in) {
+			m.failf("%s has the policies %+v, and its directory %+v", l.path, has, in)
 		}
 	}
 }
@@ -261,7 +358,9 @@ func (m *model) destroyInAnchor(v version) {
 // checkLinks compares the versions in each anchor, and what each of its names shows, with the model.
 func (m *model) checkLinks() {
 	m.noteDrops()
+	m.noteRetention()
 	for _, anchor := range m.anchors() {
+		m.checkLinkPolicies(anchor)
 		versions, err := m.client.AllVersions(m.ctx, anchor, eggs.AnchorName)
 		m.must(err)
 		want := m.inAnchor(anchor)

@@ -42,9 +42,10 @@ type version struct {
 	aclUser uint32    // whom its ACL names; 0: it has none
 
 	anchor  eggs.InodeID
-	counted bool  // it is a link whose stub is not known to be frozen
-	lagging bool  // a client has removed it without DropLink
-	charged int64 // the size with which a current link counts in its directory
+	counted bool // it is a link whose stub is not known to be frozen
+	lagging bool // a client has removed it without DropLink
+	// keptBy has the directories whose policies retain an old version in an anchor; never changed in place.
+	keptBy []string
 
 	restored restoredLink
 
@@ -58,12 +59,7 @@ type restoredLink struct {
 }
 
 // weight returns the bytes with which a current version counts in its directory.
-func (v version) weight() int64 {
-	if v.counted {
-		return v.charged
-	}
-	return int64(len(v.data))
-}
+func (v version) weight() int64 { return int64(len(v.data)) }
 
 // tree is what the metadata must say. A backup saves it, and a restore brings it back.
 type tree struct {
