@@ -94,6 +94,28 @@ func TestHardLinkCommands(t *testing.T) {
 	s.run(exitOK, "check --count -o json", `"anchors": 1,`, `"ended_links": 2,`)
 }
 
+// TestPolicySetNamesLinks: a policy reaches the linked files whose names are all in the tree. set names the others,
+// which it once left out without a word.
+func TestPolicySetNamesLinks(t *testing.T) {
+	s := newCommandScript(t)
+	s.run(exitOK, "mkdir /d /d/sub")
+	write(t, s.c, s.attr("/d").ID, "inside", "text")
+	write(t, s.c, eggs.Root, "outside", "text")
+	s.run(exitOK, "ln /d/inside /d/sub")
+	s.run(exitOK, "ln /outside /d/sub")
+	_, out := runCommand(t, append(strings.Fields("policy set /d files=changeable"), s.flags...))
+	if !strings.Contains(out, "/d/sub/outside has hard links, and keeps another value of files") ||
+		strings.Contains(out, "inside") {
+		t.Errorf("policy set printed\n%s\nwant a note of /d/sub/outside only", out)
+	}
+	s.run(exitOK, "policy get /d/sub/inside", "files changeable")
+	s.run(exitOK, "policy get /d/sub/outside", "files write-once")
+
+	s.run(exitOK, "rm /outside")
+	s.run(exitOK, "policy get /d/sub/outside", "files changeable")
+	s.run(exitFailure, "policy set /d/sub/outside snapshot=0", "a file with one name has the policies of its directory")
+}
+
 // TestLinkLockedFile: ln names the client whose lock refuses a first link, and locks shows a lock on a linked file
 // under each of its names.
 func TestLinkLockedFile(t *testing.T) {

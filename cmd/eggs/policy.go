@@ -32,7 +32,7 @@ func policyGetCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var quotas []quotaLine // those of a linked file depend on the name
+			var quotas []quotaLine // those of a linked file are above several paths
 			if !dir.ID.IsAnchor() {
 				if quotas, err = quotasOf(ctx, c, a[0], dir.ID); err != nil {
 					return err
@@ -50,8 +50,9 @@ func policyGetCommand(o *options) *cobra.Command {
 }
 
 func policySetCommand(o *options) *cobra.Command {
-	return &cobra.Command{
-		Use: "set DIR|FILE TAG=VALUE…", Short: "set the own policies of a directory, or of a file with hard links",
+	var all bool
+	cmd := &cobra.Command{
+		Use: "set DIR|FILE TAG=VALUE…", Short: "set the own policies of a directory, or of a file with several names",
 		Args: args(cobra.MinimumNArgs(2)),
 		Long: `set sets policy tags on DIR. Its subdirectories inherit them.
 
@@ -84,9 +85,10 @@ The root of a volume inherits neither tags nor quotas, and has one more limit:
   stored=SIZE         bytes that the volume stores, including deleted and unfinished files
   stored=none
 
-A file with hard links keeps the policies that its directory had at its first link, since its
-names can be anywhere. Set them through any name. It inherits from the root of its volume or of
-the cluster, and has neither quotas nor the tag versions.
+A file with several names has the longest retention, the most parity and all quotas of their
+directories, and the tag files of its oldest name. set searches DIR for 10 seconds, and names the
+files that it does not reach for that reason. Tags that are set on such a FILE override the
+directories, until only one name is left.
 
 ` + exitCodes,
 		Example: `  eggs policy set /scratch snapshot=0
@@ -107,6 +109,10 @@ the cluster, and has neither quotas nor the tag versions.
 				if err == nil && policies.Span != nil && dir.Usage.Files > 0 {
 					o.say("note: existing files keep their layout; 'eggs rewrite' applies the policy to them")
 				}
+				tags := changedTags(policies, clear)
+				if err == nil && tags != 0 && !dir.ID.IsAnchor() && dir.Usage != (eggs.Usage{}) {
+					o.noteLeftOut(ctx, c, dir.ID, a[0], tags, all)
+				}
 				if dir.ID.IsAnchor() || dir.Volume != 0 || policies.Stored != nil {
 					return errorAt(a[0], err)
 				}
@@ -114,6 +120,8 @@ the cluster, and has neither quotas nor the tag versions.
 			})(cmd, a)
 		},
 	}
+	cmd.Flags().BoolVar(&all, "all", false, "name all linked files that keep other policies, however long it takes")
+	return cmd
 }
 
 // checkSpans refuses a span policy that the disks cannot store, and warns of one that does not survive a failure.
@@ -128,7 +136,7 @@ func (o *options) checkSpans(c *client.Client, p *wire.SpanPolicy) error {
 }
 
 // withDir is withClient for a command whose first argument is a directory. For a file with hard links it passes the
-// anchor, which holds its policies.
+// anchor, which stands for it in policies.
 func withDir(o *options, run func(ctx context.Context, c *client.Client, dir client.Attr, a []string) error) func(
 	*cobra.Command, []string,
 ) error {
