@@ -63,7 +63,7 @@ import (
 //	17 2026-12-30  mirrors (since 373a462b). A volume can be read-only for all but the holder of a token. Shards
 //	               list the inodes that differ between two epochs, and files name their first directory: see
 //	               packages raftshard, cdc and mirror
-//	18 2026-12-31  places of hard links (since 00000000). An anchor knows where its links are, and takes its policies
+//	18 2026-12-31  places of hard links (since d12d27ff). An anchor knows where its links are, and takes its policies
 //	               and quotas from there. Links count with the size of their file: see packages raftshard and usage
 //
 // A change that raises it adds a line and a constant, and follows these rules:
