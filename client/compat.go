@@ -28,6 +28,9 @@ func (c *Client) SupportsLinks() bool { return c.protocol() >= wire.LinksVersion
 // placesLinks reports whether anchors are known to have the places of their links.
 func (c *Client) placesLinks() bool { return c.protocol() >= wire.LinkPlacesVersion }
 
+// renamesTouch reports whether renames are known to advance the ctime of files.
+func (c *Client) renamesTouch() bool { return c.protocol() >= wire.RenameCtimeVersion }
+
 // checkLinksVersion fails with Kind Version while a node is too old for hard links.
 func (c *Client) checkLinksVersion(ctx context.Context) error {
 	if c.SupportsLinks() {

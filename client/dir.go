@@ -346,7 +346,7 @@ func (c *Client) Replace(ctx context.Context, dir eggs.InodeID, from, to string,
 func (c *Client) renameIn(ctx context.Context, op string, r *wire.Rename) error {
 	dir, err := eggs.InodeID(r.Dir), cmp.Or(eggs.CheckName(r.From), eggs.CheckName(r.To))
 	if err == nil {
-		err = c.apply(ctx, dir, renameVerb(r))
+		err = c.commitRename(ctx, r)
 	}
 	return failIn(op, dir, r.From, err)
 }

@@ -119,7 +119,7 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 	dir, within := eggs.InodeID(r.FromDir), r.FromDir == r.ToDir
 	if within {
 		v := &wire.Rename{Dir: r.FromDir, From: r.From, To: r.To, NoReplace: r.NoReplace}
-		err := d.c.apply(ctx, dir, renameVerb(v))
+		err := d.c.commitRename(ctx, v)
 		if r.NoReplace || eggs.KindOf(err) != eggs.Exist {
 			return false, err
 		}
@@ -144,8 +144,16 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 	case within:
 		return true, eggs.Conflict
 	}
-	_, err = d.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_RenameFile{RenameFile: r}})
-	return eggs.KindOf(err) == eggs.CrossDir && !crossesVolumes(err), err // the source has become a directory
+	reply, err := d.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_RenameFile{RenameFile: r}})
+	if err != nil {
+		return eggs.KindOf(err) == eggs.CrossDir && !crossesVolumes(err), err // the source has become a directory
+	}
+	moved := eggs.InodeID(reply.Id)
+	mayBeLink := source.Anchor != 0 || moved != source.Target
+	if d.c.renamesTouch() && !touchedByRename(eggs.InodeID(r.ToDir), moved, mayBeLink) {
+		err = d.c.touchRenamed(ctx, moved)
+	}
+	return false, err
 }
 
 func (d *direct) setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr, error) {

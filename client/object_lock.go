@@ -35,10 +35,10 @@ func (c *Client) Move(ctx context.Context, m Move) error {
 	case m.FromDir == m.ToDir && m.From == m.To, m.FromDir != m.ToDir && m.Replaces != 0:
 		err = eggs.Invalid
 	case m.FromDir == m.ToDir:
-		err = c.apply(ctx, m.ToDir, renameVerb(&wire.Rename{
+		err = c.commitRename(ctx, &wire.Rename{
 			Dir: uint64(m.ToDir), From: m.From, To: m.To, NoReplace: m.NoReplace, Replaces: uint64(m.Replaces),
 			ObjectLock: lock,
-		}))
+		})
 	default:
 		err = c.meta.rename(ctx, &wire.RenameFile{
 			FromDir: uint64(m.FromDir), From: m.From, ToDir: uint64(m.ToDir), To: m.To, NoReplace: m.NoReplace,

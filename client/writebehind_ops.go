@@ -204,6 +204,7 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 		return b.leased.rename(ctx, r)
 	}
 	dir, from, to := eggs.InodeID(r.FromDir), r.From, r.To
+	touches := b.c.renamesTouch()
 	var file, replaced eggs.InodeID
 	var after *Attr
 	var barrier backlog.Barrier
@@ -215,8 +216,16 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 				return nil
 			}
 			moved := now[0]
+			if touches && !touchedByRename(dir, file, moved.Anchor != 0) {
+				return nil // its ctime takes a second request
+			}
 			moved.Name, moved.Hash, moved.Origin = to, now[1].Hash, 0
 			now[0], after = lease.Entry[Attr]{Name: from, Hash: now[0].Hash}, touchTimes(d)
+			if touches && moved.Attr != nil {
+				a := *moved.Attr
+				a.Ctime = max(a.Ctime+1, after.Ctime)
+				moved.Attr = &a
+			}
 			return &plan{Names: []lease.Entry[Attr]{moved, now[0]}, Attr: after}
 		})
 	}, func(local *localChange) {

@@ -42,8 +42,9 @@ type slot[T any] struct {
 	rec    *T   // nil: there is none
 	stored bool // there was one before the entry
 	dirty  bool
-	was    indexed // of a directory, before the entry
-	charge charge  // before the entry
+	was    indexed     // of a directory, before the entry
+	charge charge      // before the entry
+	access accessState // before the entry
 }
 
 // indexed is what the indexes of directories depend on.
@@ -108,6 +109,7 @@ func (r *records[T, R]) slot(tx statestore.Reader, id eggs.InodeID) *slot[T] {
 	s := slot[T]{id: id}
 	if rec, ok := load[T, R](tx, key1(r.table, id)); ok {
 		s.rec, s.stored, s.charge = rec, true, chargeOf(rec)
+		s.access = accessStateOf(rec)
 		if d, ok := any(rec).(*DirectoryRecord); ok {
 			s.was = indexedAs(id, d)
 		}
@@ -160,6 +162,8 @@ func (a *apply) flush() {
 	for i := range a.dirs.slots {
 		a.noteChange(&a.dirs.slots[i])
 	}
+	recordAccessChanges(a, &a.dirs)
+	recordAccessChanges(a, &a.files)
 	saveReplaced(a.tx, &a.dirs, a.m.epochs) // those before this entry, which may also create the root
 	saveReplaced(a.tx, &a.files, a.m.epochs)
 	var stored storedChanges

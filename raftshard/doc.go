@@ -73,6 +73,10 @@
 // edge, removed or not. The collector keeps the edge as long as the directory is there, so that what is kept can be
 // found: see docs/adr/0017.
 //
+// Since version 19 an inode records the last change that may have let more users reach it (access_change.go,
+// docs/adr/0058), and the snapshot edge of a Rename has the new name. A rename also advances the ctime of a file of
+// this shard (rename_ctime.go).
+//
 // Since version 11 an edge may have an origin and an object lock, and single edges can be deleted (versions.go,
 // object_lock.go, docs/adr/0046). Several deletion markers may then follow each other.
 //

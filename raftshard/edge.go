@@ -54,6 +54,15 @@ func (a *apply) archive(p *dirEntry, e *EdgeRecord, owned bool) {
 	}
 }
 
+// archiveRenamed is archive for an edge whose target gets another name in the same directory.
+func (a *apply) archiveRenamed(p *dirEntry, e *EdgeRecord, to string) {
+	s := snapshotOf(e, false)
+	if a.version() >= wire.AccessChangeVersion {
+		s.RenamedTo = to
+	}
+	a.putSnapshot(p, eggs.Time(e.Time), s)
+}
+
 func (a *apply) putSnapshot(p *dirEntry, t eggs.Time, s *SnapshotRecord) {
 	key := snapshotKey(p.dir, p.hash, p.name, t)
 	a.tx.Set(key, encode(s))
@@ -66,6 +75,11 @@ func (a *apply) putSnapshot(p *dirEntry, t eggs.Time, s *SnapshotRecord) {
 // unlinkName removes the current edge, and leaves a snapshot edge and a deletion marker at t.
 func (a *apply) unlinkName(p *dirEntry, e *EdgeRecord, owned bool, t eggs.Time) {
 	a.archive(p, e, owned)
+	a.endName(p, e, t)
+}
+
+// endName removes the current edge, which the caller has archived, and leaves a deletion marker at t.
+func (a *apply) endName(p *dirEntry, e *EdgeRecord, t eggs.Time) {
 	a.tx.Delete(nameKey(tableEdge, p.dir, p.hash, p.name))
 	a.orderEdge(p, nil, e)
 	a.removeEdgeUsage(p, e)
@@ -150,7 +164,7 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 		return nil, err
 	}
 	if v.Exchange {
-		return nil, a.exchange(&from, &to, src)
+		return a.exchange(&from, &to, src)
 	}
 	if v.From == v.To {
 		if v.NoReplace {
@@ -178,31 +192,32 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 	to.reported = reportedDirTime(a, v.DirTime)
 	from.reported = to.reported
 	a.linkName(&to, made, dst)
-	a.unlinkName(&from, src, false, a.tick())
-	return nil, nil
+	a.archiveRenamed(&from, src, to.name)
+	a.endName(&from, src, a.tick())
+	return a.renamed(to.reported, src), nil
 }
 
 // exchange gives each of two names the target of the other. Both edges begin at the same time, so that every snapshot
 // view has each target once.
-func (a *apply) exchange(from, to *dirEntry, src *EdgeRecord) error {
+func (a *apply) exchange(from, to *dirEntry, src *EdgeRecord) (*wire.Result, error) {
 	dst := a.edge(to)
 	if dst == nil {
-		return to.fail(eggs.NotExist, "")
+		return nil, to.fail(eggs.NotExist, "")
 	}
 	if err := a.checkUnlocked(to, dst); err != nil || from.name == to.name {
-		return err
+		return nil, err
 	}
 	if err := a.checkMovable(to, dst); err != nil {
-		return err
+		return nil, err
 	}
-	a.archive(from, src, false)
-	a.archive(to, dst, false)
+	a.archiveRenamed(from, src, to.name)
+	a.archiveRenamed(to, dst, from.name)
 	atFrom, atTo := a.moved(to, dst), a.moved(from, src)
 	atFrom.Time, atTo.Time = int64(a.now), int64(a.now)
 	a.putEdge(from, atFrom, src)
 	a.putEdge(to, atTo, dst)
 	a.changed(from, a.now)
-	return nil
+	return a.renamed(0, src, dst), nil
 }
 
 // mayReplace fails unless target may get the name, whose current edge is dst. absent asks for a name that is free.

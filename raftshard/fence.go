@@ -162,6 +162,7 @@ func (a *apply) createName(p *dirEntry, made *EdgeRecord, v *wire.CreateEdge) (*
 		return nil, err
 	}
 	replaced := a.linkName(p, made, old)
+	a.touchRenamed(made, 0) // the client knows which files this leaves out
 	a.updateSubtree(p.dir, p.rec, v.Target, v.Usage)
 	return edgeSeen(made, replaced), nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/wire"
 )
 
@@ -321,7 +322,11 @@ func (a *apply) attributes(id uint64) (*attributes, error) {
 
 // setAttr changes attributes of any inode of the shard.
 func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
-	if v.Set&^setAll != 0 {
+	known := uint32(setAll)
+	if a.version() >= wire.RenameCtimeVersion {
+		known |= verbs.SetCtime
+	}
+	if v.Set&^known != 0 {
 		return nil, fail(eggs.Invalid, eggs.InodeID(v.Id), "", "unknown attributes")
 	}
 	at, err := a.attributes(v.Id)

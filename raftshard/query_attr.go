@@ -135,7 +135,7 @@ func fileAttr(r statestore.Reader, at *wire.Attr, id eggs.InodeID, v []byte) *wi
 
 func fillFile(at *wire.Attr, id eggs.InodeID, f *FileRecord) {
 	at.Id, at.Mode, at.Uid, at.Gid, at.Size = uint64(id), f.Mode, f.Uid, f.Gid, f.Size
-	at.Mtime, at.Atime, at.Ctime = f.Mtime, f.Atime, f.Ctime
+	at.Mtime, at.Atime, at.Ctime, at.AccessChanged = f.Mtime, f.Atime, f.Ctime, f.AccessChanged
 	at.Symlink, at.Xattrs = f.Symlink, xattrMap(f.Xattrs)
 	at.Transient, at.Linking, at.Volume = f.Nameless, f.Linking, f.Volume
 	if s := f.Stub; s.GetSource() != 0 {
@@ -148,7 +148,7 @@ func fillFile(at *wire.Attr, id eggs.InodeID, f *FileRecord) {
 func dirAttr(r statestore.Reader, id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
 	at := &wire.Attr{
 		Id: uint64(id), Mode: d.Mode, Uid: d.Uid, Gid: d.Gid,
-		Mtime: d.Mtime, Atime: d.Atime, Ctime: d.visibleCtime(),
+		Mtime: d.Mtime, Atime: d.Atime, Ctime: d.visibleCtime(), AccessChanged: d.AccessChanged,
 		Owner: d.Owner, Xattrs: xattrMap(d.Xattrs), Removed: removed(id, d),
 		LastOwner: d.LastOwner, LastTime: d.LastTime, Released: d.Released, Links: 2 + d.Directories,
 		Volume: d.Volume, Stored: d.Stored, Replica: d.Replica,

@@ -115,7 +115,7 @@ func snapshotEdgeOf(k, v []byte) *wire.SnapshotEdge {
 	return &wire.SnapshotEdge{
 		Name: string(name), Target: s.Target, Time: int64(time), Owned: s.Owned, Thin: s.Thin,
 		Origin: s.Origin, ObjectLock: s.ObjectLock.wire(), Hidden: s.Hidden, Anchor: s.Anchor,
-		Presences: wirePresences(s.Presences),
+		Presences: wirePresences(s.Presences), RenamedTo: s.RenamedTo,
 	}
 }
 
@@ -187,7 +187,7 @@ func (h *history) edge(k, v []byte) bool {
 
 func (h *history) add(e *wire.SnapshotEdge) {
 	h.out.Edges = append(h.out.Edges, e)
-	h.size += 32 + len(e.Name) + e.ObjectLock.SizeVT() + 20*len(e.Presences)
+	h.size += 32 + len(e.Name) + len(e.RenamedTo) + e.ObjectLock.SizeVT() + 20*len(e.Presences)
 }
 
 // current adds the current edge of the name just collected.

@@ -74,9 +74,10 @@ type DirectoryRecord struct {
 	Saved   bool   `protobuf:"varint,38,opt,name=saved,proto3" json:"saved,omitempty"`
 	Replica bool   `protobuf:"varint,39,opt,name=replica,proto3" json:"replica,omitempty"` // as in wire.Attr. Since protocol version 17
 	// Of an anchor, whose field policies holds only while it knows no directory. Since protocol version 18.
-	Placed        uint64   `protobuf:"varint,40,opt,name=placed,proto3" json:"placed,omitempty"`                             // number of its PlaceRecords
-	OwnPolicies   []byte   `protobuf:"bytes,41,opt,name=own_policies,json=ownPolicies,proto3" json:"own_policies,omitempty"` // wire.Policies: the tags that were set while it has several names
-	Former        [][]byte `protobuf:"bytes,42,rep,name=former,proto3" json:"former,omitempty"`                              // wire.FormerPolicy, oldest first
+	Placed        uint64   `protobuf:"varint,40,opt,name=placed,proto3" json:"placed,omitempty"`                                     // number of its PlaceRecords
+	OwnPolicies   []byte   `protobuf:"bytes,41,opt,name=own_policies,json=ownPolicies,proto3" json:"own_policies,omitempty"`         // wire.Policies: the tags that were set while it has several names
+	Former        [][]byte `protobuf:"bytes,42,rep,name=former,proto3" json:"former,omitempty"`                                      // wire.FormerPolicy, oldest first
+	AccessChanged int64    `protobuf:"fixed64,43,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"` // as in wire.Attr. Since protocol version 19
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -398,6 +399,13 @@ func (x *DirectoryRecord) GetFormer() [][]byte {
 	return nil
 }
 
+func (x *DirectoryRecord) GetAccessChanged() int64 {
+	if x != nil {
+		return x.AccessChanged
+	}
+	return 0
+}
+
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
 type SubtreeRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -506,7 +514,8 @@ type FileRecord struct {
 	Saved bool   `protobuf:"varint,23,opt,name=saved,proto3" json:"saved,omitempty"` // earlier records of it may be saved
 	// It has taken over spans of a file that a snapshot may retain, so its construction ends by this time; 0: it has not.
 	LastDeadline  int64  `protobuf:"fixed64,24,opt,name=last_deadline,json=lastDeadline,proto3" json:"last_deadline,omitempty"`
-	FirstDir      uint64 `protobuf:"fixed64,25,opt,name=first_dir,json=firstDir,proto3" json:"first_dir,omitempty"` // as in wire.InodeChanges. Since protocol version 17
+	FirstDir      uint64 `protobuf:"fixed64,25,opt,name=first_dir,json=firstDir,proto3" json:"first_dir,omitempty"`                // as in wire.InodeChanges. Since protocol version 17
+	AccessChanged int64  `protobuf:"fixed64,26,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"` // as in wire.Attr. Since protocol version 19
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -712,6 +721,13 @@ func (x *FileRecord) GetLastDeadline() int64 {
 func (x *FileRecord) GetFirstDir() uint64 {
 	if x != nil {
 		return x.FirstDir
+	}
+	return 0
+}
+
+func (x *FileRecord) GetAccessChanged() int64 {
+	if x != nil {
+		return x.AccessChanged
 	}
 	return 0
 }
@@ -1749,8 +1765,9 @@ type SnapshotRecord struct {
 	Origin        int64             `protobuf:"fixed64,5,opt,name=origin,proto3" json:"origin,omitempty"`
 	ObjectLock    *ObjectLockRecord `protobuf:"bytes,6,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"` // only if owned
 	Hidden        bool              `protobuf:"varint,7,opt,name=hidden,proto3" json:"hidden,omitempty"`
-	Anchor        uint64            `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"`     // as in wire.SnapshotEdge. Since protocol version 14
-	Presences     []*PresenceRecord `protobuf:"bytes,9,rep,name=presences,proto3" json:"presences,omitempty"` // as in EdgeRecord, only if owned. Since protocol version 16
+	Anchor        uint64            `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"`                       // as in wire.SnapshotEdge. Since protocol version 14
+	Presences     []*PresenceRecord `protobuf:"bytes,9,rep,name=presences,proto3" json:"presences,omitempty"`                   // as in EdgeRecord, only if owned. Since protocol version 16
+	RenamedTo     string            `protobuf:"bytes,10,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // as in wire.SnapshotEdge. Since protocol version 19
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1846,6 +1863,13 @@ func (x *SnapshotRecord) GetPresences() []*PresenceRecord {
 		return x.Presences
 	}
 	return nil
+}
+
+func (x *SnapshotRecord) GetRenamedTo() string {
+	if x != nil {
+		return x.RenamedTo
+	}
+	return ""
 }
 
 // ReservationRecord reserves a name for an O_EXCL create.
@@ -1982,7 +2006,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xf7\b\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\x9e\t\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2029,14 +2053,15 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\areplica\x18' \x01(\bR\areplica\x12\x16\n" +
 	"\x06placed\x18( \x01(\x04R\x06placed\x12!\n" +
 	"\fown_policies\x18) \x01(\fR\vownPolicies\x12\x16\n" +
-	"\x06former\x18* \x03(\fR\x06formerJ\x04\b\n" +
+	"\x06former\x18* \x03(\fR\x06former\x12%\n" +
+	"\x0eaccess_changed\x18+ \x01(\x10R\raccessChangedJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\xac\x05\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\xd3\x05\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -2066,7 +2091,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05epoch\x18\x16 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05saved\x18\x17 \x01(\bR\x05saved\x12#\n" +
 	"\rlast_deadline\x18\x18 \x01(\x10R\flastDeadline\x12\x1b\n" +
-	"\tfirst_dir\x18\x19 \x01(\x06R\bfirstDir\"\xa6\x01\n" +
+	"\tfirst_dir\x18\x19 \x01(\x06R\bfirstDir\x12%\n" +
+	"\x0eaccess_changed\x18\x1a \x01(\x10R\raccessChanged\"\xa6\x01\n" +
 	"\n" +
 	"StubRecord\x12\x16\n" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x18\n" +
@@ -2159,7 +2185,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"compliance\x18\x02 \x01(\bR\n" +
 	"compliance\x12\x1d\n" +
 	"\n" +
-	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xaf\x02\n" +
+	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xce\x02\n" +
 	"\x0eSnapshotRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05owned\x18\x02 \x01(\bR\x05owned\x12\x12\n" +
@@ -2170,7 +2196,10 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"objectLock\x12\x16\n" +
 	"\x06hidden\x18\a \x01(\bR\x06hidden\x12\x16\n" +
 	"\x06anchor\x18\b \x01(\x06R\x06anchor\x12<\n" +
-	"\tpresences\x18\t \x03(\v2\x1e.eggs.raftshard.PresenceRecordR\tpresences\"I\n" +
+	"\tpresences\x18\t \x03(\v2\x1e.eggs.raftshard.PresenceRecordR\tpresences\x12\x1d\n" +
+	"\n" +
+	"renamed_to\x18\n" +
+	" \x01(\tR\trenamedTo\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\x8a\x01\n" +

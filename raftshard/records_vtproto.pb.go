@@ -49,6 +49,14 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AccessChanged != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.AccessChanged))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xd9
+	}
 	if len(m.Former) > 0 {
 		for iNdEx := len(m.Former) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.Former[iNdEx])
@@ -448,6 +456,14 @@ func (m *FileRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.AccessChanged != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.AccessChanged))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xd1
 	}
 	if m.FirstDir != 0 {
 		i -= 8
@@ -1584,6 +1600,13 @@ func (m *SnapshotRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.RenamedTo) > 0 {
+		i -= len(m.RenamedTo)
+		copy(dAtA[i:], m.RenamedTo)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.RenamedTo)))
+		i--
+		dAtA[i] = 0x52
+	}
 	if len(m.Presences) > 0 {
 		for iNdEx := len(m.Presences) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Presences[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1906,6 +1929,9 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 			n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.AccessChanged != 0 {
+		n += 10
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2019,6 +2045,9 @@ func (m *FileRecord) SizeVT() (n int) {
 		n += 10
 	}
 	if m.FirstDir != 0 {
+		n += 10
+	}
+	if m.AccessChanged != 0 {
 		n += 10
 	}
 	n += len(m.unknownFields)
@@ -2419,6 +2448,10 @@ func (m *SnapshotRecord) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	l = len(m.RenamedTo)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3210,6 +3243,16 @@ func (m *DirectoryRecord) UnmarshalVT(dAtA []byte) error {
 			m.Former = append(m.Former, make([]byte, postIndex-iNdEx))
 			copy(m.Former[len(m.Former)-1], dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 43:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AccessChanged", wireType)
+			}
+			m.AccessChanged = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.AccessChanged = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3850,6 +3893,16 @@ func (m *FileRecord) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.FirstDir = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 26:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AccessChanged", wireType)
+			}
+			m.AccessChanged = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.AccessChanged = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
 		default:
 			iNdEx = preIndex
@@ -6212,6 +6265,38 @@ func (m *SnapshotRecord) UnmarshalVT(dAtA []byte) error {
 			if err := m.Presences[len(m.Presences)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
 			}
+			iNdEx = postIndex
+		case 10:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RenamedTo", wireType)
+			}
+			var stringLen uint64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				stringLen |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			intStringLen := int(stringLen)
+			if intStringLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + intStringLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.RenamedTo = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

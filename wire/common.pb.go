@@ -281,7 +281,10 @@ type Attr struct {
 	Replica   bool        `protobuf:"varint,26,opt,name=replica,proto3" json:"replica,omitempty"` // of a volume's root: its guard is READ_ONLY. Since version 17
 	// Of an anchor: the directories of its oldest links, or of the last ones that it had. Its policies and quotas follow
 	// from them. Older clients know only the first, as last_owner. Since version 18.
-	LinkDirs      []uint64 `protobuf:"fixed64,27,rep,packed,name=link_dirs,json=linkDirs,proto3" json:"link_dirs,omitempty"`
+	LinkDirs []uint64 `protobuf:"fixed64,27,rep,packed,name=link_dirs,json=linkDirs,proto3" json:"link_dirs,omitempty"`
+	// The last change that may have let more users read or search the inode: of its mode, owner, group or access ACL, or
+	// of a directory's parent. 0: none is later than ctime. Since version 19.
+	AccessChanged int64 `protobuf:"varint,28,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -503,6 +506,13 @@ func (x *Attr) GetLinkDirs() []uint64 {
 		return x.LinkDirs
 	}
 	return nil
+}
+
+func (x *Attr) GetAccessChanged() int64 {
+	if x != nil {
+		return x.AccessChanged
+	}
+	return 0
 }
 
 // Presence says that an inode or a deletion marker was in a directory at the start of the pinned epochs from first to
@@ -2114,7 +2124,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
 	"\vmount_point\x18\x05 \x01(\fR\n" +
-	"mountPoint\"\xa5\x06\n" +
+	"mountPoint\"\xcc\x06\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2144,7 +2154,8 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x06stored\x18\x18 \x01(\x04R\x06stored\x121\n" +
 	"\tpresences\x18\x19 \x03(\v2\x13.eggs.wire.PresenceR\tpresences\x12\x18\n" +
 	"\areplica\x18\x1a \x01(\bR\areplica\x12\x1b\n" +
-	"\tlink_dirs\x18\x1b \x03(\x06R\blinkDirs\x1a9\n" +
+	"\tlink_dirs\x18\x1b \x03(\x06R\blinkDirs\x12%\n" +
+	"\x0eaccess_changed\x18\x1c \x01(\x03R\raccessChanged\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"F\n" +

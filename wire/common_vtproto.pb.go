@@ -194,6 +194,13 @@ func (m *Attr) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AccessChanged != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AccessChanged))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xe0
+	}
 	if len(m.LinkDirs) > 0 {
 		for iNdEx := len(m.LinkDirs) - 1; iNdEx >= 0; iNdEx-- {
 			i -= 8
@@ -1983,6 +1990,9 @@ func (m *Attr) SizeVT() (n int) {
 	if len(m.LinkDirs) > 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(len(m.LinkDirs)*8)) + len(m.LinkDirs)*8
 	}
+	if m.AccessChanged != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.AccessChanged))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3648,6 +3658,25 @@ func (m *Attr) UnmarshalVT(dAtA []byte) error {
 				}
 			} else {
 				return fmt.Errorf("proto: wrong wireType = %d for field LinkDirs", wireType)
+			}
+		case 28:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AccessChanged", wireType)
+			}
+			m.AccessChanged = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.AccessChanged |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
 			}
 		default:
 			iNdEx = preIndex

@@ -74,7 +74,7 @@ func (x RecordSearch_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordSearch_Step.Descriptor instead.
 func (RecordSearch_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81, 0}
 }
 
 type ListUnsafe_Class int32
@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -1860,6 +1860,7 @@ type Result struct {
 	//	*Result_OwnerRemoved
 	//	*Result_Empty
 	//	*Result_Stub
+	//	*Result_Renamed
 	Result        isResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2055,6 +2056,15 @@ func (x *Result) GetStub() *Stub {
 	return nil
 }
 
+func (x *Result) GetRenamed() *Renamed {
+	if x != nil {
+		if x, ok := x.Result.(*Result_Renamed); ok {
+			return x.Renamed
+		}
+	}
+	return nil
+}
+
 type isResult_Result interface {
 	isResult_Result()
 }
@@ -2127,6 +2137,10 @@ type Result_Stub struct {
 	Stub *Stub `protobuf:"bytes,64,opt,name=stub,proto3,oneof"`
 }
 
+type Result_Renamed struct {
+	Renamed *Renamed `protobuf:"bytes,65,opt,name=renamed,proto3,oneof"` // since version 19
+}
+
 func (*Result_SessionOpened) isResult_Result() {}
 
 func (*Result_IdsLeased) isResult_Result() {}
@@ -2160,6 +2174,8 @@ func (*Result_OwnerRemoved) isResult_Result() {}
 func (*Result_Empty) isResult_Result() {}
 
 func (*Result_Stub) isResult_Result() {}
+
+func (*Result_Renamed) isResult_Result() {}
 
 type Empty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5300,16 +5316,18 @@ func (x *Scrap) GetCookie() []byte {
 // SetAttr changes attributes of a linked file, a symlink, a directory, or a
 // file under construction (cookie needed only there).
 type SetAttr struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
-	Cookie        []byte                 `protobuf:"bytes,2,opt,name=cookie,proto3" json:"cookie,omitempty"`
-	Set           uint32                 `protobuf:"varint,3,opt,name=set,proto3" json:"set,omitempty"` // bits: 1 mode, 2 uid, 4 gid, 8 mtime, 16 atime, 32 mtime now, 64 atime now
-	Mode          uint32                 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
-	Uid           uint32                 `protobuf:"varint,5,opt,name=uid,proto3" json:"uid,omitempty"`
-	Gid           uint32                 `protobuf:"varint,6,opt,name=gid,proto3" json:"gid,omitempty"`
-	Mtime         int64                  `protobuf:"varint,7,opt,name=mtime,proto3" json:"mtime,omitempty"`
-	Atime         int64                  `protobuf:"varint,8,opt,name=atime,proto3" json:"atime,omitempty"`
-	Ctime         int64                  `protobuf:"varint,9,opt,name=ctime,proto3" json:"ctime,omitempty"` // of a file, as in LinkFile; since version 13 also of a directory, as LinkFile.dir_time
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Cookie []byte                 `protobuf:"bytes,2,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	// Bits: 1 mode, 2 uid, 4 gid, 8 mtime, 16 atime, 32 mtime now, 64 atime now. Each also sets the ctime. Since version
+	// 19, 128 sets only that.
+	Set           uint32 `protobuf:"varint,3,opt,name=set,proto3" json:"set,omitempty"`
+	Mode          uint32 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid           uint32 `protobuf:"varint,5,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint32 `protobuf:"varint,6,opt,name=gid,proto3" json:"gid,omitempty"`
+	Mtime         int64  `protobuf:"varint,7,opt,name=mtime,proto3" json:"mtime,omitempty"`
+	Atime         int64  `protobuf:"varint,8,opt,name=atime,proto3" json:"atime,omitempty"`
+	Ctime         int64  `protobuf:"varint,9,opt,name=ctime,proto3" json:"ctime,omitempty"` // of a file, as in LinkFile; since version 13 also of a directory, as LinkFile.dir_time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5938,6 +5956,51 @@ func (x *Rename) GetDirTime() int64 {
 	return 0
 }
 
+// Renamed lists the files whose ctime a Rename could not advance, and is absent if there are none. Since version 19.
+type Renamed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Untouched     []uint64               `protobuf:"fixed64,1,rep,packed,name=untouched,proto3" json:"untouched,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Renamed) Reset() {
+	*x = Renamed{}
+	mi := &file_wire_shard_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Renamed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Renamed) ProtoMessage() {}
+
+func (x *Renamed) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Renamed.ProtoReflect.Descriptor instead.
+func (*Renamed) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *Renamed) GetUntouched() []uint64 {
+	if x != nil {
+		return x.Untouched
+	}
+	return nil
+}
+
 // Undelete gives the file or symlink of an owned snapshot edge a name in the same directory, and returns Linked. It
 // fails with Exist if the name is taken, unless replace is set and a file has it, which then becomes an owned snapshot.
 // The original snapshot edge remains, no longer owned. Under its own name a file keeps its origin and its object lock.
@@ -5956,7 +6019,7 @@ type Undelete struct {
 
 func (x *Undelete) Reset() {
 	*x = Undelete{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5968,7 +6031,7 @@ func (x *Undelete) String() string {
 func (*Undelete) ProtoMessage() {}
 
 func (x *Undelete) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5981,7 +6044,7 @@ func (x *Undelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelete.ProtoReflect.Descriptor instead.
 func (*Undelete) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Undelete) GetDir() uint64 {
@@ -6038,7 +6101,7 @@ type AddDeleteMarker struct {
 
 func (x *AddDeleteMarker) Reset() {
 	*x = AddDeleteMarker{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6050,7 +6113,7 @@ func (x *AddDeleteMarker) String() string {
 func (*AddDeleteMarker) ProtoMessage() {}
 
 func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6063,7 +6126,7 @@ func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDeleteMarker.ProtoReflect.Descriptor instead.
 func (*AddDeleteMarker) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AddDeleteMarker) GetDir() uint64 {
@@ -6092,7 +6155,7 @@ type EdgeRef struct {
 
 func (x *EdgeRef) Reset() {
 	*x = EdgeRef{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6104,7 +6167,7 @@ func (x *EdgeRef) String() string {
 func (*EdgeRef) ProtoMessage() {}
 
 func (x *EdgeRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6117,7 +6180,7 @@ func (x *EdgeRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRef.ProtoReflect.Descriptor instead.
 func (*EdgeRef) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *EdgeRef) GetTime() int64 {
@@ -6161,7 +6224,7 @@ type DeleteVersion struct {
 
 func (x *DeleteVersion) Reset() {
 	*x = DeleteVersion{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6173,7 +6236,7 @@ func (x *DeleteVersion) String() string {
 func (*DeleteVersion) ProtoMessage() {}
 
 func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6186,7 +6249,7 @@ func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVersion.ProtoReflect.Descriptor instead.
 func (*DeleteVersion) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeleteVersion) GetDir() uint64 {
@@ -6261,7 +6324,7 @@ type SetObjectLock struct {
 
 func (x *SetObjectLock) Reset() {
 	*x = SetObjectLock{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6273,7 +6336,7 @@ func (x *SetObjectLock) String() string {
 func (*SetObjectLock) ProtoMessage() {}
 
 func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6286,7 +6349,7 @@ func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetObjectLock.ProtoReflect.Descriptor instead.
 func (*SetObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SetObjectLock) GetDir() uint64 {
@@ -6351,7 +6414,7 @@ type RemoveSnapshotEdge struct {
 
 func (x *RemoveSnapshotEdge) Reset() {
 	*x = RemoveSnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6363,7 +6426,7 @@ func (x *RemoveSnapshotEdge) String() string {
 func (*RemoveSnapshotEdge) ProtoMessage() {}
 
 func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6376,7 +6439,7 @@ func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSnapshotEdge.ProtoReflect.Descriptor instead.
 func (*RemoveSnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RemoveSnapshotEdge) GetDir() uint64 {
@@ -6439,7 +6502,7 @@ type CondemnSpan struct {
 
 func (x *CondemnSpan) Reset() {
 	*x = CondemnSpan{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6451,7 +6514,7 @@ func (x *CondemnSpan) String() string {
 func (*CondemnSpan) ProtoMessage() {}
 
 func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6464,7 +6527,7 @@ func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CondemnSpan.ProtoReflect.Descriptor instead.
 func (*CondemnSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CondemnSpan) GetFile() uint64 {
@@ -6485,7 +6548,7 @@ type SpanCondemned struct {
 
 func (x *SpanCondemned) Reset() {
 	*x = SpanCondemned{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6497,7 +6560,7 @@ func (x *SpanCondemned) String() string {
 func (*SpanCondemned) ProtoMessage() {}
 
 func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6510,7 +6573,7 @@ func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanCondemned.ProtoReflect.Descriptor instead.
 func (*SpanCondemned) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SpanCondemned) GetNone() bool {
@@ -6547,7 +6610,7 @@ type RemoveSpan struct {
 
 func (x *RemoveSpan) Reset() {
 	*x = RemoveSpan{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6559,7 +6622,7 @@ func (x *RemoveSpan) String() string {
 func (*RemoveSpan) ProtoMessage() {}
 
 func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6572,7 +6635,7 @@ func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSpan.ProtoReflect.Descriptor instead.
 func (*RemoveSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RemoveSpan) GetFile() uint64 {
@@ -6606,7 +6669,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6618,7 +6681,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6631,7 +6694,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -6652,7 +6715,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6664,7 +6727,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6677,7 +6740,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -6708,7 +6771,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6720,7 +6783,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6733,7 +6796,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -6774,7 +6837,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6786,7 +6849,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6799,7 +6862,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -6854,7 +6917,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6866,7 +6929,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6879,7 +6942,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -6940,7 +7003,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6952,7 +7015,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6965,7 +7028,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -7029,7 +7092,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7041,7 +7104,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7054,7 +7117,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -7120,7 +7183,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7132,7 +7195,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7145,7 +7208,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -7187,7 +7250,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7199,7 +7262,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7212,7 +7275,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -7237,7 +7300,7 @@ type BlockSearch struct {
 
 func (x *BlockSearch) Reset() {
 	*x = BlockSearch{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7249,7 +7312,7 @@ func (x *BlockSearch) String() string {
 func (*BlockSearch) ProtoMessage() {}
 
 func (x *BlockSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7262,7 +7325,7 @@ func (x *BlockSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockSearch.ProtoReflect.Descriptor instead.
 func (*BlockSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *BlockSearch) GetFirstBlock() uint64 {
@@ -7320,7 +7383,7 @@ type RecordSearch struct {
 
 func (x *RecordSearch) Reset() {
 	*x = RecordSearch{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7332,7 +7395,7 @@ func (x *RecordSearch) String() string {
 func (*RecordSearch) ProtoMessage() {}
 
 func (x *RecordSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7345,7 +7408,7 @@ func (x *RecordSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordSearch.ProtoReflect.Descriptor instead.
 func (*RecordSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RecordSearch) GetStep() RecordSearch_Step {
@@ -7391,7 +7454,7 @@ type RelocateSpan struct {
 
 func (x *RelocateSpan) Reset() {
 	*x = RelocateSpan{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7403,7 +7466,7 @@ func (x *RelocateSpan) String() string {
 func (*RelocateSpan) ProtoMessage() {}
 
 func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7416,7 +7479,7 @@ func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateSpan.ProtoReflect.Descriptor instead.
 func (*RelocateSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RelocateSpan) GetFile() uint64 {
@@ -7467,7 +7530,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7479,7 +7542,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7492,7 +7555,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -7528,7 +7591,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7540,7 +7603,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7553,7 +7616,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -7580,7 +7643,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7592,7 +7655,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7605,7 +7668,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -7626,7 +7689,7 @@ type ReportStored struct {
 
 func (x *ReportStored) Reset() {
 	*x = ReportStored{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7638,7 +7701,7 @@ func (x *ReportStored) String() string {
 func (*ReportStored) ProtoMessage() {}
 
 func (x *ReportStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7651,7 +7714,7 @@ func (x *ReportStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
 func (*ReportStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReportStored) GetVolume() uint64 {
@@ -7687,7 +7750,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7699,7 +7762,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7712,7 +7775,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -7789,7 +7852,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7801,7 +7864,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7814,7 +7877,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *NamedValue) GetName() string {
@@ -7841,7 +7904,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7853,7 +7916,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7866,7 +7929,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -7904,7 +7967,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7916,7 +7979,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7929,7 +7992,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -8038,7 +8101,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8050,7 +8113,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8063,7 +8126,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -8130,7 +8193,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8142,7 +8205,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8155,7 +8218,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -8199,7 +8262,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8211,7 +8274,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8224,7 +8287,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -8273,7 +8336,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8285,7 +8348,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8298,7 +8361,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -8338,7 +8401,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8350,7 +8413,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8363,7 +8426,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -8384,7 +8447,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8396,7 +8459,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8409,7 +8472,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -8438,7 +8501,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8450,7 +8513,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8463,7 +8526,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -8499,7 +8562,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8511,7 +8574,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8524,7 +8587,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -8551,7 +8614,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8563,7 +8626,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8576,7 +8639,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -8601,7 +8664,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8613,7 +8676,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8626,7 +8689,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -8684,7 +8747,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8696,7 +8759,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8709,7 +8772,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -8775,7 +8838,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8787,7 +8850,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8800,7 +8863,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -9281,7 +9344,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9293,7 +9356,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9306,7 +9369,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -9741,7 +9804,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9753,7 +9816,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9766,7 +9829,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -9820,7 +9883,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9832,7 +9895,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9845,7 +9908,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Entry) GetName() string {
@@ -9947,7 +10010,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9959,7 +10022,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9972,7 +10035,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -10012,7 +10075,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10024,7 +10087,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10037,7 +10100,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -10069,7 +10132,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10081,7 +10144,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10094,7 +10157,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -10173,7 +10236,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10185,7 +10248,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10198,7 +10261,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -10254,7 +10317,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10266,7 +10329,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10279,7 +10342,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -10351,7 +10414,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10363,7 +10426,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10376,7 +10439,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -10436,7 +10499,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10448,7 +10511,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10461,7 +10524,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -10535,7 +10598,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10547,7 +10610,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10560,7 +10623,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -10619,7 +10682,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10631,7 +10694,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10644,7 +10707,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -10721,7 +10784,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10733,7 +10796,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10746,7 +10809,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -10784,7 +10847,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10796,7 +10859,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10809,7 +10872,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -10867,7 +10930,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10879,7 +10942,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10892,7 +10955,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -10937,7 +11000,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10949,7 +11012,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10962,7 +11025,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -11020,7 +11083,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11032,7 +11095,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11045,7 +11108,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -11104,7 +11167,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11116,7 +11179,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11129,7 +11192,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -11203,13 +11266,14 @@ type SnapshotEdge struct {
 	Anchor     uint64      `protobuf:"fixed64,10,opt,name=anchor,proto3" json:"anchor,omitempty"` // the name was a hard link, and target is its stub. Since version 14
 	// Those of the edge, and if it owns a file, those of the file's earlier edges. Since version 16.
 	Presences     []*Presence `protobuf:"bytes,11,rep,name=presences,proto3" json:"presences,omitempty"`
+	RenamedTo     string      `protobuf:"bytes,12,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // the name in this directory to which a rename took the target. Since version 19
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11221,7 +11285,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11234,7 +11298,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -11314,6 +11378,13 @@ func (x *SnapshotEdge) GetPresences() []*Presence {
 	return nil
 }
 
+func (x *SnapshotEdge) GetRenamedTo() string {
+	if x != nil {
+		return x.RenamedTo
+	}
+	return ""
+}
+
 type SnapshotEdges struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Edges         []*SnapshotEdge        `protobuf:"bytes,1,rep,name=edges,proto3" json:"edges,omitempty"` // all edges of a name are in one page
@@ -11330,7 +11401,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11342,7 +11413,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11355,7 +11426,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -11429,7 +11500,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11441,7 +11512,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11454,7 +11525,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -11499,7 +11570,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11511,7 +11582,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11524,7 +11595,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -11566,7 +11637,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11578,7 +11649,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11591,7 +11662,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -11626,7 +11697,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11638,7 +11709,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11651,7 +11722,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -11689,7 +11760,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11701,7 +11772,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11714,7 +11785,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -11761,7 +11832,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11773,7 +11844,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11786,7 +11857,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -11856,7 +11927,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11868,7 +11939,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11881,7 +11952,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -11908,7 +11979,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11920,7 +11991,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11933,7 +12004,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -11963,7 +12034,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11975,7 +12046,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11988,7 +12059,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -12030,7 +12101,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12042,7 +12113,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12055,7 +12126,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -12077,7 +12148,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12089,7 +12160,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12102,7 +12173,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -12137,7 +12208,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12149,7 +12220,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12162,7 +12233,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -12199,7 +12270,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12211,7 +12282,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12224,7 +12295,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -12264,7 +12335,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12276,7 +12347,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12289,7 +12360,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -12304,7 +12375,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12316,7 +12387,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12329,7 +12400,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -12357,7 +12428,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12369,7 +12440,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12382,7 +12453,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -12405,7 +12476,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12417,7 +12488,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12430,7 +12501,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -12465,7 +12536,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12477,7 +12548,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12490,7 +12561,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -12528,7 +12599,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12540,7 +12611,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12553,7 +12624,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -12596,7 +12667,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12608,7 +12679,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12621,7 +12692,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -12666,7 +12737,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12678,7 +12749,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12691,7 +12762,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -12735,7 +12806,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12747,7 +12818,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12760,7 +12831,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -12810,7 +12881,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12822,7 +12893,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12835,7 +12906,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -12868,7 +12939,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12880,7 +12951,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12893,7 +12964,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -12923,7 +12994,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12935,7 +13006,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12948,7 +13019,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -13044,7 +13115,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13056,7 +13127,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13069,7 +13140,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 type Fault struct {
@@ -13083,7 +13154,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13095,7 +13166,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13108,7 +13179,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -13141,7 +13212,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13153,7 +13224,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13166,7 +13237,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -13209,7 +13280,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13221,7 +13292,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13234,7 +13305,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -13354,7 +13425,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13366,7 +13437,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13379,7 +13450,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -13552,7 +13623,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\frecheck_link\x18V \x01(\v2\x16.eggs.wire.RecheckLinkH\x00R\vrecheckLink\x125\n" +
 	"\n" +
 	"scan_links\x18W \x01(\v2\x14.eggs.wire.ScanLinksH\x00R\tscanLinksB\x06\n" +
-	"\x04verb\"\xcd\a\n" +
+	"\x04verb\"\xfd\a\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
 	"\n" +
@@ -13573,7 +13644,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\tedge_seen\x181 \x01(\v2\x13.eggs.wire.EdgeSeenH\x00R\bedgeSeen\x12>\n" +
 	"\rowner_removed\x184 \x01(\v2\x17.eggs.wire.OwnerRemovedH\x00R\fownerRemoved\x12(\n" +
 	"\x05empty\x18? \x01(\v2\x10.eggs.wire.EmptyH\x00R\x05empty\x12%\n" +
-	"\x04stub\x18@ \x01(\v2\x0f.eggs.wire.StubH\x00R\x04stubB\b\n" +
+	"\x04stub\x18@ \x01(\v2\x0f.eggs.wire.StubH\x00R\x04stub\x12.\n" +
+	"\arenamed\x18A \x01(\v2\x12.eggs.wire.RenamedH\x00R\arenamedB\b\n" +
 	"\x06result\"\a\n" +
 	"\x05Empty\"%\n" +
 	"\vOpenSession\x12\x16\n" +
@@ -13863,7 +13935,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vobject_lock\x18\t \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x19\n" +
 	"\bdir_time\x18\n" +
-	" \x01(\x03R\adirTime\"\x86\x01\n" +
+	" \x01(\x03R\adirTime\"'\n" +
+	"\aRenamed\x12\x1c\n" +
+	"\tuntouched\x18\x01 \x03(\x06R\tuntouched\"\x86\x01\n" +
 	"\bUndelete\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -14295,7 +14369,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06before\x18\x05 \x01(\x03R\x06before\x12\x12\n" +
 	"\x04back\x18\x06 \x01(\bR\x04back\x12\x14\n" +
 	"\x05since\x18\a \x01(\x03R\x05since\x12\x1c\n" +
-	"\tpresences\x18\b \x01(\bR\tpresences\"\xc5\x02\n" +
+	"\tpresences\x18\b \x01(\bR\tpresences\"\xe4\x02\n" +
 	"\fSnapshotEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -14309,7 +14383,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06hidden\x18\t \x01(\bR\x06hidden\x12\x16\n" +
 	"\x06anchor\x18\n" +
 	" \x01(\x06R\x06anchor\x121\n" +
-	"\tpresences\x18\v \x03(\v2\x13.eggs.wire.PresenceR\tpresences\"\xe6\x01\n" +
+	"\tpresences\x18\v \x03(\v2\x13.eggs.wire.PresenceR\tpresences\x12\x1d\n" +
+	"\n" +
+	"renamed_to\x18\f \x01(\tR\trenamedTo\"\xe6\x01\n" +
 	"\rSnapshotEdges\x12-\n" +
 	"\x05edges\x18\x01 \x03(\v2\x17.eggs.wire.SnapshotEdgeR\x05edges\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
@@ -14497,7 +14573,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 152)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 153)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -14562,147 +14638,148 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Unlink)(nil),             // 60: eggs.wire.Unlink
 	(*Unlinked)(nil),           // 61: eggs.wire.Unlinked
 	(*Rename)(nil),             // 62: eggs.wire.Rename
-	(*Undelete)(nil),           // 63: eggs.wire.Undelete
-	(*AddDeleteMarker)(nil),    // 64: eggs.wire.AddDeleteMarker
-	(*EdgeRef)(nil),            // 65: eggs.wire.EdgeRef
-	(*DeleteVersion)(nil),      // 66: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 67: eggs.wire.SetObjectLock
-	(*RemoveSnapshotEdge)(nil), // 68: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 69: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 70: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 71: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 72: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 73: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 74: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 75: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 76: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 77: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 78: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 79: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 80: eggs.wire.AssessSpans
-	(*BlockSearch)(nil),        // 81: eggs.wire.BlockSearch
-	(*RecordSearch)(nil),       // 82: eggs.wire.RecordSearch
-	(*RelocateSpan)(nil),       // 83: eggs.wire.RelocateSpan
-	(*ReportUsage)(nil),        // 84: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 85: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 86: eggs.wire.RecountUsage
-	(*ReportStored)(nil),       // 87: eggs.wire.ReportStored
-	(*CreateDirectory)(nil),    // 88: eggs.wire.CreateDirectory
-	(*NamedValue)(nil),         // 89: eggs.wire.NamedValue
-	(*UncreateDirectory)(nil),  // 90: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 91: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 92: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 93: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 94: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 95: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 96: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 97: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 98: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 99: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 100: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 101: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 102: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 103: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 104: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 105: eggs.wire.Lookup
-	(*Entry)(nil),              // 106: eggs.wire.Entry
-	(*Stat)(nil),               // 107: eggs.wire.Stat
-	(*Attrs)(nil),              // 108: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 109: eggs.wire.ReadDir
-	(*Entries)(nil),            // 110: eggs.wire.Entries
-	(*Browse)(nil),             // 111: eggs.wire.Browse
-	(*Browsed)(nil),            // 112: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 113: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 114: eggs.wire.GetExtents
-	(*Extent)(nil),             // 115: eggs.wire.Extent
-	(*Extents)(nil),            // 116: eggs.wire.Extents
-	(*Spans)(nil),              // 117: eggs.wire.Spans
-	(*ListTransient)(nil),      // 118: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 119: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 120: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 121: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 122: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 123: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 124: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 125: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 126: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 127: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 128: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 129: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 130: eggs.wire.ListFiles
-	(*Files)(nil),              // 131: eggs.wire.Files
-	(*BadBlock)(nil),           // 132: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 133: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 134: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 135: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 136: eggs.wire.ChangedDirs
-	(*ListStored)(nil),         // 137: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 138: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 139: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 140: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 141: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 142: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 143: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 144: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 145: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 146: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 147: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 148: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 149: eggs.wire.CheckShard
-	(*Fault)(nil),              // 150: eggs.wire.Fault
-	(*Faults)(nil),             // 151: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 152: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 153: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 154: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 155: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 156: eggs.wire.EpochStep
-	(*Error)(nil),              // 157: eggs.wire.Error
-	(*Process)(nil),            // 158: eggs.wire.Process
-	(*Attr)(nil),               // 159: eggs.wire.Attr
-	(*Register)(nil),           // 160: eggs.wire.Register
-	(*Unregister)(nil),         // 161: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 162: eggs.wire.SetLocks
-	(*Evict)(nil),              // 163: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 164: eggs.wire.GuardVolume
-	(*Registered)(nil),         // 165: eggs.wire.Registered
-	(*LocksSet)(nil),           // 166: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 167: eggs.wire.Evicted
-	(*Certificate)(nil),        // 168: eggs.wire.Certificate
-	(*Proof)(nil),              // 169: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 170: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 171: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 172: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 173: eggs.wire.Clearance
-	(*Location)(nil),           // 174: eggs.wire.Location
-	(*Usage)(nil),              // 175: eggs.wire.Usage
-	(*Delegate)(nil),           // 176: eggs.wire.Delegate
-	(*Presence)(nil),           // 177: eggs.wire.Presence
-	(*TestLock)(nil),           // 178: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 179: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 180: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 181: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 182: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 183: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 184: eggs.wire.SpanClass
-	(*Span)(nil),               // 185: eggs.wire.Span
-	(*Safety)(nil),             // 186: eggs.wire.Safety
+	(*Renamed)(nil),            // 63: eggs.wire.Renamed
+	(*Undelete)(nil),           // 64: eggs.wire.Undelete
+	(*AddDeleteMarker)(nil),    // 65: eggs.wire.AddDeleteMarker
+	(*EdgeRef)(nil),            // 66: eggs.wire.EdgeRef
+	(*DeleteVersion)(nil),      // 67: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 68: eggs.wire.SetObjectLock
+	(*RemoveSnapshotEdge)(nil), // 69: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 70: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 71: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 72: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 73: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 74: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 75: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 76: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 77: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 78: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 79: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 80: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 81: eggs.wire.AssessSpans
+	(*BlockSearch)(nil),        // 82: eggs.wire.BlockSearch
+	(*RecordSearch)(nil),       // 83: eggs.wire.RecordSearch
+	(*RelocateSpan)(nil),       // 84: eggs.wire.RelocateSpan
+	(*ReportUsage)(nil),        // 85: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 86: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 87: eggs.wire.RecountUsage
+	(*ReportStored)(nil),       // 88: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 89: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 90: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 91: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 92: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 93: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 94: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 95: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 96: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 97: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 98: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 99: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 100: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 101: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 102: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 103: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 104: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 105: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 106: eggs.wire.Lookup
+	(*Entry)(nil),              // 107: eggs.wire.Entry
+	(*Stat)(nil),               // 108: eggs.wire.Stat
+	(*Attrs)(nil),              // 109: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 110: eggs.wire.ReadDir
+	(*Entries)(nil),            // 111: eggs.wire.Entries
+	(*Browse)(nil),             // 112: eggs.wire.Browse
+	(*Browsed)(nil),            // 113: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 114: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 115: eggs.wire.GetExtents
+	(*Extent)(nil),             // 116: eggs.wire.Extent
+	(*Extents)(nil),            // 117: eggs.wire.Extents
+	(*Spans)(nil),              // 118: eggs.wire.Spans
+	(*ListTransient)(nil),      // 119: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 120: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 121: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 122: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 123: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 124: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 125: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 126: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 127: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 128: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 129: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 130: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 131: eggs.wire.ListFiles
+	(*Files)(nil),              // 132: eggs.wire.Files
+	(*BadBlock)(nil),           // 133: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 134: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 135: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 136: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 137: eggs.wire.ChangedDirs
+	(*ListStored)(nil),         // 138: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 139: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 140: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 141: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 142: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 143: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 144: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 145: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 146: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 147: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 148: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 149: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 150: eggs.wire.CheckShard
+	(*Fault)(nil),              // 151: eggs.wire.Fault
+	(*Faults)(nil),             // 152: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 153: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 154: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 155: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 156: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 157: eggs.wire.EpochStep
+	(*Error)(nil),              // 158: eggs.wire.Error
+	(*Process)(nil),            // 159: eggs.wire.Process
+	(*Attr)(nil),               // 160: eggs.wire.Attr
+	(*Register)(nil),           // 161: eggs.wire.Register
+	(*Unregister)(nil),         // 162: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 163: eggs.wire.SetLocks
+	(*Evict)(nil),              // 164: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 165: eggs.wire.GuardVolume
+	(*Registered)(nil),         // 166: eggs.wire.Registered
+	(*LocksSet)(nil),           // 167: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 168: eggs.wire.Evicted
+	(*Certificate)(nil),        // 169: eggs.wire.Certificate
+	(*Proof)(nil),              // 170: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 171: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 172: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 173: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 174: eggs.wire.Clearance
+	(*Location)(nil),           // 175: eggs.wire.Location
+	(*Usage)(nil),              // 176: eggs.wire.Usage
+	(*Delegate)(nil),           // 177: eggs.wire.Delegate
+	(*Presence)(nil),           // 178: eggs.wire.Presence
+	(*TestLock)(nil),           // 179: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 180: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 181: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 182: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 183: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 184: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 185: eggs.wire.SpanClass
+	(*Span)(nil),               // 186: eggs.wire.Span
+	(*Safety)(nil),             // 187: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	154, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	155, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	156, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	157, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	155, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	156, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	157, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	158, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	36,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	158, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	159, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	40,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	159, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	106, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	160, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	107, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -14719,18 +14796,18 @@ var file_wire_shard_proto_depIdxs = []int32{
 	62,  // 28: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
 	57,  // 29: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
 	56,  // 30: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	63,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	64,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	160, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	161, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	162, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	163, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	161, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	162, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	163, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	164, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	64,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	65,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
 	28,  // 43: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
 	29,  // 44: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
 	33,  // 45: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
@@ -14738,44 +14815,44 @@ var file_wire_shard_proto_depIdxs = []int32{
 	37,  // 47: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
 	38,  // 48: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
 	39,  // 49: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
-	68,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	69,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	71,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	72,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	73,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	76,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	74,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	75,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	84,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	85,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	86,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	77,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	78,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	79,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	80,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	88,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	91,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	93,  // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	94,  // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	95,  // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	97,  // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	101, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	102, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	90,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	98,  // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	99,  // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	100, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	66,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	67,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	69,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	70,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	72,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	73,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	74,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	77,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	75,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	76,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	85,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	86,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	87,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	78,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	79,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	80,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	81,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	89,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	92,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	94,  // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	95,  // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	96,  // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	98,  // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	102, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	103, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	91,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	99,  // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	100, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	101, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	67,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	68,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
 	30,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
 	31,  // 80: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
 	49,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
 	50,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
 	51,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	82,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	83,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	87,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	164, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	83,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	84,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	88,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	165, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	41,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	42,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	43,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
@@ -14788,151 +14865,152 @@ var file_wire_shard_proto_depIdxs = []int32{
 	61,  // 97: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
 	59,  // 98: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
 	26,  // 99: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	165, // 100: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	166, // 101: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	167, // 102: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	166, // 100: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	167, // 101: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	168, // 102: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
 	21,  // 103: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	70,  // 104: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	92,  // 105: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	96,  // 106: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	71,  // 104: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	93,  // 105: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	97,  // 106: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
 	8,   // 107: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
 	35,  // 108: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	168, // 109: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	169, // 110: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	168, // 111: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 112: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	169, // 113: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	170, // 114: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	171, // 115: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	40,  // 116: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	40,  // 117: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	40,  // 118: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	40,  // 119: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	48,  // 120: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	172, // 121: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	171, // 122: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	33,  // 123: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	35,  // 124: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	171, // 125: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	170, // 126: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	65,  // 127: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	65,  // 128: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	173, // 129: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	65,  // 130: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	170, // 131: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	170, // 132: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	173, // 133: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	168, // 134: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	169, // 135: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	173, // 136: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 137: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	174, // 138: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	175, // 139: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	176, // 140: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	171, // 141: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	89,  // 142: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	175, // 143: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	170, // 144: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	177, // 145: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	175, // 146: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	177, // 147: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	175, // 148: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	173, // 149: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	105, // 150: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	107, // 151: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	109, // 152: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	113, // 153: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	118, // 154: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	121, // 155: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	124, // 156: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	126, // 157: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	147, // 158: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	149, // 159: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	130, // 160: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	133, // 161: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	134, // 162: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	140, // 163: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	111, // 164: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	144, // 165: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	146, // 166: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	178, // 167: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	179, // 168: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	142, // 169: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	128, // 170: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	114, // 171: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	137, // 172: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	139, // 173: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	180, // 174: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	45,  // 175: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	46,  // 176: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	155, // 177: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	157, // 178: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	106, // 179: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	108, // 180: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	110, // 181: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	117, // 182: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	120, // 183: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	123, // 184: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	125, // 185: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	127, // 186: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	148, // 187: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	151, // 188: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	131, // 189: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	136, // 190: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	141, // 191: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	112, // 192: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	145, // 193: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	131, // 194: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	166, // 195: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	181, // 196: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	143, // 197: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	129, // 198: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	116, // 199: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	138, // 200: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	182, // 201: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	183, // 202: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	47,  // 203: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	47,  // 204: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	159, // 205: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	117, // 206: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	170, // 207: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	159, // 208: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	106, // 209: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	159, // 210: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	106, // 211: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 212: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	184, // 213: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	115, // 214: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	159, // 215: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	185, // 216: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	168, // 217: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	117, // 218: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	119, // 219: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 220: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	170, // 221: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	177, // 222: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	122, // 223: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	159, // 224: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	159, // 225: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	132, // 226: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	132, // 227: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	175, // 228: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	135, // 229: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	40,  // 230: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	141, // 231: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	186, // 232: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 233: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	81,  // 234: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	150, // 235: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 236: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	153, // 237: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	154, // 238: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	157, // 239: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	240, // [240:240] is the sub-list for method output_type
-	240, // [240:240] is the sub-list for method input_type
-	240, // [240:240] is the sub-list for extension type_name
-	240, // [240:240] is the sub-list for extension extendee
-	0,   // [0:240] is the sub-list for field type_name
+	63,  // 109: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	169, // 110: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	170, // 111: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	169, // 112: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 113: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	170, // 114: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	171, // 115: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	172, // 116: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	40,  // 117: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	40,  // 118: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	40,  // 119: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	40,  // 120: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	48,  // 121: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	173, // 122: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	172, // 123: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	33,  // 124: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	35,  // 125: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	172, // 126: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	171, // 127: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	66,  // 128: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	66,  // 129: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	174, // 130: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	66,  // 131: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	171, // 132: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	171, // 133: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	174, // 134: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	169, // 135: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	170, // 136: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	174, // 137: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 138: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	175, // 139: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	176, // 140: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	177, // 141: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	172, // 142: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	90,  // 143: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	176, // 144: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	171, // 145: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	178, // 146: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	176, // 147: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	178, // 148: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	176, // 149: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	174, // 150: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	106, // 151: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	108, // 152: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	110, // 153: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	114, // 154: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	119, // 155: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	122, // 156: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	125, // 157: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	127, // 158: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	148, // 159: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	150, // 160: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	131, // 161: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	134, // 162: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	135, // 163: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	141, // 164: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	112, // 165: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	145, // 166: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	147, // 167: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	179, // 168: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	180, // 169: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	143, // 170: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	129, // 171: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	115, // 172: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	138, // 173: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	140, // 174: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	181, // 175: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	45,  // 176: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	46,  // 177: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	156, // 178: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	158, // 179: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	107, // 180: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	109, // 181: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	111, // 182: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	118, // 183: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	121, // 184: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	124, // 185: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	126, // 186: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	128, // 187: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	149, // 188: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	152, // 189: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	132, // 190: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	137, // 191: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	142, // 192: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	113, // 193: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	146, // 194: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	132, // 195: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	167, // 196: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	182, // 197: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	144, // 198: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	130, // 199: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	117, // 200: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	139, // 201: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	183, // 202: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	184, // 203: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	47,  // 204: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	47,  // 205: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	160, // 206: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	118, // 207: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	171, // 208: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	160, // 209: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	107, // 210: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	160, // 211: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	107, // 212: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 213: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	185, // 214: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	116, // 215: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	160, // 216: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	186, // 217: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	169, // 218: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	118, // 219: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	120, // 220: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	36,  // 221: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	171, // 222: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	178, // 223: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	123, // 224: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	160, // 225: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	160, // 226: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	133, // 227: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	133, // 228: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	176, // 229: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	136, // 230: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	40,  // 231: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	142, // 232: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	187, // 233: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 234: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	82,  // 235: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	151, // 236: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 237: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	154, // 238: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	155, // 239: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	158, // 240: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	241, // [241:241] is the sub-list for method output_type
+	241, // [241:241] is the sub-list for method input_type
+	241, // [241:241] is the sub-list for extension type_name
+	241, // [241:241] is the sub-list for extension extendee
+	0,   // [0:241] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -15041,8 +15119,9 @@ func file_wire_shard_proto_init() {
 		(*Result_OwnerRemoved)(nil),
 		(*Result_Empty)(nil),
 		(*Result_Stub)(nil),
+		(*Result_Renamed)(nil),
 	}
-	file_wire_shard_proto_msgTypes[101].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[102].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -15071,7 +15150,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListLinks)(nil),
 		(*ShardQuery_StatLinks)(nil),
 	}
-	file_wire_shard_proto_msgTypes[102].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[103].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -15105,7 +15184,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   152,
+			NumMessages:   153,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

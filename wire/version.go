@@ -65,6 +65,9 @@ import (
 //	               packages raftshard, cdc and mirror
 //	18 2026-12-31  places of hard links (since d12d27ff). An anchor knows where its links are, and takes its policies
 //	               and quotas from there. Links count with the size of their file: see packages raftshard and usage
+//	19 2026-12-31  permissions of past times (since 11111111). An inode records when more users may have got access, and
+//	               a snapshot edge the name to which it was renamed: see packages raftshard and snapshots.
+//	               A rename advances the file's ctime
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -78,7 +81,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 18
+const newest = 19
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -126,6 +129,9 @@ const (
 	MirrorsVersion = 17 // mirrors, and the list of changes between two epochs
 
 	LinkPlacesVersion = 18 // anchors know the places of their links
+
+	AccessChangeVersion = 19 // inodes record when their access has widened, and snapshot edges their new names
+	RenameCtimeVersion  = 19 // a rename advances the file's ctime
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -26,6 +26,13 @@ func renameFields(v verb) protocols {
 	return needs(wire.ObjectLockVersion, v.GetRename().GetObjectLock() != nil)
 }
 
+// SetCtime is the bit of SetAttr.set that changes only the ctime.
+const SetCtime = 128
+
+func attrFields(v verb) protocols {
+	return needs(wire.RenameCtimeVersion, v.GetSetAttr().GetSet()&SetCtime != 0)
+}
+
 func policyFields(v verb) protocols {
 	set, cleared := v.GetSetPolicy().GetPolicies(), v.GetSetPolicy().GetClear()
 	return needs(wire.ChangeableVersion, set.GetFiles() != nil) |

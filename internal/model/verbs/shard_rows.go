@@ -36,7 +36,7 @@ var shardRows = []Verb{
 		&wire.Verb_AddDeleteMarker{}, since(wire.ObjectLockVersion), never, noFields,
 		name(verb.GetAddDeleteMarker), noSpace, exempt, refused,
 	},
-	{&wire.Verb_SetAttr{}, always, never, noFields, inode(verb.GetSetAttr), noSpace, exempt, refused},
+	{&wire.Verb_SetAttr{}, always, never, attrFields, inode(verb.GetSetAttr), noSpace, exempt, refused},
 	{&wire.Verb_SetXattr{}, always, never, xattrFields, inode(verb.GetSetXattr), grows, unlessRemoval, refused},
 	{&wire.Verb_SetPolicy{}, always, never, policyFields, dir(verb.GetSetPolicy), noSpace, exempt, ownPolicies},
 

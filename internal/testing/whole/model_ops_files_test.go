@@ -133,6 +133,7 @@ func (m *model) rename() {
 	m.touched = []string{}
 	fromDir, from := m.split(v.path)
 	toDir, name := m.split(to)
+	before := m.storedAttr(m.fileOf(v))
 	err := m.client.Rename(m.ctx, fromDir, from, toDir, name, false)
 	added := v.weight()
 	if path.Dir(to) == path.Dir(v.path) {
@@ -144,9 +145,25 @@ func (m *model) rename() {
 		m.failf("%s has a legal hold, and was renamed", v.path)
 	case v.held && errors.Is(err, eggs.Permission):
 	case m.admitted(err, to, added):
+		after := m.storedAttr(m.fileOf(v))
+		if after.Ctime <= before.Ctime || accessChanged(after) != accessChanged(before) {
+			m.failf("the rename of %s must advance only the ctime: %v became %v", v.path, before, after)
+		}
 		m.link(v, to)
 	}
 }
+
+// storedAttr returns the attributes of an inode as its shard gives them.
+func (m *model) storedAttr(id eggs.InodeID) *wire.Attr {
+	answer, err := m.client.Query(m.ctx, &wire.ShardQuery{
+		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},
+	})
+	m.must(err)
+	return answer.GetStat().Attrs[0]
+}
+
+// accessChanged returns the time before which mounts hide an inode from other users.
+func accessChanged(a *wire.Attr) int64 { return cmp.Or(a.AccessChanged, a.Ctime) }
 
 func (m *model) remove() {
 	if v, ok := m.someVersion(isCurrent); ok {
@@ -193,6 +210,7 @@ func (m *model) changeAttributes() {
 	m.touched = []string{}
 	a, err := m.client.Stat(m.ctx, id)
 	m.must(err)
+	before := m.storedAttr(id)
 	changes := []client.SetAttr{{Mode: new(a.Mode ^ 0o1000)}, {UID: &n, GID: &n}, {Mtime: new(eggs.Time(n + 1))}}
 	switch i := m.rng.IntN(len(changes) + 2); {
 	case i < len(changes):
@@ -203,6 +221,11 @@ func (m *model) changeAttributes() {
 		err = m.client.SetXattr(m.ctx, id, "user.n", []byte{byte(n)}, false, false)
 	}
 	m.must(err)
+	after := m.storedAttr(id)
+	chowned := after.Uid != before.Uid || after.Gid != before.Gid
+	if (accessChanged(after) > accessChanged(before)) != chowned {
+		m.failf("only a new owner must hide the past: %v became %v", before, after)
+	}
 }
 
 // collectNow is `eggs gc --now` of a directory.
