@@ -105,7 +105,8 @@
 // A file is identified by its first version, and its name is checked whenever it matters (locate.go). A file that
 // another mount has removed, or moved beyond the nearby directories that this one searches, is an orphan: its changes
 // become an unfinished snapshot of the old name. Another mount's changes of attributes are merged, and this mount's are
-// applied to the published version at once (attr_merge.go). Both hold for write-once files, too.
+// applied to the published version at once (attr_merge.go). Both hold for write-once files, too. New rights don't
+// reach content that this mount has removed (attr_widen.go).
 //
 // The policy may be set or cleared while a file is open (policy.go). The writers and readers of a write-once file
 // switch to the changeable mode when it changes.

@@ -409,15 +409,26 @@ func (f *file) read(p []byte, off int64, mayMap bool) (int, error) {
 func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	f.io.Lock()
 	defer f.io.Unlock()
-	st := f.info()
-	if !st.unpublished {
+	visible := s // the part for the version that other mounts see
+	if f.info().unpublished && (s.Mode != nil || s.UID != nil || s.GID != nil) {
+		next := f.currentAttr()
+		setAccess(&next, s)
+		deferred, err := f.beforeWidening(&next)
+		if err != nil {
+			return client.Attr{}, err
+		}
+		if deferred {
+			visible.Mode, visible.UID, visible.GID = nil, nil, nil
+		}
+	}
+	if st := f.info(); !st.unpublished {
 		a, err := f.fs.setPublishedAttr(f.node, st.id, s)
 		if err == nil {
 			f.adoptAttr(&a)
 		}
 		return a, err
 	}
-	if err := f.setVisibleAttr(s, thread); err != nil {
+	if err := f.setVisibleAttr(visible, thread); err != nil {
 		return client.Attr{}, err
 	}
 	return f.setOwnAttr(s), nil

@@ -62,6 +62,10 @@ func (fs *FS) xattrError(node eggs.InodeID, err error) error {
 func (f *file) setXattr(name string, value []byte, create, replace bool) error {
 	f.io.Lock()
 	defer f.io.Unlock()
+	deferred, err := f.beforeSetXattr(name, value)
+	if err != nil {
+		return err
+	}
 	if s := f.info(); !s.unpublished {
 		if err := f.fs.setPublishedXattr(f.node, s.id, name, value, create, replace); err != nil || name != acl.Access {
 			return err
@@ -89,7 +93,7 @@ func (f *file) setXattr(name string, value []byte, create, replace bool) error {
 	case !xattrFits(xattrs, name, value, f.mode().xattrLimit()):
 		return fail(eggs.TooLarge)
 	}
-	if visible != 0 {
+	if visible != 0 && !deferred {
 		if err := f.fs.setPublishedXattr(f.node, visible, name, value, create, replace); err != nil {
 			return err
 		}
