@@ -15,7 +15,7 @@ type Restore struct {
 	At        eggs.Time // the time to restore, or that of an unfinished file; 0: the last deleted version
 	As        string    // under this name instead, in the same directory
 	Recursive bool      // with all that is below it
-	Replace   bool      // replace existing files, which become earlier versions
+	Replace   bool      // replace existing files, which become earlier versions; no permission is extended
 	DryRun    bool      // change nothing, and report what would be done
 
 	// Each is called for each entry that was restored, and with an error for each that was not.
@@ -258,6 +258,12 @@ func (r *restorer) restoreVersion(
 	}
 	if r.DryRun {
 		return v.Target, r.checkFree(ctx, dir, live, v, as)
+	}
+	if r.Replace {
+		var err error
+		if v, err = r.c.limitAccess(ctx, dir, v, as); err != nil {
+			return 0, err
+		}
 	}
 	if !v.Target.IsDir() {
 		return v.Target, r.c.Undelete(ctx, dir, v, as, r.Replace)

@@ -1,0 +1,79 @@
+package acl
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Grants are the permissions of an inode for users other than its owner.
+type Grants struct {
+	Mode uint32 // as programs see it
+	GID  uint32
+	ACL  ACL // the access ACL; may be nil
+}
+
+// class is whom an entry names. The owning group counts as a named one.
+type class struct {
+	tag Tag
+	id  uint32
+}
+
+// effective are the rights that Grants give to each class.
+type effective struct {
+	rights map[class]uint32 // with Other
+	least  uint32           // that a user without an own entry has
+	most   uint32           // that such a user can have
+}
+
+func (g Grants) effective() effective {
+	mask, other := g.Mode>>3&7, g.Mode&7
+	l := g.ACL
+	if l == nil || mask == 0 { // Linux ignores an ACL with an empty mask
+		l = ACL{{Tag: OwningGroup, Rights: 7}}
+	}
+	e := effective{map[class]uint32{{tag: Other}: other}, other, other}
+	for _, entry := range l {
+		if entry.Tag == OwningGroup {
+			entry.Tag, entry.ID = Group, g.GID
+		}
+		if entry.named() {
+			e.rights[class{entry.Tag, entry.ID}] |= entry.Rights & mask
+		}
+		if entry.Tag == Group {
+			e.least &= entry.Rights & mask
+			e.most |= entry.Rights & mask
+		}
+	}
+	return e
+}
+
+// Intersect returns a mode and an access ACL for the inode of g that grant nobody more than g or limit does. The owner's
+// rights and the bits above them are those of g. The ACL is nil if the mode suffices.
+func (g Grants) Intersect(limit Grants) (mode uint32, l ACL) {
+	own, theirs := g.effective(), limit.effective()
+	group, both := class{Group, g.GID}, map[class]uint32{}
+	for _, pair := range [][2]effective{{own, theirs}, {theirs, own}} {
+		for c, rights := range pair[0].rights {
+			others, shared := pair[1].rights[c]
+			denies := pair[0].most&^rights != 0 // without the entry its users could get more
+			if shared {
+				both[c] = rights & others
+			} else if denies || c == group {
+				both[c] = rights & pair[1].least
+			}
+		}
+	}
+	other := both[class{tag: Other}]
+	l = ACL{{Owner, g.Mode >> 6 & 7, noID}, {OwningGroup, both[group], noID}, {Other, other, noID}}
+	mask := both[group] | other // not empty if an entry has something to deny
+	for c, rights := range both {
+		if c.tag != Other && c != group {
+			l, mask = append(l, Entry{c.tag, rights, c.id}), mask|rights
+		}
+	}
+	if len(l) > 3 && mask != 0 {
+		l = append(l, Entry{Mask, mask, noID})
+	}
+	slices.SortFunc(l, func(a, b Entry) int { return cmp.Or(cmp.Compare(a.Tag, b.Tag), cmp.Compare(a.ID, b.ID)) })
+	return l.Mode(g.Mode), l.Extended()
+}
