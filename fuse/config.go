@@ -14,7 +14,7 @@ import (
 
 // Config says what to mount where. Zero values mean the defaults.
 type Config struct {
-	Client     client.API // a vfs.Backend such as a *client.Client, or with ReadOnly a vfs.View
+	Client     client.API // a vfs.Backend such as a *client.Client
 	Mountpoint string
 	Root       eggs.InodeID // the directory to show; default the client's root
 	RootPath   string       // the path of Root, for commands in the log; default "/"
@@ -24,6 +24,7 @@ type Config struct {
 	// Snapshot is a named snapshot to show instead of the live tree, read-only. Root is then one of its directories,
 	// and by default its root.
 	Snapshot *client.NamedSnapshot
+	At       eggs.Time // a past time to show instead of the live tree, read-only
 
 	Debug       bool // log each request to the cluster
 	DebugKernel bool // log each message from and to the kernel
@@ -114,6 +115,7 @@ func (c *Config) setDefaults() {
 	if c.Snapshot != nil {
 		c.Root, c.ReadOnly = cmp.Or(c.Root, c.Snapshot.Root), true
 	}
+	c.ReadOnly = c.ReadOnly || c.At != 0
 	if c.Root == 0 {
 		c.Root = client.RootOf(c.Client)
 	}

@@ -53,7 +53,14 @@ func (f *fileSystem) Lookup(
 	if name == snapshotDirName && isAbsent(&e, err) {
 		return statusOf(f.lookupSnapshot(ctx, in, name, out))
 	}
-	st := f.replyFound(r, out, &e, err)
+	cacheable, denied := f.checkPastLookup(ctx, in, name, &e.Attr.Attr, err)
+	if err == nil && denied != nil && e.ID != 0 {
+		f.vfs.Forget(e.ID, 1)
+	}
+	if !cacheable {
+		e.NameTimeout = 0
+	}
+	st := f.replyFound(r, out, &e, denied)
 	if st.Ok() {
 		f.passthrough.shown(out)
 	}
@@ -144,12 +151,15 @@ func (f *fileSystem) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, from, t
 }
 
 // OpenDir opens a directory.
-func (f *fileSystem) OpenDir(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
+func (f *fileSystem) OpenDir(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
 	n, dir := f.snapshots.get(in.NodeId), f.inode(in.NodeId)
 	if n != nil {
 		dir = n.id
 	}
 	if err := f.vfs.CheckEnter(dir); err != nil {
+		return statusOf(err)
+	}
+	if err := f.checkPastList(cancel, &in.InHeader); err != nil {
 		return statusOf(err)
 	}
 	if n != nil {

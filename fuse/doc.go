@@ -33,6 +33,8 @@
 // which is remembered as long as the kernel knows it. The reason: a request names nothing but a node, and the same file
 // may be changed under its present name. No program can create a name .snapshot on a mount.
 //
+// A past time, also that of Config.At, needs checks beyond the kernel's (past_access.go).
+//
 // The nodes of a named snapshot keep their attributes, and the names of one file share a node. With Config.Snapshot all
 // nodes of the mount are of this kind. Package internal/mount/snapshots says what may be cached.
 //

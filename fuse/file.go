@@ -57,6 +57,9 @@ func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse
 func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (handle, error) {
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
+	if err := f.checkPastOpen(ctx, in); err != nil {
+		return handle{}, err
+	}
 	if n := f.snapshots.get(in.NodeId); n != nil {
 		h, err := f.vfs.OpenSnapshot(callerOf(&in.InHeader, false), eggs.InodeID(in.NodeId), n.id, in.Flags)
 		if err == nil && n.view != nil {

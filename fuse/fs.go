@@ -34,8 +34,9 @@ type fileSystem struct {
 	requests       requests
 	snapshots      snapshotNodes
 	finder         *snapshots.Finder // nil: the client has no named snapshots
-	cache          *filecache.Cache  // nil: the mount has none
-	cacheErr       error             // why not, if Config.CacheDir asks for one
+	past           *snapshots.Past
+	cache          *filecache.Cache // nil: the mount has none
+	cacheErr       error            // why not, if Config.CacheDir asks for one
 	passthrough    passthrough
 	measures       measures
 	acls           acls
@@ -93,7 +94,7 @@ func (t *handles) remove(fh uint64) handle {
 	return h
 }
 
-func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
+func newFileSystem(c Config, backend vfs.Backend, querier snapshots.Querier) *fileSystem {
 	untraced := backend
 	if c.Debug {
 		backend = traced{backend, c.Logger}
@@ -110,6 +111,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 	f.handles.open = map[uint64]handle{}
 	f.releases = make(chan struct{}, maxReleases)
 	f.acls.served, _ = lru.NewWithEvict(maxServedACLs, f.dropACL) // the size is valid
+	f.past = snapshots.NewPast(querier, c.Root, c.NoACL)
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
 		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,

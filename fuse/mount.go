@@ -59,11 +59,12 @@ func Mount(c Config) (*Mounted, error) {
 		return nil, err
 	}
 	backend, ok := c.Client.(vfs.Backend)
-	if view, isView := c.Client.(vfs.View); !ok && isView && c.ReadOnly {
-		backend, ok = vfs.ReadOnly(view), true
-	}
-	if _, hasSnapshots := c.Client.(snapshots.Client); !ok || c.Snapshot != nil && !hasSnapshots {
+	querier, queries := c.Client.(snapshots.Querier)
+	if _, hasSnapshots := c.Client.(snapshots.Client); !ok || !queries || c.Snapshot != nil && !hasSnapshots {
 		return nil, eggs.E("fuse.Mount", eggs.Invalid, "the client lacks methods that a mount needs")
+	}
+	if c.At != 0 {
+		backend = vfs.ReadOnly(backend.At(c.At).(vfs.View))
 	}
 	path, err := mountpoint(c.Mountpoint)
 	if err != nil {
@@ -73,7 +74,7 @@ func Mount(c Config) (*Mounted, error) {
 		return nil, err
 	}
 	c.Mountpoint = path
-	f := newFileSystem(c, backend)
+	f := newFileSystem(c, backend, querier)
 	server, err := serve(f, path, &c)
 	if err != nil {
 		f.closeCache()

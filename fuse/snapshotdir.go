@@ -61,8 +61,10 @@ type snapshotNode struct {
 	lookups   uint64     // that the kernel has not forgotten
 
 	// Of a past time.
-	when  string    // its name
-	until time.Time // when a time that is relative to now means another one
+	at       eggs.Time
+	parentID eggs.InodeID // the directory that had this name; 0 for the time itself
+	when     string       // its name
+	until    time.Time    // when a time that is relative to now means another one
 
 	// Of a named snapshot.
 	view    *snapshots.View
@@ -226,6 +228,7 @@ func (f *fileSystem) replySnapshot(ctx context.Context, out *gofuse.EntryOut, n 
 func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, name string, out *gofuse.EntryOut) error {
 	var next *snapshotNode
 	var err error
+	cacheable := true
 	switch n := f.snapshots.get(in.NodeId); {
 	case !f.inSnapshot(in.NodeId):
 		dir := f.inode(in.NodeId)
@@ -239,16 +242,23 @@ func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, na
 	case n.tree == nil:
 		next, err = f.pastTime(n, in.NodeId, name)
 	default:
-		next, err = f.lookupBelow(ctx, n, in.NodeId, name)
+		var e client.Entry
+		e, err = f.lookupBelow(ctx, n, name)
+		if cacheable, err = f.checkPastLookup(ctx, in, name, e.Attr, err); err == nil {
+			next = n.child(in.NodeId, &e)
+		}
 		if n.view != nil && eggs.KindOf(err) == eggs.NotExist {
 			out.SetEntryTimeout(snapshotTimeout) // node 0 says that the name is absent
 			return nil
 		}
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = f.replySnapshot(ctx, out, next)
 	}
-	return f.replySnapshot(ctx, out, next)
+	if !cacheable {
+		out.SetEntryTimeout(0)
+	}
+	return err
 }
 
 // pastTime returns the node of a time in the .snapshot directory dir, which the kernel knows as node.
@@ -258,7 +268,8 @@ func (f *fileSystem) pastTime(dir *snapshotNode, node uint64, name string) (*sna
 		return nil, eggs.NotExist
 	}
 	n := &snapshotNode{
-		key: snapshotKey{parent: node, name: name}, id: dir.id, parentIno: dir.ino(), tree: f.client.At(at), when: name,
+		key: snapshotKey{parent: node, name: name}, id: dir.id, parentIno: dir.ino(),
+		tree: f.client.At(at), at: at, when: name,
 	}
 	if relative {
 		n.until = time.Now().Add(snapshotTimeout)
@@ -266,29 +277,26 @@ func (f *fileSystem) pastTime(dir *snapshotNode, node uint64, name string) (*sna
 	return n, nil
 }
 
-// lookupBelow finds a name in a directory of a past time or a named snapshot, which the kernel knows as node.
-func (f *fileSystem) lookupBelow(
-	ctx context.Context, dir *snapshotNode, node uint64, name string,
-) (*snapshotNode, error) {
+// lookupBelow finds a name in a directory of a past time or a named snapshot.
+func (f *fileSystem) lookupBelow(ctx context.Context, dir *snapshotNode, name string) (client.Entry, error) {
 	if err := f.vfs.CheckEnter(dir.id); err != nil {
-		return nil, err
+		return client.Entry{}, err
 	}
 	if err := dir.use(ctx); err != nil {
-		return nil, err
+		return client.Entry{}, err
 	}
 	e, err := dir.tree.Lookup(ctx, dir.id, name)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		f.vfs.NoteEntry(e.Attr)
 	}
-	f.vfs.NoteEntry(e.Attr)
-	return dir.child(node, &e), nil
+	return e, err
 }
 
 // child returns the node of an entry of the directory n, which the kernel knows as node.
 func (n *snapshotNode) child(node uint64, e *client.Entry) *snapshotNode {
 	c := &snapshotNode{
 		key: snapshotKey{parent: node, name: e.Name}, id: e.Target, parentIno: n.ino(),
-		tree: n.tree, when: n.when, view: n.view, mounted: n.mounted,
+		tree: n.tree, at: n.at, parentID: n.id, when: n.when, view: n.view, mounted: n.mounted,
 	}
 	if n.view != nil {
 		if !e.Target.IsDir() {

@@ -2,13 +2,11 @@ package fuse
 
 import (
 	"context"
-	"sync"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/snapshots"
 )
 
@@ -36,10 +34,7 @@ func (f *fileSystem) namedSnapshot(
 	if f.finder == nil {
 		return nil, eggs.NotExist
 	}
-	user := snapshots.User{UID: in.Uid, GID: in.Gid, Groups: sync.OnceValues(func() ([]uint32, bool) {
-		return procfs.Groups(in.Pid, in.Uid)
-	})}
-	view, attr, err := f.finder.Find(ctx, user, dir.id, name)
+	view, attr, err := f.finder.Find(ctx, userOf(in), dir.id, name)
 	if err != nil {
 		return nil, err
 	}

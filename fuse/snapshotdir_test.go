@@ -77,7 +77,8 @@ func TestSnapshotDirectories(t *testing.T) {
 func TestSnapshotNodesEnd(t *testing.T) {
 	var c Config
 	c.setDefaults()
-	f := newFileSystem(c, memcluster.New(t, memcluster.Config{}).Client())
+	api := memcluster.New(t, memcluster.Config{}).Client()
+	f := newFileSystem(c, api, api)
 	defer f.vfs.Close()
 	look := func(parent uint64, name string) uint64 {
 		t.Helper()

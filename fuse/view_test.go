@@ -11,8 +11,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// TestMountOfPastTime: a view, which lacks some methods of a client, can be listed, read and locked. It is refused for a
-// writable mount, where the missing methods would disable features silently.
+// TestMountOfPastTime: a view, which lacks some methods of a client, can be listed, read and locked. It is refused as
+// the client itself, where the missing methods would disable features silently.
 func TestMountOfPastTime(t *testing.T) {
 	r := newTestMount(t)
 	r.ok(os.Mkdir(filepath.Join(r.dir, "d"), 0o755))
@@ -20,9 +20,9 @@ func TestMountOfPastTime(t *testing.T) {
 	r.ok(r.m.fs.vfs.Sync())
 	c := Config{Client: r.api.At(eggs.TimeOf(time.Now())), Root: r.root, Mountpoint: t.TempDir()}
 	if _, err := Mount(c); eggs.KindOf(err) != eggs.Invalid {
-		t.Fatalf("a writable mount of a view: %v, want Invalid", err)
+		t.Fatalf("a view as the client: %v, want Invalid", err)
 	}
-	c.ReadOnly = true
+	c.Client, c.At = r.api, eggs.TimeOf(time.Now())
 	m, err := Mount(c)
 	r.ok(err)
 	defer func() { r.ok(m.Unmount()) }()

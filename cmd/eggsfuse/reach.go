@@ -88,10 +88,11 @@ func (s *settings) try(ctx context.Context) (client.API, error) {
 
 // find returns the directory to show of the live tree or of a past time.
 func (s *settings) find(ctx context.Context, c client.API) (client.Attr, error) {
+	tree := c
 	if s.at != 0 {
-		s.mount.Client = c.At(s.at)
+		tree, s.mount.At = c.At(s.at), s.at
 	}
-	root, err := s.mount.Client.Walk(ctx, "/"+s.subdir)
+	root, err := tree.Walk(ctx, "/"+s.subdir)
 	mayAppear := s.subdir == "" && s.at == 0 && client.RootOf(c) == eggs.Root
 	for mayAppear && eggs.KindOf(err) == eggs.NotExist && ctx.Err() == nil {
 		time.Sleep(newPause) // the cluster has just been made, and its root is about to be

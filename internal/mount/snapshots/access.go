@@ -14,23 +14,33 @@ type User struct {
 	Groups func() (groups []uint32, known bool)
 }
 
-// maySearch is the kernel's check of the execute permission of a directory. Of capabilities it knows only root's.
-func (u User) maySearch(dir *client.Attr, noACL bool) bool {
-	mode, l := dir.Mode, acl.Of(dir.Xattrs, acl.Access)
+// Right is a permission, as its bit for others in a mode.
+type Right uint32
+
+// The rights that a snapshot needs. Execute is also the right to search a directory.
+const (
+	Execute Right = 1
+	Read    Right = 4
+)
+
+// may is the kernel's check of a permission. Of capabilities it knows only root's.
+func (u User) may(a *client.Attr, want Right, noACL bool) bool {
+	bit := uint32(want)
+	mode, l := a.Mode, acl.Of(a.Xattrs, acl.Access)
 	if noACL {
-		mode = dir.ModeWithoutACL()
+		mode = a.ModeWithoutACL()
 	}
-	if u.UID == 0 || u.UID == dir.UID {
-		return u.UID == 0 || mode&0o100 != 0
+	if u.UID == 0 || u.UID == a.UID {
+		return u.UID == 0 || mode&(bit<<6) != 0
 	}
 	if noACL || l == nil || mode&0o070 == 0 { // Linux ignores an ACL with an empty mask
-		l = acl.ACL{{Tag: acl.OwningGroup, Rights: 1}}
+		l = acl.ACL{{Tag: acl.OwningGroup, Rights: 7}}
 	}
 	var granted, denied []uint32 // groups
 	for _, e := range l {
-		may := e.Rights&1 != 0 && mode&0o010 != 0
+		may := uint32(e.Rights)&bit != 0 && mode&(bit<<3) != 0
 		if e.Tag == acl.OwningGroup {
-			e.Tag, e.ID = acl.Group, dir.GID
+			e.Tag, e.ID = acl.Group, a.GID
 		}
 		switch {
 		case e.Tag == acl.User && e.ID == u.UID:
@@ -41,7 +51,7 @@ func (u User) maySearch(dir *client.Attr, noACL bool) bool {
 			denied = append(denied, e.ID)
 		}
 	}
-	others := mode&0o001 != 0
+	others := mode&bit != 0
 	if slices.Contains(granted, u.GID) || others && len(denied) == 0 {
 		return true
 	}

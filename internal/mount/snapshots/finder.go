@@ -101,7 +101,7 @@ func (f *Finder) Find(ctx context.Context, u User, dir eggs.InodeID, name string
 		return nil, nil, err
 	}
 	for i := range r.ancestors {
-		if !u.maySearch(&r.ancestors[i], f.config.NoACL) {
+		if !u.may(&r.ancestors[i], Execute, f.config.NoACL) {
 			return nil, nil, eggs.E("fuse.lookup", eggs.Permission,
 				"in the snapshot "+name+" the user may not search a directory above this one")
 		}

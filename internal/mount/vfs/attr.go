@@ -163,6 +163,13 @@ func (fs *FS) cacheName(a *client.Attr, at dentry) {
 	}
 }
 
+// NameOf returns the name by which a file's node was last looked up, and the version that it shows. It reports false if
+// that name is forgotten.
+func (fs *FS) NameOf(node eggs.InodeID) (dir eggs.InodeID, name string, version eggs.InodeID, named bool) {
+	at, named := fs.names.get(node)
+	return at.dir, at.name, fs.inodes.versionOf(node), named
+}
+
 // Stat returns the attributes of the newest version of a node.
 func (fs *FS) Stat(ctx context.Context, node eggs.InodeID) (client.Attr, error) {
 	if err := fs.update(ctx, node); err != nil {

@@ -1,0 +1,85 @@
+package fuse
+
+import (
+	"context"
+	"sync"
+
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/snapshots"
+)
+
+// The kernel checks a past time against the attributes that the mount shows, which are those of now. The handlers add
+// the checks of snapshots.Past: below .snapshot/TIME, and everywhere in a mount with Config.At.
+
+// openToExecute is __FMODE_EXEC, which execve(2) adds to the flags of its OPEN.
+const openToExecute = 0x20
+
+func userOf(in *gofuse.InHeader) snapshots.User {
+	return snapshots.User{UID: in.Uid, GID: in.Gid, Groups: sync.OnceValues(func() ([]uint32, bool) {
+		return procfs.Groups(in.Pid, in.Uid)
+	})}
+}
+
+// pastDir returns the place of a directory's node. Its time is 0 unless the node is of a past time.
+func (f *fileSystem) pastDir(node uint64) snapshots.Place {
+	if n := f.snapshots.get(node); n != nil {
+		return snapshots.Place{At: n.at, Dir: n.id}
+	}
+	return snapshots.Place{At: f.config.At, Dir: f.inode(node)}
+}
+
+// checkPastLookup returns the error of a lookup that has found an inode or has failed, and whether the kernel may cache
+// the name.
+func (f *fileSystem) checkPastLookup(
+	ctx context.Context, in *gofuse.InHeader, name string, found *client.Attr, failed error,
+) (cacheable bool, err error) {
+	at := f.pastDir(in.NodeId)
+	if at.At == 0 || failed != nil && eggs.KindOf(failed) != eggs.NotExist {
+		return true, failed
+	}
+	at.Name = name
+	if failed != nil || found.ID == 0 {
+		found = nil
+	}
+	if cacheable, err = f.past.CheckLookup(ctx, userOf(in), at, found); err != nil {
+		return false, err
+	}
+	return cacheable, failed
+}
+
+func (f *fileSystem) checkPastList(cancel <-chan struct{}, in *gofuse.InHeader) error {
+	at := f.pastDir(in.NodeId)
+	if at.At == 0 {
+		return nil
+	}
+	ctx, done := f.interruptible(cancel, in.Pid)
+	defer done()
+	return f.past.CheckList(ctx, userOf(in), at)
+}
+
+func (f *fileSystem) checkPastOpen(ctx context.Context, in *gofuse.OpenIn) error {
+	var at snapshots.Place
+	var version eggs.InodeID
+	switch n := f.snapshots.get(in.NodeId); {
+	case n != nil:
+		at, version = snapshots.Place{At: n.at, Dir: n.parentID, Name: n.key.name}, n.id
+	case f.config.At != 0 && in.Uid != 0:
+		var named bool
+		at.At = f.config.At
+		if at.Dir, at.Name, version, named = f.vfs.NameOf(f.inode(in.NodeId)); !named {
+			return eggs.Stale // the kernel looks the name up again
+		}
+	}
+	if at.At == 0 {
+		return nil
+	}
+	want := snapshots.Read
+	if in.Flags&openToExecute != 0 {
+		want = snapshots.Execute
+	}
+	return f.past.CheckOpen(ctx, userOf(&in.InHeader), at, version, want)
+}

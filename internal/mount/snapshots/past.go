@@ -1,0 +1,200 @@
+package snapshots
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
+	"eggsfs/wire"
+)
+
+// Limits of Past.
+const (
+	// dirCacheTime is how long the permissions of a directory are reused. It is the kernel's default for the live tree.
+	dirCacheTime = time.Second
+	maxPastDirs  = 4096 // directories whose permissions are cached; about 300 bytes each
+	maxDepth     = 2048 // of a path; concurrent moves can leave a cycle among cached parents
+)
+
+// Querier is what Past needs of a *client.Client.
+type Querier interface {
+	Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error)
+}
+
+// Past decides who may use the tree of a past time: see "Past times" in the package's documentation. It is safe for
+// concurrent use.
+type Past struct {
+	client Querier
+	root   eggs.InodeID // the directory at the mount point; as in the live tree, those above it are not checked
+	noACL  bool
+	dirs   *lru.Cache[eggs.InodeID, cachedDir]
+}
+
+// inode has the permissions that an inode has now.
+type inode struct {
+	client.Attr           // only the id, mode, owner, group, access ACL, parent and anchor
+	changed     eggs.Time // until then it may have allowed less
+}
+
+type cachedDir struct {
+	*inode // nil: it has been collected
+	read   time.Time
+}
+
+// NewPast returns the Past of a mount of the directory root. With noACL only modes are checked.
+func NewPast(c Querier, root eggs.InodeID, noACL bool) *Past {
+	p := &Past{client: c, root: root, noACL: noACL}
+	p.dirs, _ = lru.New[eggs.InodeID, cachedDir](maxPastDirs) // the size is valid
+	return p
+}
+
+// Place is a name in a directory at a past time.
+type Place struct {
+	At   eggs.Time
+	Dir  eggs.InodeID
+	Name string // empty: the directory itself
+}
+
+func (at Place) denied(reason string) error {
+	err := eggs.E("fuse.checkPast", eggs.Permission, reason)
+	err.Inode, err.Name = at.Dir, at.Name
+	return err
+}
+
+const widened = "permissions have been extended since that time, or a directory has moved"
+
+// CheckLookup follows a lookup that has found an inode, or nil. cacheable: the result is the same for every user.
+func (p *Past) CheckLookup(ctx context.Context, u User, at Place, found *client.Attr) (cacheable bool, err error) {
+	path, unchanged, err := p.path(ctx, at)
+	if err != nil || unchanged {
+		return unchanged, err
+	}
+	mayList := u.UID == 0 || len(path) > 0 && path[0].UID == u.UID
+	mayOpen := found != nil && (found.UID == u.UID || found.ID.IsDir()) // a directory may lead to the user's own files
+	if !mayList && !mayOpen {
+		return false, at.denied(widened)
+	}
+	return false, nil
+}
+
+// CheckList precedes the listing of a directory.
+func (p *Past) CheckList(ctx context.Context, u User, at Place) error {
+	if u.UID == 0 {
+		return nil
+	}
+	path, unchanged, err := p.path(ctx, at)
+	switch {
+	case err != nil || len(path) == 0 || path[0].UID == u.UID:
+		return err
+	case !unchanged:
+		return at.denied(widened)
+	case !u.may(&path[0].Attr, Read, p.noACL):
+		return at.denied("the user may not read the directory now")
+	}
+	return p.checkSearch(u, at, path[1:])
+}
+
+// CheckOpen precedes the open of the version that a name had.
+func (p *Past) CheckOpen(ctx context.Context, u User, at Place, id eggs.InodeID, want Right) error {
+	if u.UID == 0 {
+		return nil
+	}
+	version, err := p.stat(ctx, id)
+	switch {
+	case err != nil:
+		return err
+	case version == nil:
+		return eggs.Stale // it has been collected since the lookup
+	case version.UID == u.UID:
+		return nil
+	}
+	path, unchanged, err := p.path(ctx, at)
+	if err != nil {
+		return err
+	}
+	if !unchanged || version.changed > at.At {
+		return at.denied(widened)
+	}
+	if err := p.checkSearch(u, at, path); err != nil {
+		return err
+	}
+	successors, err := p.successors(ctx, at, version)
+	for _, file := range append(successors, version) {
+		if err == nil && !u.may(&file.Attr, want, p.noACL) {
+			err = at.denied("the user has no access to the file now")
+		}
+	}
+	return err
+}
+
+// checkSearch repeats the kernel's check of directories, which it has cached for up to CacheTime.
+func (p *Past) checkSearch(u User, at Place, dirs []*inode) error {
+	for _, d := range dirs {
+		if !u.may(&d.Attr, Execute, p.noACL) {
+			return at.denied("the user may not search a directory above it now")
+		}
+	}
+	return nil
+}
+
+// path returns a place's directory and those above it. unchanged: these were its path at that time, and none allowed
+// less then. The path of a directory that has been collected is empty.
+func (p *Past) path(ctx context.Context, at Place) (path []*inode, unchanged bool, err error) {
+	for id := at.Dir; len(path) < maxDepth; {
+		d, err := p.dir(ctx, id)
+		if d == nil {
+			return path, err == nil && len(path) == 0, err
+		}
+		path = append(path, d)
+		if d.changed > at.At {
+			break
+		}
+		if id == p.root || d.Owner == 0 {
+			return path, true, nil
+		}
+		id = d.Owner
+	}
+	return path, false, nil
+}
+
+func (p *Past) dir(ctx context.Context, id eggs.InodeID) (*inode, error) {
+	if d, ok := p.dirs.Get(id); ok && time.Since(d.read) < dirCacheTime {
+		return d.inode, nil
+	}
+	now := time.Now()
+	d, err := p.stat(ctx, id)
+	if err == nil {
+		p.dirs.Add(id, cachedDir{d, now})
+	}
+	return d, err
+}
+
+// stat returns an inode, or nil if it has been collected. The stub of a hard link stands for the current version.
+func (p *Past) stat(ctx context.Context, id eggs.InodeID) (*inode, error) {
+	answer, err := p.client.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},
+	})
+	if found := answer.GetStat().GetAttrs(); err == nil && len(found) == 1 {
+		return inodeOf(found[0]), nil
+	}
+	return nil, cmp.Or[error](err, eggs.E("fuse.checkPast", eggs.Corrupt, "the answer to Stat has another length"))
+}
+
+func inodeOf(a *wire.Attr) *inode {
+	if a.GetId() == 0 {
+		return nil
+	}
+	l := acl.Of(a.Xattrs, acl.StoredAccess)
+	return &inode{
+		Attr: client.Attr{
+			ID: eggs.InodeID(a.Id), Mode: l.Mode(a.Mode), UID: a.Uid, GID: a.Gid, Xattrs: acl.With(nil, acl.Access, l),
+			Owner: eggs.InodeID(cmp.Or(a.Owner, a.LastOwner)), Anchor: eggs.InodeID(a.Anchor),
+		},
+		changed: eggs.Time(cmp.Or(a.AccessChanged, a.Ctime)),
+	}
+}
