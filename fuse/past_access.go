@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/snapshots"
 )
@@ -77,9 +78,9 @@ func (f *fileSystem) checkPastOpen(ctx context.Context, in *gofuse.OpenIn) error
 	if at.At == 0 {
 		return nil
 	}
-	want := snapshots.Read
+	want := uint32(acl.Read)
 	if in.Flags&openToExecute != 0 {
-		want = snapshots.Execute
+		want = acl.Execute
 	}
 	return f.past.CheckOpen(ctx, userOf(&in.InHeader), at, version, want)
 }

@@ -221,14 +221,3 @@ func (l ACL) Inherit(mode, umask uint32) (ACL, uint32) {
 	mode &= l.Mode(mode)
 	return l.Chmod(mode).Extended(), mode
 }
-
-// Named returns the rights that an access ACL grants a user who is not the owner, if it names the user or the user's
-// group.
-func (l ACL) Named(uid, gid uint32) (rights uint32, ok bool) {
-	for _, e := range l {
-		if e.Tag == User && e.ID == uid || e.Tag == Group && e.ID == gid {
-			return e.Rights & l.groupClass().Rights, true
-		}
-	}
-	return 0, false
-}

@@ -5,13 +5,6 @@ import (
 	"slices"
 )
 
-// Grants are the permissions of an inode for users other than its owner.
-type Grants struct {
-	Mode uint32 // as programs see it
-	GID  uint32
-	ACL  ACL // the access ACL; may be nil
-}
-
 // class is whom an entry names. The owning group counts as a named one.
 type class struct {
 	tag Tag
@@ -26,22 +19,13 @@ type effective struct {
 }
 
 func (g Grants) effective() effective {
-	mask, other := g.Mode>>3&7, g.Mode&7
-	l := g.ACL
-	if l == nil || mask == 0 { // Linux ignores an ACL with an empty mask
-		l = ACL{{Tag: OwningGroup, Rights: 7}}
-	}
+	other := g.Mode & 7
 	e := effective{map[class]uint32{{tag: Other}: other}, other, other}
-	for _, entry := range l {
-		if entry.Tag == OwningGroup {
-			entry.Tag, entry.ID = Group, g.GID
-		}
-		if entry.named() {
-			e.rights[class{entry.Tag, entry.ID}] |= entry.Rights & mask
-		}
+	for _, entry := range g.entries() {
+		e.rights[class{entry.Tag, entry.ID}] |= entry.Rights
 		if entry.Tag == Group {
-			e.least &= entry.Rights & mask
-			e.most |= entry.Rights & mask
+			e.least &= entry.Rights
+			e.most |= entry.Rights
 		}
 	}
 	return e

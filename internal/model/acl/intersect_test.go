@@ -46,7 +46,8 @@ func drawGrants(t *rapid.T) Grants {
 	return Grants{l.Mode(0), rapid.Uint32Range(0, 2).Draw(t, "gid"), l.Extended()}
 }
 
-// TestIntersect: no user gets a right that one of the two denies, and equal permissions lose nothing.
+// TestIntersect: no user gets a right that one of the two denies, and equal permissions lose nothing. Permits agrees
+// with the check that the test uses.
 func TestIntersect(t *testing.T) {
 	seed.Check(t, func(t *rapid.T) {
 		a, b := drawGrants(t), drawGrants(t)
@@ -60,6 +61,10 @@ func TestIntersect(t *testing.T) {
 			for _, groups := range [][]uint32{nil, {0}, {1}, {2}, {0, 1}, {0, 2}, {1, 2}, {0, 1, 2}} {
 				for _, right := range []uint32{1, 2, 4} {
 					may := func(g Grants) bool { return g.permits(uid, groups, right) }
+					user := Credentials{uid + 1, 9, func() ([]uint32, bool) { return groups, true }}
+					if a.Permits(99, user, right) != a.permits(uid+1, groups, right) {
+						t.Fatalf("Permits differs for user %d in %v, right %d of %v", uid+1, groups, right, a)
+					}
 					if may(both) && !(may(a) && may(b)) || may(same) != may(a) {
 						t.Fatalf("user %d in %v, right %d: %v and %v give %v, the first twice %v", uid, groups, right, a, b, both, same)
 					}

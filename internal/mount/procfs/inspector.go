@@ -59,7 +59,8 @@ func (*Inspector) ParentOf(thread uint32) uint32 { return statusID(thread, "PPid
 
 // These methods call the functions of the same name.
 
-func (*Inspector) SameProcess(a, b uint32) bool         { return SameProcess(a, b) }
-func (*Inspector) Related(pid uint32, to []uint32) bool { return Related(pid, to) }
-func (*Inspector) Gone(pid uint32) bool                 { return Gone(pid) }
-func (*Inspector) OverridesAppend(thread uint32) bool   { return OverridesAppend(thread) }
+func (*Inspector) SameProcess(a, b uint32) bool               { return SameProcess(a, b) }
+func (*Inspector) Related(pid uint32, to []uint32) bool       { return Related(pid, to) }
+func (*Inspector) Groups(thread, uid uint32) ([]uint32, bool) { return Groups(thread, uid) }
+func (*Inspector) Gone(pid uint32) bool                       { return Gone(pid) }
+func (*Inspector) OverridesAppend(thread uint32) bool         { return OverridesAppend(thread) }

@@ -40,7 +40,7 @@ func TestMaySearch(t *testing.T) {
 	} {
 		dir := client.Attr{UID: c.owner, GID: 20, Mode: c.mode, Xattrs: acl.With(nil, acl.Access, c.acl)}
 		u := User{1, 10, func() ([]uint32, bool) { return c.groups, c.groups != nil }}
-		if got := u.may(&dir, Execute, c.noACL); got != c.want {
+		if got := u.may(&dir, acl.Execute, c.noACL); got != c.want {
 			t.Errorf("%s: %t", c.says, got)
 		}
 	}

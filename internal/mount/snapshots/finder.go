@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 )
 
 // CacheTime is how long the kernel may use what it has learned of a snapshot after a call of View.Use.
@@ -101,7 +102,7 @@ func (f *Finder) Find(ctx context.Context, u User, dir eggs.InodeID, name string
 		return nil, nil, err
 	}
 	for i := range r.ancestors {
-		if !u.may(&r.ancestors[i], Execute, f.config.NoACL) {
+		if !u.may(&r.ancestors[i], acl.Execute, f.config.NoACL) {
 			return nil, nil, eggs.E("fuse.lookup", eggs.Permission,
 				"in the snapshot "+name+" the user may not search a directory above this one")
 		}

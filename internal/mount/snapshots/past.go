@@ -93,14 +93,14 @@ func (p *Past) CheckList(ctx context.Context, u User, at Place) error {
 		return err
 	case !unchanged:
 		return at.denied(widened)
-	case !u.may(&path[0].Attr, Read, p.noACL):
+	case !u.may(&path[0].Attr, acl.Read, p.noACL):
 		return at.denied("the user may not read the directory now")
 	}
 	return p.checkSearch(u, at, path[1:])
 }
 
-// CheckOpen precedes the open of the version that a name had.
-func (p *Past) CheckOpen(ctx context.Context, u User, at Place, id eggs.InodeID, want Right) error {
+// CheckOpen precedes the open of the version that a name had. want has rights of package acl.
+func (p *Past) CheckOpen(ctx context.Context, u User, at Place, id eggs.InodeID, want uint32) error {
 	if u.UID == 0 {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (p *Past) CheckOpen(ctx context.Context, u User, at Place, id eggs.InodeID,
 // checkSearch repeats the kernel's check of directories, which it has cached for up to CacheTime.
 func (p *Past) checkSearch(u User, at Place, dirs []*inode) error {
 	for _, d := range dirs {
-		if !u.may(&d.Attr, Execute, p.noACL) {
+		if !u.may(&d.Attr, acl.Execute, p.noACL) {
 			return at.denied("the user may not search a directory above it now")
 		}
 	}

@@ -342,7 +342,7 @@ func (fs *FS) truncate(by origin, f *file, id eggs.InodeID, size uint64) error {
 	if f != nil {
 		id = f.info().id
 	}
-	return fs.truncateByName(fs.ctx, id, by.PID)
+	return fs.truncateByName(fs.ctx, id, by.Caller)
 }
 
 // forEachReplacement calls change for each open file that will replace a finished one. A change of that file's

@@ -36,8 +36,13 @@ func (f writeOnce) sendBlank() (linked bool, err error) {
 	if eggs.KindOf(err) != eggs.Exist {
 		return err == nil, err
 	}
+	f.yield()
+	return false, nil
+}
+
+// yield leaves the name to the file that has it. io is held.
+func (f writeOnce) yield() {
 	f.dropWriter()
 	f.charge.Release()
 	f.setBlank(yielded)
-	return false, nil
 }

@@ -207,14 +207,7 @@ func (f *changeable) onLookup(ctx context.Context, at dentry, version *client.At
 
 // refresh leaves a file with changes alone, and also one that a program may write through a mapping: its pages are
 // parts of the version that it began with.
-func (f *changeable) refresh(ctx context.Context) error {
-	mappers, err := f.advance(ctx, false)
-	// Without io: a mapper may be waiting for it.
-	if len(mappers) > 0 && !f.fs.procs.Mapped(mappers, f.ino()) {
-		_, err = f.advance(ctx, true)
-	}
-	return err
-}
+func (f *changeable) refresh(ctx context.Context) error { return f.advanceUnmapped(ctx, false) }
 
 func (f *changeable) dropStalePages(wait bool) {
 	if wait {

@@ -33,7 +33,7 @@ var (
 
 func isUnmergeable(err error) bool {
 	e, _ := errors.AsType[*eggs.Error](err)
-	return e != nil && (e.Err == errLocalLocks || e.Err == errTooManyRanges)
+	return e != nil && (e.Err == errLocalLocks || e.Err == errTooManyRanges || e.Err == errDenied)
 }
 
 // sendVersion commits the next version of a changeable file. Its link names the version that it replaces, so the shard

@@ -256,6 +256,7 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 	t.moveOpenName(f.at, to)
 	t.move(f, to)
 	f.replaces, f.blank = there, notBlank
+	f.idle = false
 	if mayChange {
 		f.changeable.CompareAndSwap(nil, &changeable{file: f})
 		f.changeable.Load().displaces = true

@@ -26,7 +26,6 @@ type file struct {
 	opener         uint32      // the process that opened it first; 0: of another pid namespace
 	user           uint32      // the uid that opened it first, in whose turns its published content is read
 	forksAtOpen    uint64      // Processes.Forks when it was opened
-	wasPlaceholder bool        // it began as one, so the kernel has not checked the mode of a file that it adopts
 	nodeIsFinished atomic.Bool // the node is that of a published write-once file with content
 
 	// The following two may be read without a lock. Setting them takes io.
@@ -68,6 +67,8 @@ type data struct {
 	writer    Writer      // of what will be published; nil after a publish
 	writerFor dentry      // the name for which writer was created
 	exclusive bool        // O_EXCL or RENAME_NOREPLACE gave it its name: see isExclusive
+	creator   creator     // the user whose open(2) has begun it
+	idle      bool        // it was opened with O_TRUNC to replace a file, and has not been changed or renamed since
 	publishes uint64      // how many there were
 	durable   bool        // a program has called fsync(2), so that its close waits until the file is durable
 	synced    bool        // fsync(2) has nothing to do: all that was written is durable
@@ -157,8 +158,8 @@ func (f *file) setOpener(thread uint32) {
 	f.writers = []uint32{f.opener}
 }
 
-// startFile creates an unpublished file for a thread. b has its name, and says what it replaces.
-func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.CreateOptions) (*file, error) {
+// startFile creates an unpublished file for a caller. b has its name, and says what it replaces.
+func (fs *FS) startFile(ctx context.Context, c Caller, b binding, o client.CreateOptions) (*file, error) {
 	mayChange, err := fs.mayChange(ctx, b.at.dir)
 	if err != nil {
 		return nil, err
@@ -178,7 +179,8 @@ func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.
 	}
 	b.state, b.linked = dirty, true
 	f := fs.newFile(w.ID(), b)
-	f.setOpener(thread)
+	f.setOpener(c.PID)
+	f.creator = creator{c.UID, c.GID}
 	f.user = o.UID
 	f.charge = o.Charge
 	f.writer, f.writerFor, f.exclusive = w, b.at, o.Exclusive
@@ -188,7 +190,7 @@ func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.
 	}
 	if mayChange && !b.replaces { // a replacement was started by the rule for write-once files
 		f.changeable.Store(&changeable{file: f})
-		fs.inodes.isSecondOpen(pendingKey{pid: thread}, 0) // this may be the second try after checkName
+		fs.inodes.isSecondOpen(pendingKey{pid: c.PID}, 0) // this may be the second try after checkName
 	}
 	fs.inodes.mu.Lock()
 	defer fs.inodes.mu.Unlock()
@@ -246,6 +248,7 @@ func (f *file) beginChange(by origin, e event) error {
 	}
 	f.on(e)
 	f.setBlank(notBlank)
+	f.idle = false
 	if by.ClearSetID {
 		f.meta.Lock()
 		f.attr.Mode = withoutSetID(f.attr.Mode)

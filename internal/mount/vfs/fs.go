@@ -35,6 +35,7 @@ type Processes interface {
 	Related(pid uint32, to []uint32) bool
 	Gone(pid uint32) bool
 	OverridesAppend(thread uint32) bool
+	Groups(thread, uid uint32) (groups []uint32, known bool)
 	Forks() uint64
 	Mapped(pids []uint32, ino uint64) bool
 	Inspect(c procfs.Close) procfs.CloseInfo

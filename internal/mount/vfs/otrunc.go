@@ -144,12 +144,12 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 		}
 		t.mu.Unlock()
 	}
-	f, err := fs.startReplacement(fs.ctx, by.PID, binding{at: at, pending: true, replaced: a.ID}, a)
+	f, err := fs.startReplacement(fs.ctx, by.Caller, binding{at: at, pending: true, replaced: a.ID}, a)
 	if err != nil {
 		return err
 	}
 	f.io.Lock()
-	f.base = *a
+	f.base, f.idle = *a, true
 	f.io.Unlock()
 	f.meta.Lock()
 	f.attr.Size, f.attr.Mtime = a.Size, a.Mtime // those of the old file, until this one is opened
@@ -158,10 +158,10 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 }
 
 // startReplacement is startFile for a file that keeps the mode, owner and extended attributes of the one it replaces.
-func (fs *FS) startReplacement(ctx context.Context, thread uint32, b binding, old *client.Attr) (*file, error) {
+func (fs *FS) startReplacement(ctx context.Context, c Caller, b binding, old *client.Attr) (*file, error) {
 	mode, o := withoutSetID(old.Mode), versionOptions(old)
 	o.Mode, b.replaces = o.Mode&mode, true
-	f, err := fs.startFile(ctx, thread, b, o)
+	f, err := fs.startFile(ctx, c, b, o)
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 	} else {
 		f = fs.newFile(node, binding{at: at, state: clean, linked: named, replaces: true, id: a.ID})
 		f.setOpener(by.PID)
-		f.user = by.UID
+		f.user, f.creator = by.UID, creator{by.UID, by.GID}
 		if a.Size > 0 {
 			f.state = finished
 			f.body.SetBase(&lazyReader{fs: fs, id: a.ID, uid: f.user}, a.Size)
@@ -250,7 +250,7 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 }
 
 // truncateByName makes an empty version of a finished file at once, since truncate(2) by name has no close to wait for.
-func (fs *FS) truncateByName(ctx context.Context, id eggs.InodeID, pid uint32) error {
+func (fs *FS) truncateByName(ctx context.Context, id eggs.InodeID, c Caller) error {
 	at, ok := fs.names.get(id)
 	if !ok {
 		return eggs.E("fuse.truncate", eggs.ReadOnly, "")
@@ -264,7 +264,7 @@ func (fs *FS) truncateByName(ctx context.Context, id eggs.InodeID, pid uint32) e
 	case e.Attr.Size == 0:
 		return nil
 	}
-	f, err := fs.startReplacement(ctx, pid, binding{at: at, replaced: id}, e.Attr)
+	f, err := fs.startReplacement(ctx, c, binding{at: at, replaced: id}, e.Attr)
 	if err != nil {
 		return err
 	}

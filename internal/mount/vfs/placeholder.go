@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/model/acl"
 )
 
 // maxHolderWait is how long a placeholder waits for a changeable file. The other mount publishes that at its second
@@ -34,7 +33,7 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 	w.Abort()
 	f := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: standIn})
 	f.attrs = initialAttrs(w)
-	f.wasPlaceholder = true
+	f.creator = creator{o.UID, o.GID}
 	if mayChange {
 		f.changeable.Store(&changeable{file: f})
 	}
@@ -126,34 +125,6 @@ func (f *file) resolvePlaceholder(ctx context.Context) (published bool, err erro
 	}
 	f.endPlaceholderLookup()
 	return true, nil
-}
-
-// mayAdopt reports whether any open file may build on another mount's. One that is or was a placeholder, and has no
-// version yet, may only if mode and ACL let its owner open that file in the same way. io is held.
-func (f *file) mayAdopt(a *client.Attr) bool {
-	if !f.wasPlaceholder || f.id != 0 {
-		return true
-	}
-	own, granted, needed := f.currentAttr(), a.ModeWithoutACL(), uint32(0o4)
-	if len(f.writable) > 0 || f.state.unpublished() {
-		needed = 0o6
-	}
-	switch rights, named := acl.Of(a.Xattrs, acl.Access).Named(own.UID, own.GID); {
-	case own.UID == 0:
-		return true
-	case own.UID == a.UID:
-		granted >>= 6
-	case named:
-		granted = rights
-	case own.GID == a.GID:
-		granted >>= 3
-	}
-	return granted&needed == needed
-}
-
-// adoptionError is the error for a file that mayAdopt has refused.
-func (f *file) adoptionError() error {
-	return f.errorOf("fuse.open", eggs.Permission, "the mode of the file that another mount has published denies it")
 }
 
 func (f *file) errorOf(op string, kind eggs.Kind, cause string) error {

@@ -53,8 +53,35 @@ func (f *file) update(ctx context.Context) error {
 	return err
 }
 
-// advance adopts a newer version. Unless the file is known to be unmapped, it returns instead who may have mapped it.
-func (f *changeable) advance(ctx context.Context, unmapped bool) (mappers []uint32, err error) {
+// advanceUnmapped is advance, unless a program has mapped the file for writing.
+func (f *changeable) advanceUnmapped(ctx context.Context, replay bool) error {
+	mappers, err := f.advance(ctx, false, replay)
+	// Without io: a mapper may be waiting for it.
+	if len(mappers) > 0 && !f.fs.procs.Mapped(mappers, f.ino()) {
+		_, err = f.advance(ctx, true, replay)
+	}
+	return err
+}
+
+// catchUpToOpen makes a changeable file show what other mounts have published, even beside unpublished changes. It
+// gives open(2) and fsync(2) their close-to-open consistency. The caller drops the stale pages.
+func (f *file) catchUpToOpen(ctx context.Context) error {
+	if c := f.changeable.Load(); c != nil {
+		return c.advanceUnmapped(ctx, true)
+	}
+	return nil
+}
+
+// mayReplayEarly reports whether the unpublished changes will be merged with any other version, so that this can be
+// done before their publish. A file that began empty may turn out to replace it, and a lock has its own rules. io is held.
+func (f *changeable) mayReplayEarly() bool {
+	merges := f.changes.OnlyAppends() || !f.changes.BeganEmpty()
+	return merges && f.changes.Exact() && len(f.indeterminate) == 0 && !f.lockedChange && !f.isLocked()
+}
+
+// advance adopts a newer version. With replay it also moves unpublished changes there. Unless the file is known to be
+// unmapped, it returns instead who may have mapped it.
+func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mappers []uint32, err error) {
 	f.io.Lock()
 	defer f.io.Unlock()
 	if !f.state.unpublished() {
@@ -63,7 +90,8 @@ func (f *changeable) advance(ctx context.Context, unmapped bool) (mappers []uint
 		}
 	}
 	s := f.info()
-	if f.err != nil || s.unpublished || !s.linked || s.ended || s.id == 0 {
+	keepsChanges := s.unpublished && !(replay && f.mayReplayEarly())
+	if f.err != nil || keepsChanges || !s.linked || s.ended || s.id == 0 {
 		return nil, nil
 	}
 	a, err := f.locate(ctx)
@@ -74,11 +102,14 @@ func (f *changeable) advance(ctx context.Context, unmapped bool) (mappers []uint
 	if keeps, err := f.keepsVersion(a); keeps || err != nil {
 		return nil, err
 	}
-	if mappers = slices.Concat(f.mappers, f.writersNow()); unmapped || len(mappers) == 0 || !f.mappable.Load() {
-		f.follow(a, f.isLocked())
-		return nil, nil
+	if mappers = slices.Concat(f.mappers, f.writersNow()); !unmapped && len(mappers) > 0 && f.mappable.Load() {
+		return mappers, nil
 	}
-	return mappers, nil
+	if s.unpublished {
+		return nil, f.rebase(a, false)
+	}
+	f.follow(a, f.isLocked())
+	return nil, nil
 }
 
 // addMapper remembers a process that has opened the file so that it can map it for writing.

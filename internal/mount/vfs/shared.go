@@ -53,11 +53,11 @@ func (fs *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*fil
 		}
 		f = fs.beginShared(h, at, a, pid)
 	}
-	err := f.mode().refresh(ctx) // also a new one: another one may have come and gone since the lookup
+	err := f.catchUpToOpen(ctx) // also a new one: another one may have come and gone since the lookup
 	if err == nil && (h.publishes || fs.config.FileTimeout > 0) {
 		var behind bool
 		if behind, err = f.checkName(h, at, pid); behind {
-			err = f.mode().refresh(ctx)
+			err = f.catchUpToOpen(ctx)
 		}
 	}
 	if err != nil {

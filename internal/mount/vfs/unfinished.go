@@ -10,7 +10,10 @@ import (
 
 // makeDurable does the work of Fsync for an open file.
 func (f *file) makeDurable() error {
-	defer func() { f.mode().dropStalePages(true) }()
+	defer func() {
+		_ = f.catchUpToOpen(f.fs.ctx) // an error does not make the file less durable
+		f.mode().dropStalePages(true)
+	}()
 	f.io.Lock()
 	defer f.io.Unlock()
 	if f.err != nil {

@@ -102,18 +102,17 @@ func (f writeOnce) commit() error {
 	return nil
 }
 
-// maxReplacements is how often sendReplacement starts again: the file may be linked, and then lose all its names.
-const maxReplacements = 3
-
 // sendReplacement publishes the file in place of whatever has its name, and reports whether it had one. If the file
 // that it overwrites has been linked, all names of that get the content. io is held.
 func (f writeOnce) sendReplacement() (linked bool, err error) {
 	for try := 0; ; try++ {
-		next, err := f.findReplaced()
-		if err != nil || !f.info().linked {
+		next, err := f.findReplaced(try == 0)
+		if err != nil || !f.info().linked || f.blank == yielded {
 			return false, err
 		}
-		if _, err = f.send(next); !f.lostRace(err) || try == maxReplacements {
+		_, err = f.send(next)
+		wasTaken := next != nil && next.New && eggs.KindOf(err) == eggs.Exist
+		if !f.lostRace(err) && !wasTaken || try == maxConflicts {
 			return err == nil, err
 		}
 		if !f.body.Streaming() { // a stream's writer has the only copy of the bytes, and is closed again
@@ -127,14 +126,20 @@ func (f writeOnce) sendReplacement() (linked bool, err error) {
 // content, and is left to that condition and to mergeLateAttr. io is held.
 //
 // If an ordinary name has a newer file, nothing tells an overwrite from an unrelated file. Its attributes are merged
-// only if they cannot disclose the new content.
-func (f writeOnce) findReplaced() (*client.Succession, error) {
+// only if they cannot disclose the new content. A file that its program has only opened yields to it.
+func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
 	at, origin := f.info().at, f.origin()
-	if f.base.ID == 0 && origin == 0 {
+	switch isNew := f.base.ID == 0 && origin == 0; {
+	case isNew && (f.creator.uid == 0 || f.isExclusive()):
 		return nil, nil
+	case isNew && firstTry && !f.info().replaces: // the name is usually still free, which needs no further request
+		return f.guardedSuccession(client.Entry{})
 	}
 	e, home, err := f.fs.lookup(f.fs.ctx, at)
 	failed := ignoreNotExist(err) != nil
+	if failed && origin == 0 && !firstTry { // the name is another file's, which may be guarded
+		return nil, err
+	}
 	if !failed && !at.inAnchor() && e.Target != origin {
 		if home, err = f.fs.findHome(f.fs.ctx, origin); err != nil {
 			return nil, err
@@ -142,11 +147,16 @@ func (f writeOnce) findReplaced() (*client.Succession, error) {
 	}
 	if home.inAnchor() && !at.inAnchor() {
 		if f.moveHome(home); f.info().at == home {
-			return f.findReplaced()
+			return f.findReplaced(firstTry)
 		}
 	}
 	if e.Target != origin { // its publisher may have resized the link
 		f.counted = linkSize{}
+	}
+	isNewer := !failed && e.Attr != nil && e.Attr.ID != origin && e.Target.Kind() == eggs.KindFile
+	if own := f.currentAttr(); isNewer && f.idle && own.Ctime == own.Mtime { // nor were attributes set
+		f.yield()
+		return nil, nil
 	}
 	switch {
 	case failed:
@@ -156,6 +166,9 @@ func (f writeOnce) findReplaced() (*client.Succession, error) {
 		f.base = client.Attr{}
 	case f.base.ID != 0 && (e.Target == f.base.ID || at.inAnchor() || !grantsMore(e.Attr, &f.base)):
 		f.mergeAttr(e.Attr)
+	}
+	if (e.Target != origin || origin == 0) && !failed && f.isGuarded() {
+		return f.guardedSuccession(e)
 	}
 	if at.inAnchor() || !f.fs.supportsLinks() || !failed && e.Target != origin {
 		return nil, nil
