@@ -181,7 +181,7 @@ func TestACLOfDeletedFile(t *testing.T) {
 	want := r.sh("echo secret > f; setfacl -m u:1001:r,o::- f; getfacl -cn f")
 	r.sh("rm f; setfacl -d -m u:1002:r .")
 	v := r.versions("f")[0]
-	then := ".snapshot/" + v.From.Std().UTC().Format(time.RFC3339Nano) + "/f"
+	then := ".snapshot/" + (v.To - 1).Std().UTC().Format(time.RFC3339Nano) + "/f"
 	r.ok(r.api.Undelete(r.Context(), r.root, v, "f", false))
 	for _, name := range []string{then, "f"} {
 		got := r.sh(aclFunctions + fmt.Sprintf("getfacl -cn %s; ann 'cat %[1]s'; bob 'test -r %[1]s'", name))

@@ -39,9 +39,10 @@ func TestChangeClearsSetID(t *testing.T) {
 }
 
 // TestAttrDuringChange: other mounts see a change of attributes at once, though the file has unpublished content.
-// The next version keeps it, and does not undo a later change by another mount.
+// The next version keeps it, and does not undo a later change by another mount. The new owner of a truncated changeable
+// file does not get its old content.
 func TestAttrDuringChange(t *testing.T) {
-	for _, r := range []*testMount{newTestMount(t), newChangeable(t)} {
+	for r, owner := range map[*testMount]string{newTestMount(t): "5:7", newChangeable(t): "0:0"} {
 		r.sh(`echo old > f; setfattr -n user.old -v 1 f`)
 		f := r.open("f", os.O_WRONLY)
 		r.ok(f.Truncate(0))
@@ -49,7 +50,7 @@ func TestAttrDuringChange(t *testing.T) {
 		r.sh(`chmod 600 f; chown 5:7 f; touch -h -d @1000 f
 			setfattr -x user.old f; setfattr -n user.a -v 2 f; setfattr -n user.b -v 3 f`)
 		r.reads("f", "old\n")
-		r.hasAttr("f", "%a %u:%g %X %Y", "600 5:7 1000 1000")
+		r.hasAttr("f", "%a %u:%g %X %Y", "600 "+owner+" 1000 1000")
 		r.sh(`cd "$O"; test "$(getfattr -d f | grep user | xargs)" = 'user.a=2 user.b=3'
 			chmod 640 f; setfattr -x user.b f`)
 		r.ok(f.Close())
@@ -59,8 +60,8 @@ func TestAttrDuringChange(t *testing.T) {
 	}
 }
 
-// TestAttrOfNewContent: set-id bits and the writer's modification time are published with the content, as "cp -p" sets
-// them. The old content must not become privileged, or pass for up to date.
+// TestAttrOfNewContent: set-id bits, new rights and the writer's modification time are published with the content, as
+// "cp -p" sets them. The old content must not become privileged or public, or pass for up to date.
 func TestAttrOfNewContent(t *testing.T) {
 	r := newChangeable(t)
 	r.sh(`echo old > f; touch -d @1000 f`)
@@ -68,7 +69,7 @@ func TestAttrOfNewContent(t *testing.T) {
 	r.write(f, "new")
 	r.ok(f.Chmod(0o750 | os.ModeSetuid))
 	r.ok(os.Chtimes(r.path("f"), time.Time{}, time.Unix(2000, 0)))
-	r.hasAttr("f", "%a %Y", "750 1000")
+	r.hasAttr("f", "%a %Y", "640 1000")
 	r.ok(f.Close())
 	r.hasAttr("f", "%a %Y", "4750 2000")
 }

@@ -1,6 +1,6 @@
 // Package acl has the rules of POSIX access control lists: their encoding, and how they and a mode change each other.
-// It checks no access of a process, which the kernel does. Shards call it when they apply an entry, so its results must
-// never change.
+// Mounts use its check of access only where the kernel cannot make one. Shards call the package when they apply an
+// entry, so the results for a mode and an ACL must never change.
 //
 // The encoding is that of Linux's extended attributes. Numbers are little-endian.
 //

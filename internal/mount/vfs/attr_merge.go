@@ -20,13 +20,15 @@ func (f *file) mergeAttr(theirs *client.Attr) {
 	f.meta.Lock()
 	defer f.meta.Unlock()
 	base, mine := &f.base, &f.attr
-	if withoutSetID(mine.Mode) == withoutSetID(base.Mode) && theirs.Mode != base.Mode {
+	c := f.changeable.Load()
+	isEarlier := c != nil && c.accessDeferred // this mount's change precedes theirs, although base lacks it
+	if (isEarlier || withoutSetID(mine.Mode) == withoutSetID(base.Mode)) && theirs.Mode != base.Mode {
 		mine.Mode = withoutSetID(theirs.Mode) // these bits were meant for other content
 	}
-	if mine.UID == base.UID && theirs.UID != base.UID {
+	if (isEarlier || mine.UID == base.UID) && theirs.UID != base.UID {
 		mine.UID, mine.Mode = theirs.UID, withoutSetID(mine.Mode)
 	}
-	if mine.GID == base.GID && theirs.GID != base.GID {
+	if (isEarlier || mine.GID == base.GID) && theirs.GID != base.GID {
 		mine.GID, mine.Mode = theirs.GID, withoutSetID(mine.Mode)
 	}
 	changed, gone := diffXattrs(base.Xattrs, theirs.Xattrs)

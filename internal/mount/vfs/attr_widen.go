@@ -20,6 +20,7 @@ func (f *file) beforeWidening(next *client.Attr) (deferred bool, err error) {
 		return false, c.commit()
 	}
 	id, err := f.visibleVersion()
+	c.accessDeferred = err == nil
 	mode := f.base.Mode & next.Mode
 	if id == 0 || mode == f.base.Mode {
 		return true, err

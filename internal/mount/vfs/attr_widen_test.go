@@ -64,3 +64,20 @@ func TestWideningKeepsRemovedContentPrivate(t *testing.T) {
 		}
 	}
 }
+
+// TestDeferredModeYieldsToLaterChmod: a mode that waits for the publish must not undo another mount's later chmod(2).
+func TestDeferredModeYieldsToLaterChmod(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.putElsewhere("f", "old")
+		h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+		m.writeAt(h, 0, "new")
+		_, err := m.SetAttr(Caller{}, h.node, nil, nil, client.SetAttr{Mode: new(uint32(0o666))})
+		m.ok(err)
+		_, err = m.other.SetAttr(m.ctx, h.node, client.SetAttr{Mode: new(uint32(0o600))})
+		m.ok(err)
+		m.closeFile(h)
+		if a, err := m.other.Walk(m.ctx, "/f"); err != nil || a.Mode != 0o600 {
+			t.Errorf("the mode is %o: %v", a.Mode, err)
+		}
+	})
+}
