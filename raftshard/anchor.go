@@ -85,6 +85,7 @@ func (a *apply) makeAnchor(file uint64, policies *wire.Policies) (eggs.InodeID, 
 	mergePolicies(own, policies, tagsOf(policies))
 	anchor, t := a.nextAnchorID(), int64(a.now)
 	d := &DirectoryRecord{Ctime: t, Mtime: t, Atime: t, Policies: encode(own), Volume: f.Volume}
+	d.FollowsPlaces = a.placesLinks()
 	a.dirs.add(anchor, d)
 	p, e := entryOfAnchor(anchor, d), &EdgeRecord{Target: file, Size: f.Size, Time: firstVersionTime}
 	a.putEdge(&p, e, nil)

@@ -61,3 +61,29 @@ func (s *Shard) awaitsLinkScan() bool {
 	m := s.machine
 	return m.version.Load() < wire.LinkPlacesVersion && m.hasEdges.Load() && s.version() >= wire.LinkPlacesVersion
 }
+
+// keepEarlierTags precedes the first place of an anchor. Before protocol 18, nothing told the tags that an operator had
+// set on a file from those of its first link. A file with several names therefore keeps all of them as its own.
+func (d *DirectoryRecord) keepEarlierTags() {
+	if d.FollowsPlaces {
+		return
+	}
+	d.FollowsPlaces = true
+	if d.Names > 1 {
+		d.OwnPolicies = d.withEarlierTags()
+	}
+}
+
+// withEarlierTags returns the tags that an anchor has got since protocol 18, over those from before.
+func (d *DirectoryRecord) withEarlierTags() []byte {
+	earlier, err := policies(0, d.Policies)
+	own, ownErr := policies(0, d.OwnPolicies)
+	if err != nil || ownErr != nil {
+		return d.OwnPolicies
+	}
+	mergePolicies(earlier, own, tagsOf(own))
+	if tagsOf(earlier) == 0 {
+		return nil
+	}
+	return encode(earlier)
+}

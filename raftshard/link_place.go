@@ -46,6 +46,7 @@ func (a *apply) place(d *DirectoryRecord, l *wire.Link) (counted bool) {
 	if d.Placed == 0 {
 		a.addFormer(d, copiedPolicy(d))
 	}
+	d.keepEarlierTags()
 	if !ok {
 		d.Placed++
 	} else if known.Dir != l.Dir {

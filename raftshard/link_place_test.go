@@ -86,7 +86,7 @@ func (x *linkShard) moveLink(fromDir uint64, from string, toDir uint64, to strin
 }
 
 // TestLinksOfProtocol17: an idle shard asks for the scan after an upgrade, which takes several entries. Its links then
-// count with their file's size, and the tags of the first link retain only the versions that there are.
+// count with their file's size, and the file keeps its tags, which an operator may have set, until one name is left.
 func TestLinksOfProtocol17(t *testing.T) {
 	version := uint32(wire.MirrorsVersion)
 	x := newLinkShardAt(t, 1, func() uint32 { return version })
@@ -116,12 +116,17 @@ func TestLinksOfProtocol17(t *testing.T) {
 	if got := x.dirAttr(x.dir).Usage.Bytes; got != 2*6 {
 		t.Errorf("the directory counts %d bytes, want 12", got)
 	}
-	if got := x.dirAttr(a.Anchor); got.Policies != nil || got.LastOwner != x.dir || len(got.LinkDirs) != 1 {
-		t.Errorf("the anchor is %v, and should inherit everything from %x", got, x.dir)
+	if got := x.dirAttr(a.Anchor); got.Policies.GetSnapshot() == nil || got.LastOwner != x.dir || len(got.LinkDirs) != 1 {
+		t.Errorf("the anchor is %v, and should keep its tag and inherit the others from %x", got, x.dir)
 	}
 	got := x.links(a.Anchor)
 	if got.Incomplete || len(got.Former) != 1 || got.Former[0].Snapshot.GetKeepForNs() != int64(time.Hour) {
 		t.Errorf("the anchor knows %v, want both links and the former hour", got)
+	}
+	x.want(succeeds, &wire.Verb{Verb: &wire.Verb_Unlink{Unlink: &wire.Unlink{Dir: x.dir, Name: "a"}}},
+		&wire.Verb{Verb: &wire.Verb_DropLink{DropLink: &wire.DropLink{Stub: a.Id, Anchor: a.Anchor}}})
+	if got := x.dirAttr(a.Anchor); got.Policies != nil {
+		t.Errorf("with one name the anchor has the tags %v", got.Policies)
 	}
 }
 

@@ -78,6 +78,8 @@ type DirectoryRecord struct {
 	OwnPolicies   []byte   `protobuf:"bytes,41,opt,name=own_policies,json=ownPolicies,proto3" json:"own_policies,omitempty"`         // wire.Policies: the tags that were set while it has several names
 	Former        [][]byte `protobuf:"bytes,42,rep,name=former,proto3" json:"former,omitempty"`                                      // wire.FormerPolicy, oldest first
 	AccessChanged int64    `protobuf:"fixed64,43,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"` // as in wire.Attr. Since protocol version 19
+	// Of an anchor: its field policies has no tag that an operator may have set. Since protocol version 18.
+	FollowsPlaces bool `protobuf:"varint,44,opt,name=follows_places,json=followsPlaces,proto3" json:"follows_places,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -404,6 +406,13 @@ func (x *DirectoryRecord) GetAccessChanged() int64 {
 		return x.AccessChanged
 	}
 	return 0
+}
+
+func (x *DirectoryRecord) GetFollowsPlaces() bool {
+	if x != nil {
+		return x.FollowsPlaces
+	}
+	return false
 }
 
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
@@ -2006,7 +2015,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\x9e\t\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xc5\t\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2054,7 +2063,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x06placed\x18( \x01(\x04R\x06placed\x12!\n" +
 	"\fown_policies\x18) \x01(\fR\vownPolicies\x12\x16\n" +
 	"\x06former\x18* \x03(\fR\x06former\x12%\n" +
-	"\x0eaccess_changed\x18+ \x01(\x10R\raccessChangedJ\x04\b\n" +
+	"\x0eaccess_changed\x18+ \x01(\x10R\raccessChanged\x12%\n" +
+	"\x0efollows_places\x18, \x01(\bR\rfollowsPlacesJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +

@@ -49,6 +49,18 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.FollowsPlaces {
+		i--
+		if m.FollowsPlaces {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.AccessChanged != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.AccessChanged))
@@ -1932,6 +1944,9 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 	if m.AccessChanged != 0 {
 		n += 10
 	}
+	if m.FollowsPlaces {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3253,6 +3268,26 @@ func (m *DirectoryRecord) UnmarshalVT(dAtA []byte) error {
 			}
 			m.AccessChanged = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
+		case 44:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FollowsPlaces", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.FollowsPlaces = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -95,8 +95,8 @@ func (o *options) noteLeftOut(
 		o.say("note: so do %d more names; --all lists them", found-maxLeftOut)
 	}
 	if found > 0 {
-		o.say("a file with several names also follows the directories of the others; " +
-			"'eggs policy set FILE' overrides them")
+		o.say("a file with several names also follows its own tags and its other directories; " +
+			"'eggs policy set FILE' changes its tags")
 	}
 	const unsure = "note: files that also have a name elsewhere may keep other policies"
 	switch {
