@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/quota"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
@@ -58,6 +59,23 @@ func (c *Client) resizeLinks(ctx context.Context, anchor eggs.InodeID, size int6
 	if ignoreNotExist(err) != nil {
 		c.log.Warn("links count with their previous size until the next usage report", "anchor", anchor, "err", err)
 	}
+}
+
+// formerPolicies returns those of an anchor, and none for a directory.
+func (c *Client) formerPolicies(ctx context.Context, dir *wire.Attr) ([]retention.Former, error) {
+	if len(dir.GetLinkDirs()) == 0 {
+		return nil, nil
+	}
+	ans, err := c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(eggs.InodeID(dir.Id).Shard()),
+		Query: &wire.ShardQuery_ListLinks{ListLinks: &wire.ListLinks{Anchor: dir.Id, Limit: 1}},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return retention.ResolveFormer(ans.GetListLinks().GetFormer(), func(in eggs.InodeID) (eggs.Policies, error) {
+		return c.Policies(ctx, in)
+	})
 }
 
 // takeResized returns the directory in which ResizeLink has counted the next version of an anchor's file, or 0.
@@ -124,8 +142,7 @@ func (c *Client) inheritFromLinks(ctx context.Context, anchor eggs.InodeID, own 
 // name must not stop a program that changes the file, nor open a write-once file to changes.
 func (f *effective) tighten(other effective) {
 	p, o := &f.p, other.p
-	p.Snapshot.KeepFor = max(p.Snapshot.KeepFor, o.Snapshot.KeepFor)
-	p.Snapshot.KeepVersions = max(p.Snapshot.KeepVersions, o.Snapshot.KeepVersions)
+	p.Snapshot = retention.Longer(p.Snapshot, o.Snapshot)
 	p.Versions.Deletable = p.Versions.Deletable && o.Versions.Deletable
 	if leastParity(o) > leastParity(*p) {
 		p.Span, p.Stripe, p.Inline = o.Span, o.Stripe, o.Inline

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/fileattr"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
@@ -257,8 +258,9 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 	if err != nil {
 		return nil, err
 	}
-	if page.GetDir().GetReleased() {
-		p.Snapshot.KeepVersions = 0
+	former, err := c.formerPolicies(ctx, page.GetDir())
+	if err != nil {
+		return nil, err
 	}
 	edges := page.GetEdges()
 	var all []Version
@@ -274,7 +276,9 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 		}
 		if !e.Current && i+1 < len(edges) && edges[i+1].Name == e.Name {
 			v.To = eggs.Time(edges[i+1].Time)
-			v.Until, v.Last = max(p.Snapshot.Until(v.To), v.ObjectLock.Until), p.Snapshot.Counts(newer[i])
+			keep := retention.PolicyAt(p.Snapshot, former, v.To)
+			v.Until = max(keep.Until(v.To), v.ObjectLock.Until)
+			v.Last = keep.Counts(newer[i]) && !page.GetDir().GetReleased()
 		}
 		all, ids = append(all, v), append(ids, v.Target)
 	}

@@ -74,6 +74,16 @@ func (d *DirectoryRecord) keepEarlierTags() {
 	}
 }
 
+// clearEarlierTags removes tags that keepEarlierTags would still make an anchor's own.
+func (a *apply) clearEarlierTags(d *DirectoryRecord, tags uint32) {
+	earlier, err := policies(0, d.Policies)
+	if d.FollowsPlaces || err != nil {
+		return
+	}
+	clearPolicies(earlier, tags)
+	d.Policies = encode(earlier)
+}
+
 // withEarlierTags returns the tags that an anchor has got since protocol 18, over those from before.
 func (d *DirectoryRecord) withEarlierTags() []byte {
 	earlier, err := policies(0, d.Policies)

@@ -224,6 +224,7 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 			return nil, fail(eggs.NotDir, id, "", "a file with one name has the policies of its directory")
 		}
 		stored = &d.OwnPolicies
+		a.clearEarlierTags(d, v.Clear)
 	}
 	own, err := policies(id, *stored)
 	if err != nil {

@@ -259,3 +259,19 @@ func (x *linkShard) startReports() (all [][]*wire.Verb) {
 	}
 	return all
 }
+
+// TestTagIsClearedBeforeScan: a tag of protocol 17 that was cleared before the scan had reached its file came back.
+func TestTagIsClearedBeforeScan(t *testing.T) {
+	version := uint32(wire.MirrorsVersion)
+	x := newLinkShardAt(t, 1, func() uint32 { return version })
+	first := anchorVerb(x.dir, "a", x.publish(x.dir, "a", textVerb(0, "one")))
+	first.GetAnchorFile().Policies = &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}
+	a := x.want(succeeds, first).Results[0].GetStub()
+	x.addLink("b", a)
+	version = wire.LinkPlacesVersion
+	x.want(succeeds, &wire.Verb{Verb: &wire.Verb_SetPolicy{SetPolicy: &wire.SetPolicy{Dir: a.Anchor, Clear: tagSnapshot}}})
+	x.reportLinks()
+	if got := x.dirAttr(a.Anchor).Policies; got.GetSnapshot() != nil {
+		t.Errorf("the anchor has the tags %v", got)
+	}
+}

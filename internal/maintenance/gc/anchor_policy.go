@@ -2,52 +2,44 @@ package gc
 
 import (
 	"context"
-	"time"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treewalk"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
 // anchorPolicy is what retains the old versions of a file with hard links.
 type anchorPolicy struct {
 	current eggs.SnapshotPolicy // the longest of the directories of its links, or its own tag
-	former  []formerPolicy
+	former  []retention.Former
 
 	unconfirmed []*wire.Link // places that have not been looked up
 	misplaced   bool         // a link is elsewhere, so another policy may apply
 }
 
-// formerPolicy retains the versions that were replaced until a time.
-type formerPolicy struct {
-	eggs.SnapshotPolicy
-	until eggs.Time
-}
-
 // at returns the policy for a version that was replaced at a time.
 func (p *anchorPolicy) at(replaced eggs.Time) eggs.SnapshotPolicy {
-	all := p.current
-	for _, f := range p.former {
-		if replaced <= f.until {
-			all = longer(all, f.SnapshotPolicy)
-		}
-	}
-	return all
+	return retention.PolicyAt(p.current, p.former, replaced)
 }
 
-// longer returns a policy that keeps what either keeps.
-func longer(a, b eggs.SnapshotPolicy) eggs.SnapshotPolicy {
-	return eggs.SnapshotPolicy{KeepFor: max(a.KeepFor, b.KeepFor), KeepVersions: max(a.KeepVersions, b.KeepVersions)}
-}
-
-func policyOf(tag *wire.SnapshotPolicy) eggs.SnapshotPolicy {
-	return eggs.SnapshotPolicy{KeepFor: time.Duration(tag.GetKeepForNs()), KeepVersions: tag.GetKeepVersions()}
+// policyEndsIn reports whether a former policy has ended during the life of a version. Its edge must not be thinned
+// out: it tells that the version before it was replaced under that policy. p may be nil.
+func (p *anchorPolicy) policyEndsIn(from, to eggs.Time) bool {
+	endsIn := func(f retention.Former) bool { return from <= f.Ended && f.Ended < to }
+	return p != nil && slices.ContainsFunc(p.former, endsIn)
 }
 
 // readAnchorPolicy returns nil for an anchor that keeps the policies of its first link: in a cluster with an older
 // protocol, or if its last link was removed in one.
 func (h *history) readAnchorPolicy(ctx context.Context, anchor *wire.Attr) (*anchorPolicy, error) {
-	if f, err := h.g.facts.Get(ctx); err != nil || !placesLinks(f) {
+	f, err := h.g.facts.Get(ctx)
+	if err == nil && !placesLinks(f) && len(anchor.LinkDirs) == 0 {
+		// The facts may be outdated. The anchor may have got a place since it was listed, and then its policy.
+		anchor, err = h.statAnchor(ctx)
+	}
+	if err != nil || !placesLinks(f) && len(anchor.GetLinkDirs()) == 0 {
 		return nil, err
 	}
 	links, err := treewalk.Links(ctx, h.g.c, h.dir)
@@ -60,21 +52,25 @@ func (h *history) readAnchorPolicy(ctx context.Context, anchor *wire.Attr) (*anc
 		if err != nil {
 			return nil, err
 		}
-		p.current = longer(p.current, in)
+		p.current = retention.Longer(p.current, in)
 	}
 	if own := anchor.GetPolicies().GetSnapshot(); own != nil && len(anchor.LinkDirs) > 0 {
-		p.current = policyOf(own)
+		p.current = retention.PolicyOf(own)
 	}
-	for _, f := range links.Former {
-		in := policyOf(f.Snapshot)
-		if f.Dir != 0 {
-			if in, err = h.policyIn(ctx, f.Dir); err != nil {
-				return nil, err
-			}
-		}
-		p.former = append(p.former, formerPolicy{in, eggs.Time(f.Until)})
+	p.former, err = retention.ResolveFormer(links.Former, func(dir eggs.InodeID) (eggs.Policies, error) {
+		return h.g.c.Policies(ctx, dir)
+	})
+	return p, err
+}
+
+func (h *history) statAnchor(ctx context.Context) (*wire.Attr, error) {
+	ans, err := h.g.c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(h.dir.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(h.dir)}}},
+	})
+	if found := ans.GetStat().GetAttrs(); len(found) == 1 {
+		return found[0], err
 	}
-	return p, nil
+	return nil, err
 }
 
 // policyIn returns the snapshot policy of a directory. One that has been collected keeps nothing.

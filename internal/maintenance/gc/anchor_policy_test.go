@@ -6,9 +6,12 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
 )
 
 func (l linked) keep(dir eggs.InodeID, d time.Duration) {
@@ -61,6 +64,10 @@ func TestLinksRetainByLongestPolicy(t *testing.T) {
 				l.keep(l.b, time.Hour)
 				l.retains(1)
 				require.NoError(l, leave(l))
+				shown, err := l.c.AllVersions(bg, l.anchor, eggs.AnchorName)
+				if err != nil || time.Duration(shown[0].Until-shown[0].To) != time.Hour {
+					l.Errorf("the versions are shown as %+v, %v; want the first for an hour", shown, err)
+				}
 				time.Sleep(50 * time.Minute)
 				l.overwrite()
 				l.retains(2) // the oldest goes first
@@ -99,5 +106,39 @@ func TestOwnPolicyEndsWithLinks(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		l.overwrite()
 		l.retains(0)
+	})
+}
+
+// TestThinningKeepsFormerPolicy: a file is written just before and after a name leaves its directory. Thinning removed
+// the version in between, so that the one before seemed to be replaced too late for that directory's policy.
+func TestThinningKeepsFormerPolicy(t *testing.T) {
+	withLinked(t, 0, func(l linked) {
+		l.retains(0)
+		l.keep(l.b, 30*24*time.Hour)
+		time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(61 * time.Second)))
+		e, err := l.c.Lookup(bg, l.anchor, eggs.AnchorName)
+		require.NoError(l, err)
+		x := &changes{t: l.T, c: l.c, dir: l.anchor, name: eggs.AnchorName, all: []changed{{id: e.Target}}}
+		x.replace(1, true)
+		require.NoError(l, l.c.Unlink(bg, l.b, "y", 0))
+		x.replace(1, true)
+		for range 2 {
+			time.Sleep(eggs.ThinAfter + time.Minute)
+			l.retains(2)
+		}
+	})
+}
+
+// TestFormerPolicyWithOldFacts: a collector that had not learned of protocol 18 applied the policy of an anchor's
+// directory without its former ones.
+func TestFormerPolicyWithOldFacts(t *testing.T) {
+	withLinked(t, 0, func(l linked) {
+		l.keep(l.anchor, time.Hour)
+		require.NoError(l, l.c.Unlink(bg, l.b, "y", 0))
+		facts, err := clusterfacts.Fetch(bg, l.c)
+		require.NoError(l, err)
+		facts.Protocol = wire.LinkPlacesVersion - 1
+		collectAll(l, gc.NewCollector(gc.Config{Client: l.c, Facts: func() *wire.Facts { return facts }}))
+		l.retains(1)
 	})
 }

@@ -100,7 +100,7 @@ func (t *thinning) remove(ctx context.Context, edges []*wire.SnapshotEdge) (stay
 		}
 		ended := eggs.Time(edges[i+1].Time)
 		t.to = ended - ended%eggs.Time(eggs.ThinTo)
-		if !e.Thin || t.to != t.minute {
+		if !e.Thin || t.to != t.minute || t.anchor.policyEndsIn(eggs.Time(e.Time), ended) {
 			if e.Thin {
 				t.minute = t.to
 			}
