@@ -21,6 +21,13 @@ func (r *replica) checkTouched(data []byte) {
 			asked[lease.Touch{Inode: t.Inode}] = true
 		}
 	}
+	named := map[uint64]bool{} // files that have got a name for which the holders were asked
+	for _, was := range r.store.undo {
+		now, _ := r.store.Get(was.key)
+		if t, changed := touchOf(was.key, was.value, now); changed && was.key[0] == 'e' && now != nil && asked[t] {
+			named[record[raftshard.EdgeRecord](now).Target] = true
+		}
+	}
 	seen := map[string]bool{}
 	for _, was := range r.store.undo {
 		if seen[string(was.key)] {
@@ -28,11 +35,27 @@ func (r *replica) checkTouched(data []byte) {
 		}
 		seen[string(was.key)] = true
 		now, _ := r.store.Get(was.key)
-		if t, changed := touchOf(was.key, was.value, now); changed && !asked[t] && !asked[entryOfAnchor(was.key, now)] {
+		t, changed := touchOf(was.key, was.value, now)
+		if changed && was.key[0] == 'f' && named[t.Inode] {
+			_, changed = touchOf(was.key, withCtimeOf(now, was.value), now)
+		}
+		if changed && !asked[t] && !asked[entryOfAnchor(was.key, now)] {
 			r.g.w.fault(35, "entry %d of group %v changes %x %q, and no holder of a lease was asked: %v", r.applied,
 				r.g.id, t.Inode, t.Name, request)
 		}
 	}
+}
+
+// withCtimeOf returns a file's record with the ctime of another. A rename changes only that, and clients cache it under
+// the file's name, unless the file has hard links.
+func withCtimeOf(other, file []byte) []byte {
+	f := record[raftshard.FileRecord](file)
+	if f.Anchor != 0 {
+		return file
+	}
+	f.Ctime = record[raftshard.FileRecord](other).Ctime
+	encoded, _ := f.MarshalVT() // it was just decoded
+	return encoded
 }
 
 // entryOfAnchor returns the name under which clients cache a version of a file with hard links. For any other record it
