@@ -39,10 +39,10 @@ func TestChangeClearsSetID(t *testing.T) {
 }
 
 // TestAttrDuringChange: other mounts see a change of attributes at once, though the file has unpublished content.
-// The next version keeps it, and does not undo a later change by another mount. The new owner of a truncated changeable
-// file does not get its old content.
+// The next version keeps it, and does not undo a later change by another mount. The new owner of a truncated file
+// does not get its old content.
 func TestAttrDuringChange(t *testing.T) {
-	for r, owner := range map[*testMount]string{newTestMount(t): "5:7", newChangeable(t): "0:0"} {
+	for _, r := range []*testMount{newTestMount(t), newChangeable(t)} {
 		r.sh(`echo old > f; setfattr -n user.old -v 1 f`)
 		f := r.open("f", os.O_WRONLY)
 		r.ok(f.Truncate(0))
@@ -50,7 +50,7 @@ func TestAttrDuringChange(t *testing.T) {
 		r.sh(`chmod 600 f; chown 5:7 f; touch -h -d @1000 f
 			setfattr -x user.old f; setfattr -n user.a -v 2 f; setfattr -n user.b -v 3 f`)
 		r.reads("f", "old\n")
-		r.hasAttr("f", "%a %u:%g %X %Y", "600 "+owner+" 1000 1000")
+		r.hasAttr("f", "%a %u:%g %X %Y", "600 0:0 1000 1000")
 		r.sh(`cd "$O"; test "$(getfattr -d f | grep user | xargs)" = 'user.a=2 user.b=3'
 			chmod 640 f; setfattr -x user.b f`)
 		r.ok(f.Close())

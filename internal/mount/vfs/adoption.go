@@ -1,13 +1,17 @@
 package vfs
 
 import (
+	"slices"
+
+	"golang.org/x/sys/unix"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
 )
 
 // The kernel checks permissions at open(2), against the inode that it opens. A new file may later meet another mount's
-// under its name. It must not read, change or replace that file unless its creator could have.
+// under its name. It must not read, change or replace that file unless its users could have.
 
 // modeSticky lets only the owners of a file and of its directory remove or replace it.
 const modeSticky = 0o1000
@@ -15,41 +19,64 @@ const modeSticky = 0o1000
 var errDenied = eggs.E("", eggs.Permission,
 	"another mount has published a file under this name, and its permissions deny the user")
 
-type creator struct{ uid, gid uint32 }
+// fileUser is a user who has opened a file.
+type fileUser struct {
+	uid, gid uint32
+	thread   uint32
+	writes   bool
+}
 
-// credentials returns those of the file's creator. The groups are known while one of the processes that opened
-// or wrote the file lives. io is held.
-func (f *file) credentials() acl.Credentials {
-	return acl.Credentials{UID: f.creator.uid, GID: f.creator.gid, Groups: func() ([]uint32, bool) {
-		for _, pid := range append([]uint32{f.thread}, f.writersNow()...) {
-			if groups, known := f.fs.procs.Groups(pid, f.creator.uid); known {
+func userOf(c Caller) fileUser { return fileUser{uid: c.UID, gid: c.GID, thread: c.PID} }
+
+func grantsOf(a *client.Attr) acl.Grants {
+	return acl.Grants{Mode: a.Mode, GID: a.GID, ACL: acl.Of(a.Xattrs, acl.Access)}
+}
+
+// addGuest remembers another user than the creator who opens a file that has no version yet.
+func (f *file) addGuest(by origin) {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if f.id != 0 || by.UID == f.creator.uid {
+		return
+	}
+	guest := userOf(by.Caller)
+	guest.writes = by.h.flags&unix.O_ACCMODE != unix.O_RDONLY
+	isSame := func(u fileUser) bool { return u.uid == guest.uid && u.writes == guest.writes }
+	f.guests = append(slices.DeleteFunc(f.guests, isSame), guest) // at most two for each user of the machine
+}
+
+// permits reports whether a user has some rights to a file, or owns it and so could get them. The user's groups are
+// known while the opener or one of the file's writers runs as that user. io is held.
+func (f *file) permits(u fileUser, a *client.Attr, want uint32) bool {
+	c := acl.Credentials{UID: u.uid, GID: u.gid, Groups: func() ([]uint32, bool) {
+		for _, pid := range append([]uint32{u.thread, f.thread}, f.writersNow()...) {
+			if groups, known := f.fs.procs.Groups(pid, u.uid); known {
 				return groups, true
 			}
 		}
 		return nil, false
 	}}
+	return a.UID == u.uid || grantsOf(a).Permits(a.UID, c, want)
 }
 
-// mayAdopt reports whether an open file may build on another mount's. One without a version may only if its creator
-// could open that file in the same way. io is held.
+// mayAdopt reports whether an open file may build on another mount's. One without a version may only if its users could
+// open that file in the same way. io is held.
 func (f *file) mayAdopt(a *client.Attr) bool {
 	if f.id != 0 {
 		return true
 	}
-	want := uint32(acl.Read)
-	if len(f.writable) > 0 || f.state.unpublished() {
-		want |= acl.Write
-	}
-	return f.creatorMay(a, want)
+	creator := f.creator
+	creator.writes = len(f.writable) > 0 || f.state.unpublished()
+	return !slices.ContainsFunc(append(slices.Clip(f.guests), creator), func(u fileUser) bool {
+		want := uint32(acl.Read)
+		if u.writes {
+			want |= acl.Write
+		}
+		return !f.permits(u, a, want)
+	})
 }
 
-// creatorMay reports whether the creator has some rights to a file, or owns it and so could get them. io is held.
-func (f *file) creatorMay(a *client.Attr, want uint32) bool {
-	g := acl.Grants{Mode: a.Mode, GID: a.GID, ACL: acl.Of(a.Xattrs, acl.Access)}
-	return a.UID == f.creator.uid || g.Permits(a.UID, f.credentials(), want)
-}
-
-// adoptionError is the error for a file that mayAdopt or guardedSuccession has refused.
+// adoptionError is the error for a file that mayAdopt or guard has refused.
 func (f *file) adoptionError() error {
 	at := f.info().at
 	return &eggs.Error{Op: "fuse.open", Inode: at.dir, Name: at.name, Kind: eggs.Permission, Err: errDenied}
@@ -65,15 +92,19 @@ func (f *file) isGuarded() bool {
 	return err != nil || dir.Mode&modeSticky != 0 && dir.UID != f.creator.uid
 }
 
-// guardedSuccession returns the condition of a publish in a guarded directory, where the name has another file than
-// the one that was opened, or none. It fails if the creator could not have overwritten that file. io is held.
-func (f writeOnce) guardedSuccession(e client.Entry) (*client.Succession, error) {
-	if e.Attr == nil {
-		return &client.Succession{New: true, MayDefer: true}, nil
+// guard makes a publish in a guarded directory replace only what has the name now. It fails if the creator could
+// neither have overwritten nor removed that. io is held.
+func (f *file) guard(next *client.Succession) (*client.Succession, error) {
+	at := f.info().at
+	e, err := f.fs.client.Lookup(f.fs.ctx, at.dir, at.name)
+	if ignoreNotExist(err) != nil {
+		return nil, err
 	}
-	writable := e.Target.Kind() == eggs.KindFile && f.creatorMay(e.Attr, acl.Write)
-	if !writable && e.Attr.UID != f.creator.uid {
-		return nil, f.adoptionError()
+	if err == nil && e.Attr != nil && e.Attr.UID != f.creator.uid {
+		if e.Target.Kind() != eggs.KindFile || !f.permits(f.creator, e.Attr, acl.Write) {
+			return nil, f.adoptionError()
+		}
 	}
-	return &client.Succession{Replaces: e.Target, MayDefer: true}, nil
+	next.New, next.Replaces = e.Target == 0, e.Target
+	return next, nil
 }

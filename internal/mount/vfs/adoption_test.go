@@ -64,3 +64,69 @@ func TestNewFileMeetsAnotherUsers(t *testing.T) {
 		}
 	}
 }
+
+// putAs publishes a private file of a user from another machine.
+func (m *testFS) putAs(uid uint32, name, content string) {
+	m.t.Helper()
+	w, err := m.other.Create(m.ctx, eggs.Root, name, client.CreateOptions{Mode: 0o600, UID: uid, GID: uid})
+	m.ok(err)
+	_, err = w.Write([]byte(content))
+	m.ok(err)
+	_, err = w.Close(m.ctx)
+	m.ok(err)
+}
+
+// TestStickyBitWithLinksAndRenames: a new file that takes its name from another one, instead of merging with it, obeys
+// the sticky bit too. It may replace its own user's file, even one with hard links.
+func TestStickyBitWithLinksAndRenames(t *testing.T) {
+	for _, changeable := range []bool{false, true} {
+		for _, owner := range []uint32{1, 2} {
+			for _, how := range []string{"link", "rename"} {
+				t.Run(fmt.Sprint(changeable, "/", owner, "/", how), func(t *testing.T) {
+					runInCluster(t, client.Options{}, filesTag(changeable), func(m *testFS) {
+						_, err := m.other.SetAttr(m.ctx, eggs.Root, client.SetAttr{Mode: new(uint32(0o1777))})
+						m.ok(err)
+						user, name := Caller{PID: 1, UID: 2, GID: 2}, map[string]string{"link": "f", "rename": "tmp"}[how]
+						_, h, err := m.Create(m.ctx, user, eggs.Root, name, unix.O_WRONLY, 0o644)
+						m.ok(err)
+						m.ok(h.Write(user, []byte("mine"), 0, 0, false))
+						if how == "rename" {
+							m.ok(m.Rename(m.ctx, user, eggs.Root, "tmp", eggs.Root, "f", 0))
+						}
+						m.putAs(owner, "f", "theirs")
+						if how == "link" {
+							_, err = m.other.Link(m.ctx, eggs.Root, "f", eggs.Root, "g")
+							m.ok(err)
+						}
+						err = h.Flush(user, 0)
+						h.Release()
+						if owner == user.UID {
+							m.ok(err)
+							m.published("f", "mine")
+							return
+						}
+						m.fails("close", err, eggs.Permission)
+						if a, err := m.other.Walk(m.ctx, "/f"); err != nil || a.UID != owner || a.Size != 6 {
+							t.Errorf("the name has %+v, %v", a, err)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// TestAdoptionChecksAllUsers: another user has the new file open too, and must not come to read a private one.
+func TestAdoptionChecksAllUsers(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		creator := Caller{PID: 1, UID: 1, GID: 1}
+		e, h, err := m.Create(m.ctx, creator, eggs.Root, "f", unix.O_RDWR, 0o644)
+		m.ok(err)
+		guest, err := m.Open(m.ctx, Caller{PID: 2, UID: 3, GID: 3}, e.ID, unix.O_RDONLY)
+		m.ok(err)
+		m.putAs(1, "f", "private")
+		m.fails("fsync", h.Fsync(), eggs.Permission)
+		guest.Release()
+		h.Release()
+	})
+}

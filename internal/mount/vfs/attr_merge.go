@@ -20,8 +20,7 @@ func (f *file) mergeAttr(theirs *client.Attr) {
 	f.meta.Lock()
 	defer f.meta.Unlock()
 	base, mine := &f.base, &f.attr
-	c := f.changeable.Load()
-	isEarlier := c != nil && c.accessDeferred // this mount's change precedes theirs, although base lacks it
+	isEarlier := f.accessDeferred // this mount's change precedes theirs, although base lacks it
 	if (isEarlier || withoutSetID(mine.Mode) == withoutSetID(base.Mode)) && theirs.Mode != base.Mode {
 		mine.Mode = withoutSetID(theirs.Mode) // these bits were meant for other content
 	}

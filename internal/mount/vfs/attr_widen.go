@@ -1,33 +1,31 @@
 package vfs
 
 import (
+	"slices"
+
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
 )
 
 // A change of permissions also applies to the version that other mounts see, and that past times will show. It must not
 // give more users the content that unpublished changes have removed.
 
-// beforeWidening prepares a file with unpublished changes for the permissions next. It publishes changes in place.
-// deferred: the file replaces its content, of which no part may be seen yet. Its visible version has then lost the
+// beforeWidening prepares a file with unpublished changes for the permissions next. It publishes the changes in place
+// of a changeable file. deferred: no part of the new content may be seen yet. The visible version has then lost the
 // rights that next lacks, and must not get next. io is held.
 func (f *file) beforeWidening(next *client.Attr) (deferred bool, err error) {
-	c := f.changeable.Load()
-	if c == nil || f.id == 0 || f.changes.Continues() || !grantsMore(next, &f.base) {
+	if f.id == 0 || f.changes.Continues() || !grantsMore(next, &f.base) {
 		return false, nil
 	}
-	if !f.changes.Discards() {
+	if c := f.changeable.Load(); c != nil && !f.changes.Discards() {
 		return false, c.commit()
 	}
 	id, err := f.visibleVersion()
-	c.accessDeferred = err == nil
-	mode := f.base.Mode & next.Mode
-	if id == 0 || mode == f.base.Mode {
-		return true, err
+	if id != 0 {
+		err = f.limitVisible(id, grantsOf(next))
 	}
-	if _, err = f.fs.setPublishedAttr(f.node, id, client.SetAttr{Mode: &mode}); err == nil {
-		f.base.Mode = mode
-	}
+	f.accessDeferred = f.accessDeferred || err == nil
 	return true, err
 }
 
@@ -39,4 +37,31 @@ func (f *file) beforeSetXattr(name string, value []byte) (deferred bool, err err
 	next := f.currentAttr()
 	next.Xattrs = withXattr(next.Xattrs, &next.Mode, name, value)
 	return f.beforeWidening(&next)
+}
+
+// limitVisible takes from the visible version the rights that limit lacks. io is held.
+func (f *file) limitVisible(id eggs.InodeID, limit acl.Grants) error {
+	old := grantsOf(&f.base)
+	mode, l := old.Intersect(limit)
+	mode &= limit.Mode | 0o077      // the owner's rights and the set-id bits
+	if l != nil && old.ACL == nil { // the cluster may have no ACLs
+		mode, l = mode&^0o077, nil
+	}
+	if !slices.Equal(l, old.ACL) {
+		var value []byte
+		if l != nil {
+			value = l.Encode()
+		}
+		if err := f.fs.setPublishedXattr(f.node, id, acl.Access, value, false, false); err != nil {
+			return err
+		}
+		f.base.Xattrs = acl.With(f.base.Xattrs, acl.Access, l)
+	} else if mode == old.Mode {
+		return nil
+	}
+	_, err := f.fs.setPublishedAttr(f.node, id, client.SetAttr{Mode: &mode})
+	if err == nil {
+		f.base.Mode = mode
+	}
+	return err
 }

@@ -15,8 +15,6 @@ import (
 // may conflict with another mount's (conflict.go). file.io guards the fields.
 type changeable struct {
 	*file
-
-	accessDeferred bool // wider permissions wait for the publish (attr_widen.go); under io
 	lockUse
 	displaces     bool // a new file that takes its name from another one, and is no version of that
 	overwrites    bool // the changes replace another mount's version whole
@@ -156,7 +154,6 @@ func (f *changeable) commit() error {
 	f.fs.names.put(f.node, f.info().at)
 	f.committed(next.First, start)
 	f.setLineage(next.Lineage(f.id))
-	f.accessDeferred = false
 	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
 	return nil
 }

@@ -51,7 +51,7 @@ func (f *changeable) sendVersion() (*client.Succession, error) {
 		if next == nil {
 			return nil, err
 		}
-		next.New = next.New && notFree < maxFreeTries
+		next.New = next.New && (notFree < maxFreeTries || f.isGuarded())
 		_, err = f.send(next)
 		if !f.lostRace(err) && eggs.KindOf(err) != eggs.Exist || f.isExclusive() || try == maxConflicts {
 			return next, err
@@ -96,10 +96,14 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 	case newest == nil || newest.ID.Kind() != eggs.KindFile || newest.Special.Valid():
 		// Most new files are neither locked nor appended to. They need no hidden attribute, and may be written behind.
 		plain := !locked && !f.changes.Appends()
-		return &client.Succession{
+		next := &client.Succession{
 			First: f.node, New: f.isExclusive() || newest == nil && !f.displaces, MayDefer: plain && !f.isExclusive(),
 			Empties: true, SharedLocks: shared && !plain,
-		}, nil
+		}
+		if !next.New && f.isGuarded() {
+			return f.guard(next)
+		}
+		return next, nil
 	case !f.mayAdopt(newest):
 		return nil, f.adoptionError()
 	case f.overtaken && locked && !f.changes.OnlyAppends():

@@ -98,7 +98,7 @@
 // An open file without changes adopts what other mounts publish: when the kernel asks for attributes or opens it, and
 // every few seconds (refresh.go, poll.go). The kernel's pages are invalidated first (pages.go). Otherwise it would show
 // the end of its last page as zeros once the file is longer. A program that has the file mapped for writing keeps the
-// version that it began with. At open(2) and fsync(2) unpublished changes are replayed on the newest version, too.
+// version that it began with. At open(2) unpublished changes are replayed on the newest version, too.
 //
 // A file that is only read or executed follows only versions that continue its own (kept.go). Otherwise it keeps its
 // node and version, and the inode table assigns the file another node until the kernel forgets that.

@@ -61,14 +61,14 @@ type binding struct {
 
 // data is a file's content, and what publishing it takes.
 type data struct {
+	openers
+
 	body      spool.File
 	err       error       // why the content is lost
 	base      client.Attr // of the published version that this one replaces, as last seen; ID 0: there is none
 	writer    Writer      // of what will be published; nil after a publish
 	writerFor dentry      // the name for which writer was created
 	exclusive bool        // O_EXCL or RENAME_NOREPLACE gave it its name: see isExclusive
-	creator   creator     // the user whose open(2) has begun it
-	idle      bool        // it was opened with O_TRUNC to replace a file, and has not been changed or renamed since
 	publishes uint64      // how many there were
 	durable   bool        // a program has called fsync(2), so that its close waits until the file is durable
 	synced    bool        // fsync(2) has nothing to do: all that was written is durable
@@ -90,6 +90,14 @@ type data struct {
 	holders     []uint32  // children that were found to hold it open
 	mappers     []uint32  // processes that have opened it as a changeable file for reading and writing
 	mayBeMapped bool
+}
+
+// openers are who has opened a file, and what they have done to it apart from its content.
+type openers struct {
+	creator        fileUser   // whose open(2) has begun it
+	guests         []fileUser // the others, while it has no version
+	idle           bool       // it was opened with O_TRUNC to replace a file, and has not been changed or renamed since
+	accessDeferred bool       // wider permissions wait for the publish (attr_widen.go)
 }
 
 // attrs are the attributes of what will be published.
@@ -180,7 +188,7 @@ func (fs *FS) startFile(ctx context.Context, c Caller, b binding, o client.Creat
 	b.state, b.linked = dirty, true
 	f := fs.newFile(w.ID(), b)
 	f.setOpener(c.PID)
-	f.creator = creator{c.UID, c.GID}
+	f.creator = userOf(c)
 	f.user = o.UID
 	f.charge = o.Charge
 	f.writer, f.writerFor, f.exclusive = w, b.at, o.Exclusive

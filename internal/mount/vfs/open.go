@@ -102,6 +102,7 @@ func (f *file) join(by origin) (ok bool, err error) {
 	f.handles++
 	t.mu.Unlock()
 	by.h.publishes = Mutates(by.h.flags)
+	f.addGuest(by)
 	return true, f.truncateAndAttach(by, by.h.truncates())
 }
 

@@ -221,7 +221,7 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 	} else {
 		f = fs.newFile(node, binding{at: at, state: clean, linked: named, replaces: true, id: a.ID})
 		f.setOpener(by.PID)
-		f.user, f.creator = by.UID, creator{by.UID, by.GID}
+		f.user, f.creator = by.UID, userOf(by.Caller)
 		if a.Size > 0 {
 			f.state = finished
 			f.body.SetBase(&lazyReader{fs: fs, id: a.ID, uid: f.user}, a.Size)

@@ -33,7 +33,7 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 	w.Abort()
 	f := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: standIn})
 	f.attrs = initialAttrs(w)
-	f.creator = creator{o.UID, o.GID}
+	f.creator = fileUser{uid: o.UID, gid: o.GID}
 	if mayChange {
 		f.changeable.Store(&changeable{file: f})
 	}

@@ -21,6 +21,7 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	t.mu.Unlock()
 	f.publishes++
 	f.writer, f.sent = nil, nil
+	f.accessDeferred, f.guests = false, nil
 	f.fs.names.put(f.id, at)
 	// The kernel does not expect a close to change the directory's times.
 	if f.fs.config.DirTimeout > 0 && !at.inAnchor() {

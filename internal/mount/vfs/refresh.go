@@ -64,7 +64,7 @@ func (f *changeable) advanceUnmapped(ctx context.Context, replay bool) error {
 }
 
 // catchUpToOpen makes a changeable file show what other mounts have published, even beside unpublished changes. It
-// gives open(2) and fsync(2) their close-to-open consistency. The caller drops the stale pages.
+// gives open(2) its close-to-open consistency. The caller drops the stale pages.
 func (f *file) catchUpToOpen(ctx context.Context) error {
 	if c := f.changeable.Load(); c != nil {
 		return c.advanceUnmapped(ctx, true)
@@ -73,7 +73,8 @@ func (f *file) catchUpToOpen(ctx context.Context) error {
 }
 
 // mayReplayEarly reports whether the unpublished changes will be merged with any other version, so that this can be
-// done before their publish. A file that began empty may turn out to replace it, and a lock has its own rules. io is held.
+// done before their publish. A file that began empty may turn out to replace it, and a lock has its own rules.
+// io is held.
 func (f *changeable) mayReplayEarly() bool {
 	merges := f.changes.OnlyAppends() || !f.changes.BeganEmpty()
 	return merges && f.changes.Exact() && len(f.indeterminate) == 0 && !f.lockedChange && !f.isLocked()

@@ -19,6 +19,7 @@ func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
 	if err != nil {
 		return err
 	}
+	f.addGuest(by)
 	f.mode().dropStalePages(true)
 	if err = f.mayOpen(ctx, h, truncates); err == nil && truncates {
 		err = f.empty(by)

@@ -9,9 +9,11 @@ import (
 )
 
 // makeDurable does the work of Fsync for an open file.
-func (f *file) makeDurable() error {
+func (f *file) makeDurable() (err error) {
 	defer func() {
-		_ = f.catchUpToOpen(f.fs.ctx) // an error does not make the file less durable
+		if err == nil {
+			_ = f.mode().refresh(f.fs.ctx) // an error does not make the file less durable
+		}
 		f.mode().dropStalePages(true)
 	}()
 	f.io.Lock()

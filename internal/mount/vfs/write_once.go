@@ -133,7 +133,7 @@ func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
 	case isNew && (f.creator.uid == 0 || f.isExclusive()):
 		return nil, nil
 	case isNew && firstTry && !f.info().replaces: // the name is usually still free, which needs no further request
-		return f.guardedSuccession(client.Entry{})
+		return &client.Succession{New: true, MayDefer: true}, nil
 	}
 	e, home, err := f.fs.lookup(f.fs.ctx, at)
 	failed := ignoreNotExist(err) != nil
@@ -168,7 +168,7 @@ func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
 		f.mergeAttr(e.Attr)
 	}
 	if (e.Target != origin || origin == 0) && !failed && f.isGuarded() {
-		return f.guardedSuccession(e)
+		return f.guard(&client.Succession{MayDefer: true})
 	}
 	if at.inAnchor() || !f.fs.supportsLinks() || !failed && e.Target != origin {
 		return nil, nil
