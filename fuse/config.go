@@ -21,10 +21,7 @@ type Config struct {
 	FsName     string       // the first column of df; default "eggsfs"
 	Logger     *slog.Logger // default: discard
 
-	// Snapshot is a named snapshot to show instead of the live tree, read-only. Root is then one of its directories,
-	// and by default its root.
-	Snapshot *client.NamedSnapshot
-	At       eggs.Time // a past time to show instead of the live tree, read-only
+	PastView
 
 	Debug       bool // log each request to the cluster
 	DebugKernel bool // log each message from and to the kernel
@@ -71,6 +68,12 @@ type Config struct {
 	Cluster   eggs.ClusterID // whose files they are: several clusters may share the directory
 
 	testConfig
+}
+
+// PastView is an earlier state to show instead of the live tree, read-only. At most one field is set.
+type PastView struct {
+	Snapshot *client.NamedSnapshot // Root is then one of its directories, and by default its root
+	At       eggs.Time
 }
 
 // Semantics are the departures from the default behaviour of a mount.

@@ -53,13 +53,11 @@ func (f *fileSystem) Lookup(
 	if name == snapshotDirName && isAbsent(&e, err) {
 		return statusOf(f.lookupSnapshot(ctx, in, name, out))
 	}
-	cacheable, denied := f.checkPastLookup(ctx, in, name, &e.Attr.Attr, err)
+	limit, denied := f.checkPastLookup(ctx, in, name, &e.Attr.Attr, err)
 	if err == nil && denied != nil && e.ID != 0 {
 		f.vfs.Forget(e.ID, 1)
 	}
-	if !cacheable {
-		e.NameTimeout = 0
-	}
+	e.NameTimeout = min(e.NameTimeout, limit)
 	st := f.replyFound(r, out, &e, denied)
 	if st.Ok() {
 		f.passthrough.shown(out)

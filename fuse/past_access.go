@@ -2,7 +2,9 @@ package fuse
 
 import (
 	"context"
+	"math"
 	"sync"
+	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
@@ -33,23 +35,23 @@ func (f *fileSystem) pastDir(node uint64) snapshots.Place {
 	return snapshots.Place{At: f.config.At, Dir: f.inode(node)}
 }
 
-// checkPastLookup returns the error of a lookup that has found an inode or has failed, and whether the kernel may cache
-// the name.
+// checkPastLookup returns the error of a lookup that has found an inode or has failed, and for how long the kernel may
+// cache the name at most.
 func (f *fileSystem) checkPastLookup(
 	ctx context.Context, in *gofuse.InHeader, name string, found *client.Attr, failed error,
-) (cacheable bool, err error) {
+) (limit time.Duration, err error) {
 	at := f.pastDir(in.NodeId)
 	if at.At == 0 || failed != nil && eggs.KindOf(failed) != eggs.NotExist {
-		return true, failed
+		return math.MaxInt64, failed
 	}
 	at.Name = name
 	if failed != nil || found.ID == 0 {
 		found = nil
 	}
-	if cacheable, err = f.past.CheckLookup(ctx, userOf(in), at, found); err != nil {
-		return false, err
+	if limit, err = f.past.CheckLookup(ctx, userOf(in), at, found); err != nil {
+		return 0, err
 	}
-	return cacheable, failed
+	return limit, failed
 }
 
 func (f *fileSystem) checkPastList(cancel <-chan struct{}, in *gofuse.InHeader) error {
@@ -63,6 +65,24 @@ func (f *fileSystem) checkPastList(cancel <-chan struct{}, in *gofuse.InHeader) 
 }
 
 func (f *fileSystem) checkPastOpen(ctx context.Context, in *gofuse.OpenIn) error {
+	if in.Flags&openToExecute != 0 {
+		return f.checkPastFile(ctx, &in.InHeader, acl.Execute)
+	}
+	return f.checkPastFile(ctx, &in.InHeader, acl.Read)
+}
+
+// checkPastXattrs precedes the reading of extended attributes other than ACLs, which needs the right to read.
+func (f *fileSystem) checkPastXattrs(cancel <-chan struct{}, in *gofuse.InHeader) error {
+	at := f.pastDir(in.NodeId)
+	if at.At == 0 || at.Dir.IsDir() {
+		return f.checkPastList(cancel, in)
+	}
+	ctx, done := f.interruptible(cancel, in.Pid)
+	defer done()
+	return f.checkPastFile(ctx, in, acl.Read)
+}
+
+func (f *fileSystem) checkPastFile(ctx context.Context, in *gofuse.InHeader, want uint32) error {
 	var at snapshots.Place
 	var version eggs.InodeID
 	switch n := f.snapshots.get(in.NodeId); {
@@ -78,9 +98,5 @@ func (f *fileSystem) checkPastOpen(ctx context.Context, in *gofuse.OpenIn) error
 	if at.At == 0 {
 		return nil
 	}
-	want := uint32(acl.Read)
-	if in.Flags&openToExecute != 0 {
-		want = acl.Execute
-	}
-	return f.past.CheckOpen(ctx, userOf(&in.InHeader), at, version, want)
+	return f.past.CheckOpen(ctx, userOf(in), at, version, want)
 }

@@ -40,6 +40,7 @@ func TestPastPermissions(t *testing.T) {
 		{"it was linked", save, "ln f g; rm f", "", "", true},
 		{"a link was removed", save + "ln f g", "rm f", "", "", true},
 		{"it lost rights that are not needed", save + "chmod 666 f", "chmod 444 f; touch f; chmod 711 .", "", "", true},
+		{"its ACL lost rights", save + "setfacl -m u:2:rw f; setfacl -m u:3:rwx .", "chmod g-w f .", "", "", true},
 		{"its directory was renamed", "mkdir d; echo old > d/f", "mv d e", "d", "e", true},
 		{"its directory was removed", "mkdir d; echo old > d/f", "rm -r d", "d", "-", true},
 		{"the group may read it", save + "chgrp 9 f; chmod 640 f", "echo new > f", "", "", true},
@@ -51,6 +52,7 @@ func TestPastPermissions(t *testing.T) {
 		{"a directory above was opened", "mkdir -m 700 p; mkdir p/d; echo old > p/d/f", "rm p/d/f; chmod 755 p", "p/d", "p/d", false},
 		{"its directory left a private one", "mkdir -m 700 p; mkdir p/d; echo old > p/d/f", "rm p/d/f; mv p/d d", "p/d", "d", false},
 		{"it got public content", save + "chmod 600 f", "exec 3> f; chmod 644 f; echo new >&3", "", "", false},
+		{"an empty mask ended its denial", save + "setfacl -m u:2:- f", "chmod g= f; rm f", "", "", false},
 		{"it was made public", save + "chmod 600 f", "chmod 644 f; echo new > f", "", "", false},
 		{"it was made private", save, "chmod 600 f", "", "", false},
 		{"its next version was made private", save, "echo new > f; chmod 600 f", "", "", false},
@@ -59,6 +61,7 @@ func TestPastPermissions(t *testing.T) {
 		{"it was renamed, saved and made private", save, "mv f g; echo new > g; chmod 600 g", "", "", false},
 		{"its other link was made private", save + "ln f g", "rm f; chmod 600 g", "", "", false},
 		{"it was linked, saved and made private", save, "ln f g; rm f; echo new > g; chmod 600 g", "", "", false},
+		{"its only link is in a private directory", save + "mkdir -m 700 p", "ln f p; rm f", "", "", false},
 		{"it moved to a private directory", save + "mkdir -m 700 p", "mv f p", "", "", false},
 		{"its directory was made private", "mkdir d; echo old > d/f", "rm d/f; chmod 700 d", "d", "-", false},
 	}
@@ -112,16 +115,19 @@ func openToAll(t *testing.T, dirs ...string) {
 // own files.
 func TestPastNames(t *testing.T) {
 	needs.Root(t)
-	needs.Programs(t, "setpriv")
+	needs.Programs(t, "setpriv", "getfattr")
 	r := newTestMount(t)
 	openToAll(t, r.dir)
-	r.sh("mkdir -m 700 d; chown 1 d; ln -s secret d/l; echo mine > d/f; chown 2 d/f")
+	r.sh("mkdir -m 700 d; chown 1 d; ln -s secret d/l; echo mine > d/f; chown 2 d/f; touch x; setfattr -n user.a -v b x; chmod 600 x")
 	past := "d/.snapshot/" + timestamp()
-	r.sh("rm d/l d/f; chmod 755 d")
+	r.sh("rm d/l d/f; chmod 755 d x")
 	if got := r.sh(pastScript + "as 1 'ls " + past + "; readlink " + past + "/l'; as 2 'cat " + past + "/f'"); got != "f\nl\nsecret\nmine\n" {
 		t.Errorf("the owners see %q", got)
 	}
-	for _, command := range []string{"ls " + past, "readlink -v " + past + "/l", "stat " + past + "/l", "stat " + past + "/absent"} {
+	for _, command := range []string{
+		"ls " + past, "readlink -v " + past + "/l", "stat " + past + "/l", "stat " + past + "/absent",
+		"getfattr -n user.a " + strings.TrimPrefix(past, "d/") + "/x",
+	} {
 		if got, _ := r.try(pastScript + "as 2 '" + command + "'"); !strings.Contains(got, "Permission denied") {
 			t.Errorf("%s: %q", command, got)
 		}

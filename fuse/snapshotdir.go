@@ -228,7 +228,7 @@ func (f *fileSystem) replySnapshot(ctx context.Context, out *gofuse.EntryOut, n 
 func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, name string, out *gofuse.EntryOut) error {
 	var next *snapshotNode
 	var err error
-	cacheable := true
+	limit := snapshotTimeout
 	switch n := f.snapshots.get(in.NodeId); {
 	case !f.inSnapshot(in.NodeId):
 		dir := f.inode(in.NodeId)
@@ -244,7 +244,7 @@ func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, na
 	default:
 		var e client.Entry
 		e, err = f.lookupBelow(ctx, n, name)
-		if cacheable, err = f.checkPastLookup(ctx, in, name, e.Attr, err); err == nil {
+		if limit, err = f.checkPastLookup(ctx, in, name, e.Attr, err); err == nil {
 			next = n.child(in.NodeId, &e)
 		}
 		if n.view != nil && eggs.KindOf(err) == eggs.NotExist {
@@ -255,8 +255,8 @@ func (f *fileSystem) lookupSnapshot(ctx context.Context, in *gofuse.InHeader, na
 	if err == nil {
 		err = f.replySnapshot(ctx, out, next)
 	}
-	if !cacheable {
-		out.SetEntryTimeout(0)
+	if limit < snapshotTimeout {
+		out.SetEntryTimeout(limit)
 	}
 	return err
 }

@@ -31,6 +31,9 @@ func (f *fileSystem) GetXAttr(
 	if !userXattr(name) {
 		return 0, gofuse.ENOTSUP // the kernel asks at the first write to a file, so this must not cost a request
 	}
+	if err := f.checkPastXattrs(cancel, in); err != nil {
+		return 0, statusOf(err)
+	}
 	return f.getStored(cancel, in, name, dest)
 }
 

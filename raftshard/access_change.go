@@ -3,6 +3,7 @@ package raftshard
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"eggsfs/internal/model/acl"
 	"eggsfs/wire"
@@ -30,8 +31,17 @@ const readOrSearch = 0o055
 
 // mayGrantMore reports whether a user may have the access a, but not the earlier one.
 func (a *access) mayGrantMore(earlier *access) bool {
-	sameUsers := a.uid == earlier.uid && a.gid == earlier.gid && bytes.Equal(a.acl, earlier.acl)
-	return !sameUsers || a.parent != earlier.parent || a.mode&^earlier.mode&readOrSearch != 0
+	if a.uid != earlier.uid || a.gid != earlier.gid || a.parent != earlier.parent {
+		return true
+	}
+	if bytes.Equal(a.acl, earlier.acl) {
+		return a.mode&^earlier.mode&readOrSearch != 0
+	}
+	now, _ := acl.Parse(a.acl) // setACL has validated them
+	was, _ := acl.Parse(earlier.acl)
+	mode := now.Mode(a.mode)
+	ignored := mode&0o070 == 0 && mode&0o005 != 0 // Linux ignores an ACL with an empty mask, and so its denials
+	return !slices.Equal(now.Chmod(0), was.Chmod(0)) || ignored || mode&^was.Mode(earlier.mode)&readOrSearch != 0
 }
 
 func accessStateOf(record any) accessState {

@@ -60,6 +60,8 @@ func TestAccessChanged(t *testing.T) {
 			{"another owner", set(setUID, 5), true},
 			{"another group", set(setGID, 5), true},
 			{"an ACL", xattr(acl.Access, named.Encode()), true},
+			{"a wider mask", set(setMode, 0o770), true},
+			{"a narrower mask", set(setMode, 0o740), false},
 			{"the removal of an ACL, which may have denied", xattr(acl.Access, nil), true},
 		} {
 			b.do(t, c.verb)

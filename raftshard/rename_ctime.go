@@ -8,8 +8,8 @@ import (
 // touchRenamed advances the ctime of the file that an edge names, by which incremental backups find a renamed file.
 // reported is the time that write-behind has shown, or 0.
 //
-// It returns the file's id instead if the client has to do that: for a file of another shard, and for a hard link, whose
-// anchor's leases the leader has not recalled. Otherwise it returns 0.
+// It returns the file's id instead if the client has to do that: for a file of another shard, and for a hard link,
+// whose anchor's leases the leader has not recalled. Otherwise it returns 0.
 func (a *apply) touchRenamed(e *EdgeRecord, reported int64) (left uint64) {
 	id := eggs.InodeID(e.Target)
 	if a.version() < wire.RenameCtimeVersion || id.IsDir() {

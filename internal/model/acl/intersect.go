@@ -31,8 +31,8 @@ func (g Grants) effective() effective {
 	return e
 }
 
-// Intersect returns a mode and an access ACL for the inode of g that grant nobody more than g or limit does. The owner's
-// rights and the bits above them are those of g. The ACL is nil if the mode suffices.
+// Intersect returns a mode and an access ACL for the inode of g that grant nobody more than g or limit does. The
+// owner's rights and the bits above them are those of g. The ACL is nil if the mode suffices.
 func (g Grants) Intersect(limit Grants) (mode uint32, l ACL) {
 	own, theirs := g.effective(), limit.effective()
 	group, both := class{Group, g.GID}, map[class]uint32{}

@@ -3,6 +3,7 @@ package snapshots
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -39,6 +40,7 @@ type Past struct {
 type inode struct {
 	client.Attr           // only the id, mode, owner, group, access ACL, parent and anchor
 	changed     eggs.Time // until then it may have allowed less
+	linkDirs    []uint64  // of an anchor
 }
 
 type cachedDir struct {
@@ -68,19 +70,28 @@ func (at Place) denied(reason string) error {
 
 const widened = "permissions have been extended since that time, or a directory has moved"
 
-// CheckLookup follows a lookup that has found an inode, or nil. cacheable: the result is the same for every user.
-func (p *Past) CheckLookup(ctx context.Context, u User, at Place, found *client.Attr) (cacheable bool, err error) {
+// CheckLookup follows a lookup that has found an inode, or nil. It returns for how long the kernel may cache the
+// name, which then serves every user.
+func (p *Past) CheckLookup(ctx context.Context, u User, at Place, found *client.Attr) (time.Duration, error) {
 	path, unchanged, err := p.path(ctx, at)
-	if err != nil || unchanged {
-		return unchanged, err
+	switch {
+	case err != nil:
+		return 0, err
+	case unchanged && slices.ContainsFunc(path, (*inode).isPrivate): // it may be opened at any moment
+		return dirCacheTime, nil
+	case unchanged:
+		return CacheTime, nil
 	}
 	mayList := u.UID == 0 || len(path) > 0 && path[0].UID == u.UID
 	mayOpen := found != nil && (found.UID == u.UID || found.ID.IsDir()) // a directory may lead to the user's own files
 	if !mayList && !mayOpen {
-		return false, at.denied(widened)
+		return 0, at.denied(widened)
 	}
-	return false, nil
+	return 0, nil
 }
+
+// isPrivate reports whether a directory may deny some user to search it.
+func (d *inode) isPrivate() bool { return d.Mode&0o011 != 0o011 || d.Xattrs[acl.Access] != nil }
 
 // CheckList precedes the listing of a directory.
 func (p *Past) CheckList(ctx context.Context, u User, at Place) error {
@@ -123,7 +134,7 @@ func (p *Past) CheckOpen(ctx context.Context, u User, at Place, id eggs.InodeID,
 	if err := p.checkSearch(u, at, path); err != nil {
 		return err
 	}
-	successors, err := p.successors(ctx, at, version)
+	successors, err := p.successors(ctx, u, at, version)
 	for _, file := range append(successors, version) {
 		if err == nil && !u.may(&file.Attr, want, p.noACL) {
 			err = at.denied("the user has no access to the file now")
@@ -195,6 +206,6 @@ func inodeOf(a *wire.Attr) *inode {
 			ID: eggs.InodeID(a.Id), Mode: l.Mode(a.Mode), UID: a.Uid, GID: a.Gid, Xattrs: acl.With(nil, acl.Access, l),
 			Owner: eggs.InodeID(cmp.Or(a.Owner, a.LastOwner)), Anchor: eggs.InodeID(a.Anchor),
 		},
-		changed: eggs.Time(cmp.Or(a.AccessChanged, a.Ctime)),
+		changed: eggs.Time(cmp.Or(a.AccessChanged, a.Ctime)), linkDirs: a.LinkDirs,
 	}
 }

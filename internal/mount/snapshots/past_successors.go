@@ -2,6 +2,7 @@ package snapshots
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"eggsfs/eggs"
@@ -17,8 +18,8 @@ const (
 
 // successors returns the inodes that stand for a version now: the last file under its name and under each name to
 // which it was renamed, and the current version if it has hard links. It fails with Kind Permission if the file has
-// left the directory, since nothing then leads to it.
-func (p *Past) successors(ctx context.Context, start Place, version *inode) (found []*inode, err error) {
+// left the directory, since nothing then leads to it, or if the user can reach none of its links.
+func (p *Past) successors(ctx context.Context, u User, start Place, version *inode) (found []*inode, err error) {
 	anchors := []eggs.InodeID{version.Anchor}
 	at := start
 	for renames := 0; at.Name != ""; renames++ {
@@ -44,6 +45,12 @@ func (p *Past) successors(ctx context.Context, start Place, version *inode) (fou
 	for _, anchor := range slices.Compact(anchors) {
 		current, err := p.linkedFile(ctx, anchor)
 		if err != nil {
+			return nil, err
+		}
+		if current == nil {
+			continue
+		}
+		if err := p.checkLinks(ctx, u, start, anchor); err != nil {
 			return nil, err
 		}
 		found = append(found, current)
@@ -137,4 +144,22 @@ func (p *Past) linkedFile(ctx context.Context, anchor eggs.InodeID) (*inode, err
 		return nil, err
 	}
 	return p.stat(ctx, eggs.InodeID(answer.GetLookup().GetTarget()))
+}
+
+// checkLinks fails unless the user can search the directory of some link of an anchor, or the anchor knows none.
+func (p *Past) checkLinks(ctx context.Context, u User, at Place, anchor eggs.InodeID) error {
+	a, err := p.stat(ctx, anchor)
+	if a == nil {
+		return err
+	}
+	for _, dir := range a.linkDirs {
+		var path []*inode
+		if path, _, err = p.path(ctx, Place{At: math.MaxInt64, Dir: eggs.InodeID(dir)}); err != nil {
+			return err
+		}
+		if err = p.checkSearch(u, at, path); err == nil {
+			break
+		}
+	}
+	return err
 }
