@@ -90,3 +90,12 @@ func (d *draft) isLog() bool { return d.base == nil || !d.inPlace }
 func (d *draft) keepsVersion() bool {
 	return d.changeable && !d.dirty && d.base != nil && d.mutators == 0 && !d.base.continues(d.from)
 }
+
+// catchUp is what an open(2) does to unpublished changes: it moves them to the newest version, unless they may replace it.
+func (d *draft) catchUp() {
+	onlyAppends := len(d.written) == 0 && (!d.truncated || d.from.data == "")
+	isBehind := d.changeable && d.dirty && d.base != nil && d.from.number != d.base.number
+	if isBehind && (onlyAppends || !d.beganEmpty()) {
+		d.dirty = d.rebase(d.base.version)
+	}
+}

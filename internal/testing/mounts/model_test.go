@@ -192,6 +192,9 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	d, f := m.lookup(by, p)
 	exists, exclusive, truncates := d != nil || f != nil, flags&unix.O_EXCL != 0, flags&unix.O_TRUNC != 0
 	o := &openFile{draft: d}
+	if d != nil && !exclusive {
+		d.catchUp()
+	}
 	if home := m.homeOf(p); d == nil {
 		o.draft = &draft{mount: by, path: home, base: f, changeable: m.mayChange(home), replaces: exists}
 	}

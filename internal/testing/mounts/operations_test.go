@@ -258,6 +258,7 @@ func (w *world) fsync(m *mount, d *descriptor) {
 	err := d.handle.Fsync()
 	if w.expect(err, want); err == nil {
 		clear(w.earlier[m])
+		w.refresh(d.open.draft)
 	}
 }
 

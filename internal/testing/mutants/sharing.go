@@ -45,8 +45,8 @@ var Sharing = []SharingBug{
 			"s, ok := p.shownAs(dir)\n\t\tif !ok {", "s, ok := p.shownAs(dir)\n\t\tif !ok || OFF && depth > 0 {")),
 	// A version replaces one that another mount has published since the lookup.
 	sharingBug("publish-replaces-any-version", "writers", "acknowledged bytes are kept",
-		patch.Replace("internal/mount/vfs/conflict.go", "next.New = next.New && (notFree < maxFreeTries || f.isGuarded())\n",
-			"next.New = next.New && (notFree < maxFreeTries || f.isGuarded())\n\t\tif OFF {\n\t\t\tnext.Replaces = 0\n\t\t}\n")),
+		patch.Replace("internal/mount/vfs/conflict.go", "|| f.isGuarded())\n",
+			"|| f.isGuarded())\n\t\tif OFF {\n\t\t\tnext.Replaces = 0\n\t\t}\n")),
 	// A reader gets a new version that does not continue its own.
 	sharingBug("reader-follows-rewrite", "readers", "a reader sees one version",
 		patch.Replace("internal/mount/vfs/kept.go",
