@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/past"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/snapshots"
@@ -34,7 +35,7 @@ type fileSystem struct {
 	requests       requests
 	snapshots      snapshotNodes
 	finder         *snapshots.Finder // nil: the client has no named snapshots
-	past           *snapshots.Past
+	past           *past.Checker
 	cache          *filecache.Cache // nil: the mount has none
 	cacheErr       error            // why not, if Config.CacheDir asks for one
 	passthrough    passthrough
@@ -94,7 +95,7 @@ func (t *handles) remove(fh uint64) handle {
 	return h
 }
 
-func newFileSystem(c Config, backend vfs.Backend, querier snapshots.Querier) *fileSystem {
+func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSystem {
 	untraced := backend
 	if c.Debug {
 		backend = traced{backend, c.Logger}
@@ -111,7 +112,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier snapshots.Querier) *fi
 	f.handles.open = map[uint64]handle{}
 	f.releases = make(chan struct{}, maxReleases)
 	f.acls.served, _ = lru.NewWithEvict(maxServedACLs, f.dropACL) // the size is valid
-	f.past = snapshots.NewPast(querier, c.Root, c.NoACL)
+	f.past = past.NewChecker(querier, c.Root, c.NoACL)
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
 		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/past"
 	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/vfs"
 )
@@ -59,7 +60,7 @@ func Mount(c Config) (*Mounted, error) {
 		return nil, err
 	}
 	backend, ok := c.Client.(vfs.Backend)
-	querier, queries := c.Client.(snapshots.Querier)
+	querier, queries := c.Client.(past.Querier)
 	if _, hasSnapshots := c.Client.(snapshots.Client); !ok || !queries || c.Snapshot != nil && !hasSnapshots {
 		return nil, eggs.E("fuse.Mount", eggs.Invalid, "the client lacks methods that a mount needs")
 	}

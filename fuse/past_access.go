@@ -10,29 +10,29 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/past"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/mount/procfs"
-	"eggsfs/internal/mount/snapshots"
 )
 
 // The kernel checks a past time against the attributes that the mount shows, which are those of now. The handlers add
-// the checks of snapshots.Past: below .snapshot/TIME, and everywhere in a mount with Config.At.
+// the checks of package past: below .snapshot/TIME, and everywhere in a mount with Config.At.
 
 // openToExecute is __FMODE_EXEC, which execve(2) adds to the flags of its OPEN.
 const openToExecute = 0x20
 
-func userOf(in *gofuse.InHeader) snapshots.User {
-	return snapshots.User{UID: in.Uid, GID: in.Gid, Groups: sync.OnceValues(func() ([]uint32, bool) {
+func userOf(in *gofuse.InHeader) acl.Credentials {
+	return acl.Credentials{UID: in.Uid, GID: in.Gid, Groups: sync.OnceValues(func() ([]uint32, bool) {
 		return procfs.Groups(in.Pid, in.Uid)
 	})}
 }
 
 // pastDir returns the place of a directory's node. Its time is 0 unless the node is of a past time.
-func (f *fileSystem) pastDir(node uint64) snapshots.Place {
+func (f *fileSystem) pastDir(node uint64) past.Place {
 	if n := f.snapshots.get(node); n != nil {
-		return snapshots.Place{At: n.at, Dir: n.id}
+		return past.Place{At: n.at, Dir: n.id}
 	}
-	return snapshots.Place{At: f.config.At, Dir: f.inode(node)}
+	return past.Place{At: f.config.At, Dir: f.inode(node)}
 }
 
 // checkPastLookup returns the error of a lookup that has found an inode or has failed, and for how long the kernel may
@@ -45,10 +45,10 @@ func (f *fileSystem) checkPastLookup(
 		return math.MaxInt64, failed
 	}
 	at.Name = name
-	if failed != nil || found.ID == 0 {
-		found = nil
+	if failed != nil {
+		found = &client.Attr{}
 	}
-	if limit, err = f.past.CheckLookup(ctx, userOf(in), at, found); err != nil {
+	if limit, err = f.past.CheckLookup(ctx, userOf(in), at, found.ID, found.UID); err != nil {
 		return 0, err
 	}
 	return limit, failed
@@ -83,11 +83,11 @@ func (f *fileSystem) checkPastXattrs(cancel <-chan struct{}, in *gofuse.InHeader
 }
 
 func (f *fileSystem) checkPastFile(ctx context.Context, in *gofuse.InHeader, want uint32) error {
-	var at snapshots.Place
+	var at past.Place
 	var version eggs.InodeID
 	switch n := f.snapshots.get(in.NodeId); {
 	case n != nil:
-		at, version = snapshots.Place{At: n.at, Dir: n.parentID, Name: n.key.name}, n.id
+		at, version = past.Place{At: n.at, Dir: n.parentID, Name: n.key.name}, n.id
 	case f.config.At != 0 && in.Uid != 0:
 		var named bool
 		at.At = f.config.At

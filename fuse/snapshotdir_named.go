@@ -34,7 +34,7 @@ func (f *fileSystem) namedSnapshot(
 	if f.finder == nil {
 		return nil, eggs.NotExist
 	}
-	view, attr, err := f.finder.Find(ctx, userOf(in), dir.id, name)
+	view, attr, err := f.finder.Find(ctx, snapshots.User(userOf(in)), dir.id, name)
 	if err != nil {
 		return nil, err
 	}

@@ -66,8 +66,7 @@ import (
 //	18 2026-12-31  places of hard links (since d12d27ff). An anchor knows where its links are, and takes its policies
 //	               and quotas from there. Links count with the size of their file: see packages raftshard and usage
 //	19 2026-12-31  permissions of past times (since 6810406a). An inode records when more users may have got
-//	               access, and a snapshot edge the name to which it was renamed: see packages raftshard and
-//	               snapshots.
+//	               access, and a snapshot edge the name to which it was renamed: see packages raftshard and past.
 //	               A rename advances the file's ctime
 //
 // A change that raises it adds a line and a constant, and follows these rules:

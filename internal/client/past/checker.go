@@ -1,20 +1,20 @@
-package snapshots
+package past
 
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
 	"eggsfs/wire"
 )
 
-// Limits of Past.
+// Limits of a Checker.
 const (
 	// dirCacheTime is how long the permissions of a directory are reused. It is the kernel's default for the live tree.
 	dirCacheTime = time.Second
@@ -22,14 +22,13 @@ const (
 	maxDepth     = 2048 // of a path; concurrent moves can leave a cycle among cached parents
 )
 
-// Querier is what Past needs of a *client.Client.
+// Querier is what a Checker needs of a *client.Client.
 type Querier interface {
 	Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error)
 }
 
-// Past decides who may use the tree of a past time: see "Past times" in the package's documentation. It is safe for
-// concurrent use.
-type Past struct {
+// Checker decides who may use the tree of a past time. It is safe for concurrent use.
+type Checker struct {
 	client Querier
 	root   eggs.InodeID // the directory at the mount point; as in the live tree, those above it are not checked
 	noACL  bool
@@ -38,9 +37,13 @@ type Past struct {
 
 // inode has the permissions that an inode has now.
 type inode struct {
-	client.Attr           // only the id, mode, owner, group, access ACL, parent and anchor
-	changed     eggs.Time // until then it may have allowed less
-	linkDirs    []uint64  // of an anchor
+	acl.Grants
+	id       eggs.InodeID
+	uid      uint32
+	parent   eggs.InodeID // of a directory, also if it is removed
+	anchor   eggs.InodeID // of a file with hard links
+	changed  eggs.Time    // until then it may have allowed less
+	linkDirs []uint64     // of an anchor
 }
 
 type cachedDir struct {
@@ -48,9 +51,9 @@ type cachedDir struct {
 	read   time.Time
 }
 
-// NewPast returns the Past of a mount of the directory root. With noACL only modes are checked.
-func NewPast(c Querier, root eggs.InodeID, noACL bool) *Past {
-	p := &Past{client: c, root: root, noACL: noACL}
+// NewChecker returns the Checker of a mount of the directory root. With noACL only modes are checked.
+func NewChecker(c Querier, root eggs.InodeID, noACL bool) *Checker {
+	p := &Checker{client: c, root: root, noACL: noACL}
 	p.dirs, _ = lru.New[eggs.InodeID, cachedDir](maxPastDirs) // the size is valid
 	return p
 }
@@ -70,9 +73,11 @@ func (at Place) denied(reason string) error {
 
 const widened = "permissions have been extended since that time, or a directory has moved"
 
-// CheckLookup follows a lookup that has found an inode, or nil. It returns for how long the kernel may cache the
-// name, which then serves every user.
-func (p *Past) CheckLookup(ctx context.Context, u User, at Place, found *client.Attr) (time.Duration, error) {
+// CheckLookup follows a lookup that has found an inode of an owner, or the inode 0. It returns for how long the kernel
+// may cache the name at most, which then serves every user.
+func (p *Checker) CheckLookup(
+	ctx context.Context, u acl.Credentials, at Place, found eggs.InodeID, owner uint32,
+) (time.Duration, error) {
 	path, unchanged, err := p.path(ctx, at)
 	switch {
 	case err != nil:
@@ -80,10 +85,10 @@ func (p *Past) CheckLookup(ctx context.Context, u User, at Place, found *client.
 	case unchanged && slices.ContainsFunc(path, (*inode).isPrivate): // it may be opened at any moment
 		return dirCacheTime, nil
 	case unchanged:
-		return CacheTime, nil
+		return math.MaxInt64, nil
 	}
-	mayList := u.UID == 0 || len(path) > 0 && path[0].UID == u.UID
-	mayOpen := found != nil && (found.UID == u.UID || found.ID.IsDir()) // a directory may lead to the user's own files
+	mayList := u.UID == 0 || len(path) > 0 && path[0].uid == u.UID
+	mayOpen := found != 0 && (owner == u.UID || found.IsDir()) // a directory may lead to the user's own files
 	if !mayList && !mayOpen {
 		return 0, at.denied(widened)
 	}
@@ -91,27 +96,27 @@ func (p *Past) CheckLookup(ctx context.Context, u User, at Place, found *client.
 }
 
 // isPrivate reports whether a directory may deny some user to search it.
-func (d *inode) isPrivate() bool { return d.Mode&0o011 != 0o011 || d.Xattrs[acl.Access] != nil }
+func (d *inode) isPrivate() bool { return d.Mode&0o011 != 0o011 || d.ACL != nil }
 
 // CheckList precedes the listing of a directory.
-func (p *Past) CheckList(ctx context.Context, u User, at Place) error {
+func (p *Checker) CheckList(ctx context.Context, u acl.Credentials, at Place) error {
 	if u.UID == 0 {
 		return nil
 	}
 	path, unchanged, err := p.path(ctx, at)
 	switch {
-	case err != nil || len(path) == 0 || path[0].UID == u.UID:
+	case err != nil || len(path) == 0 || path[0].uid == u.UID:
 		return err
 	case !unchanged:
 		return at.denied(widened)
-	case !u.may(&path[0].Attr, acl.Read, p.noACL):
+	case !p.permits(u, path[0], acl.Read):
 		return at.denied("the user may not read the directory now")
 	}
 	return p.checkSearch(u, at, path[1:])
 }
 
 // CheckOpen precedes the open of the version that a name had. want has rights of package acl.
-func (p *Past) CheckOpen(ctx context.Context, u User, at Place, id eggs.InodeID, want uint32) error {
+func (p *Checker) CheckOpen(ctx context.Context, u acl.Credentials, at Place, id eggs.InodeID, want uint32) error {
 	if u.UID == 0 {
 		return nil
 	}
@@ -121,7 +126,7 @@ func (p *Past) CheckOpen(ctx context.Context, u User, at Place, id eggs.InodeID,
 		return err
 	case version == nil:
 		return eggs.Stale // it has been collected since the lookup
-	case version.UID == u.UID:
+	case version.uid == u.UID:
 		return nil
 	}
 	path, unchanged, err := p.path(ctx, at)
@@ -136,17 +141,17 @@ func (p *Past) CheckOpen(ctx context.Context, u User, at Place, id eggs.InodeID,
 	}
 	successors, err := p.successors(ctx, u, at, version)
 	for _, file := range append(successors, version) {
-		if err == nil && !u.may(&file.Attr, want, p.noACL) {
+		if err == nil && !p.permits(u, file, want) {
 			err = at.denied("the user has no access to the file now")
 		}
 	}
 	return err
 }
 
-// checkSearch repeats the kernel's check of directories, which it has cached for up to CacheTime.
-func (p *Past) checkSearch(u User, at Place, dirs []*inode) error {
+// checkSearch repeats the kernel's check of directories, which it has cached for up to a minute.
+func (p *Checker) checkSearch(u acl.Credentials, at Place, dirs []*inode) error {
 	for _, d := range dirs {
-		if !u.may(&d.Attr, acl.Execute, p.noACL) {
+		if !p.permits(u, d, acl.Execute) {
 			return at.denied("the user may not search a directory above it now")
 		}
 	}
@@ -155,7 +160,7 @@ func (p *Past) checkSearch(u User, at Place, dirs []*inode) error {
 
 // path returns a place's directory and those above it. unchanged: these were its path at that time, and none allowed
 // less then. The path of a directory that has been collected is empty.
-func (p *Past) path(ctx context.Context, at Place) (path []*inode, unchanged bool, err error) {
+func (p *Checker) path(ctx context.Context, at Place) (path []*inode, unchanged bool, err error) {
 	for id := at.Dir; len(path) < maxDepth; {
 		d, err := p.dir(ctx, id)
 		if d == nil {
@@ -165,15 +170,15 @@ func (p *Past) path(ctx context.Context, at Place) (path []*inode, unchanged boo
 		if d.changed > at.At {
 			break
 		}
-		if id == p.root || d.Owner == 0 {
+		if id == p.root || d.parent == 0 {
 			return path, true, nil
 		}
-		id = d.Owner
+		id = d.parent
 	}
 	return path, false, nil
 }
 
-func (p *Past) dir(ctx context.Context, id eggs.InodeID) (*inode, error) {
+func (p *Checker) dir(ctx context.Context, id eggs.InodeID) (*inode, error) {
 	if d, ok := p.dirs.Get(id); ok && time.Since(d.read) < dirCacheTime {
 		return d.inode, nil
 	}
@@ -186,7 +191,7 @@ func (p *Past) dir(ctx context.Context, id eggs.InodeID) (*inode, error) {
 }
 
 // stat returns an inode, or nil if it has been collected. The stub of a hard link stands for the current version.
-func (p *Past) stat(ctx context.Context, id eggs.InodeID) (*inode, error) {
+func (p *Checker) stat(ctx context.Context, id eggs.InodeID) (*inode, error) {
 	answer, err := p.client.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},
 	})
@@ -202,10 +207,16 @@ func inodeOf(a *wire.Attr) *inode {
 	}
 	l := acl.Of(a.Xattrs, acl.StoredAccess)
 	return &inode{
-		Attr: client.Attr{
-			ID: eggs.InodeID(a.Id), Mode: l.Mode(a.Mode), UID: a.Uid, GID: a.Gid, Xattrs: acl.With(nil, acl.Access, l),
-			Owner: eggs.InodeID(cmp.Or(a.Owner, a.LastOwner)), Anchor: eggs.InodeID(a.Anchor),
-		},
+		Grants: acl.Grants{Mode: l.Mode(a.Mode), GID: a.Gid, ACL: l}, id: eggs.InodeID(a.Id), uid: a.Uid,
+		parent: eggs.InodeID(cmp.Or(a.Owner, a.LastOwner)), anchor: eggs.InodeID(a.Anchor),
 		changed: eggs.Time(cmp.Or(a.AccessChanged, a.Ctime)), linkDirs: a.LinkDirs,
 	}
+}
+
+func (p *Checker) permits(u acl.Credentials, to *inode, want uint32) bool {
+	g := to.Grants
+	if p.noACL {
+		g = g.WithoutACL()
+	}
+	return g.Permits(to.uid, u, want)
 }

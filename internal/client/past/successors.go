@@ -1,4 +1,4 @@
-package snapshots
+package past
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/wire"
 )
 
@@ -19,8 +20,10 @@ const (
 // successors returns the inodes that stand for a version now: the last file under its name and under each name to
 // which it was renamed, and the current version if it has hard links. It fails with Kind Permission if the file has
 // left the directory, since nothing then leads to it, or if the user can reach none of its links.
-func (p *Past) successors(ctx context.Context, u User, start Place, version *inode) (found []*inode, err error) {
-	anchors := []eggs.InodeID{version.Anchor}
+func (p *Checker) successors(
+	ctx context.Context, u acl.Credentials, start Place, version *inode,
+) (found []*inode, err error) {
+	anchors := []eggs.InodeID{version.anchor}
 	at := start
 	for renames := 0; at.Name != ""; renames++ {
 		edges, err := p.edgesSince(ctx, at)
@@ -31,7 +34,7 @@ func (p *Past) successors(ctx context.Context, u User, start Place, version *ino
 		if t.lost || renames == maxRenames {
 			return nil, start.denied("the file has moved since that time")
 		}
-		if t.last != version.ID && t.last != 0 && !t.last.IsDir() {
+		if t.last != version.id && t.last != 0 && !t.last.IsDir() {
 			last, err := p.stat(ctx, t.last)
 			if err != nil {
 				return nil, err
@@ -98,7 +101,7 @@ func follow(edges []*wire.SnapshotEdge) (t trail) {
 }
 
 // edgesSince returns the edge that a name had at its time, and all later ones. It returns none if they are too many.
-func (p *Past) edgesSince(ctx context.Context, at Place) (edges []*wire.SnapshotEdge, err error) {
+func (p *Checker) edgesSince(ctx context.Context, at Place) (edges []*wire.SnapshotEdge, err error) {
 	for since := int64(at.At); len(edges) < maxEdges; {
 		answer, err := p.client.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(at.Dir.Shard()),
@@ -129,7 +132,7 @@ func withoutEnded(edges []*wire.SnapshotEdge, at int64) []*wire.SnapshotEdge {
 }
 
 // linkedFile returns the current version of an anchor's file, or nil if it has no name left or anchor is 0.
-func (p *Past) linkedFile(ctx context.Context, anchor eggs.InodeID) (*inode, error) {
+func (p *Checker) linkedFile(ctx context.Context, anchor eggs.InodeID) (*inode, error) {
 	if anchor == 0 {
 		return nil, nil
 	}
@@ -147,7 +150,7 @@ func (p *Past) linkedFile(ctx context.Context, anchor eggs.InodeID) (*inode, err
 }
 
 // checkLinks fails unless the user can search the directory of some link of an anchor, or the anchor knows none.
-func (p *Past) checkLinks(ctx context.Context, u User, at Place, anchor eggs.InodeID) error {
+func (p *Checker) checkLinks(ctx context.Context, u acl.Credentials, at Place, anchor eggs.InodeID) error {
 	a, err := p.stat(ctx, anchor)
 	if a == nil {
 		return err

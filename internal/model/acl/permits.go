@@ -9,6 +9,9 @@ type Grants struct {
 	ACL  ACL // the access ACL; may be nil
 }
 
+// WithoutACL returns what applies where ACLs are not checked.
+func (g Grants) WithoutACL() Grants { return Grants{Mode: g.ACL.StoredMode(g.Mode), GID: g.GID} }
+
 // Credentials say who asks for access.
 type Credentials struct {
 	UID, GID uint32

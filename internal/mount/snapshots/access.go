@@ -12,7 +12,7 @@ type User acl.Credentials
 func (u User) may(a *client.Attr, want uint32, noACL bool) bool {
 	g := acl.Grants{Mode: a.Mode, GID: a.GID, ACL: acl.Of(a.Xattrs, acl.Access)}
 	if noACL {
-		g.Mode, g.ACL = a.ModeWithoutACL(), nil
+		g = g.WithoutACL()
 	}
 	return g.Permits(a.UID, acl.Credentials(u), want)
 }
