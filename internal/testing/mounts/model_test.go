@@ -59,7 +59,8 @@ type draft struct {
 	acknowledged bool // close(2) has told a writer that its content is safe
 	failed       bool // close(2) has failed, and the content is an unfinished version
 	blank        bool // it is new, was opened without O_TRUNC and has not changed, so it replaces nothing
-	yielded      bool // and its close has found the name taken
+	idle         bool // it was opened with O_TRUNC to replace a file, and has not changed, so it replaces no other
+	yielded      bool // a blank or idle file's close has found the name taken
 
 	// Changeable files only.
 	from version // that the content builds on
@@ -220,6 +221,7 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	if exists && truncates && (o.dirty || o.data != "") {
 		o.beginChange()
 		o.data, o.changes = "", changes{truncated: true}
+		o.idle = d == nil && o.replaced != nil
 	}
 	if d == nil {
 		m.drafts = append(m.drafts, o.draft)
@@ -241,7 +243,7 @@ func (o *openFile) beginChange() {
 		o.changes, o.changedBy = changes{}, nil
 	}
 	o.dirty, o.torn, o.changedBy = true, false, append(o.changedBy, o)
-	o.blank, o.yielded = false, false
+	o.blank, o.idle, o.yielded = false, false, false
 }
 
 func (o *openFile) write(off int, p string, appends bool) error {
@@ -308,6 +310,10 @@ func (m *model) publish(d *draft) error {
 	f := m.files[d.path]
 	if d.blank && !d.changeable && (d.yielded || f != nil || m.isReserved(d.path, d.mount)) {
 		d.yielded, d.replaces = true, true
+		return nil
+	}
+	if d.idle && (d.yielded || f != nil && f != d.replaced) {
+		d.yielded = true
 		return nil
 	}
 	if d.exclusive && (f != nil || m.isReserved(d.path, d.mount)) {
@@ -382,7 +388,7 @@ func (m *model) rename(by *mount, from, to string, noReplace bool) error {
 			m.set(by, from, nil)
 		}
 		d.path, d.replaces, d.displaces = to, m.files[to] != nil, true
-		d.exclusive, d.reserves, d.blank = noReplace, noReplace, false
+		d.exclusive, d.reserves, d.blank, d.idle = noReplace, noReplace, false, false
 		if d.isNewLog() && d.appenders == d.mutators {
 			m.endLink(by, to)
 			return m.publish(d)
