@@ -45,7 +45,7 @@ var epochProtocol = []patch.Patch{
 var savedRecords = []patch.Patch{
 	{
 		Name: "saved-no-xattrs", // a change of an extended attribute saves nothing
-		Cuts: prefix("raftshard/saved.go", "\treturn f.Mode == o.Mode &&",
+		Cuts: prefix("raftshard/saved.go", "\treturn f.Atime == o.Atime &&",
 			"return f.Mode == o.Mode && f.Anchor == o.Anchor && f.isStub() == o.isStub()"),
 	},
 	{
