@@ -117,6 +117,7 @@ type CreateOptions struct {
 	// A new file or directory inherits the DefaultACL of its directory, limited by Mode. Without one, it gets Mode less
 	// the bits of Umask. In a set-group-id directory, a new inode gets that directory's group instead of GID, and a new
 	// directory also gets the bit. NoInherit turns both rules off, for a version or an exact copy of a file.
+	// Another client's change of the directory applies after the next lookup or Stat of it, or else after PolicyKeep.
 	Umask     uint32
 	NoInherit bool
 	// A program that inherits a group loses its set-group-id bit, unless UID is 0, or the group is GID or among Groups.

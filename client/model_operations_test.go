@@ -164,7 +164,17 @@ func (m *twins) unlink(t *rapid.T) {
 	}})
 }
 
+// forgetTimesIfUnknown follows a rename. One that has failed with an unknown outcome may lack its second request, which
+// sets the ctime of a file of another shard.
+func (m *twins) forgetTimesIfUnknown(before int) {
+	if m.count.unknown > before {
+		clear(m.real.times)
+		clear(m.model.times)
+	}
+}
+
 func (m *twins) rename(t *rapid.T) {
+	defer m.forgetTimesIfUnknown(m.count.unknown)
 	u, from, a, to, b := m.user(t), m.dir(t), m.entry(t), m.dir(t), m.entry(t)
 	keep := yes(t, "without replacing")
 	m.others(t, u, to, b, -1)
@@ -175,6 +185,7 @@ func (m *twins) rename(t *rapid.T) {
 }
 
 func (m *twins) exchange(t *rapid.T) {
+	defer m.forgetTimesIfUnknown(m.count.unknown)
 	u, d, a, b := m.user(t), m.dir(t), m.entry(t), m.entry(t)
 	m.both(t, fmt.Sprintf("%d: exchange %q and %q in #%d", u, a, b, d), operation{[]int{d}, "", func(s *side) (string, error) {
 		return "", s.users[u].Exchange(s.ctx, s.ids[d], a, b)
@@ -244,6 +255,9 @@ func (m *twins) setAttr(t *rapid.T) {
 		a, err := s.users[u].SetAttr(s.ctx, s.ids[n], c)
 		return s.attr(a), err
 	}})
+	for _, user := range m.real.users { // as a path does, after which a new inode inherits the present group
+		_, _ = user.Stat(bg, m.real.ids[n])
+	}
 }
 
 var xattrs = []string{"user.a", "user.b", "user.c", "", strings.Repeat("x", 256)}

@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/setid"
 )
 
 // Mkdir creates a directory.
@@ -65,8 +66,9 @@ func (m *Memory) make(
 		delete(d.reserved, name)
 		now := m.s.now()
 		id := m.s.id(kind)
+		mode, gid := m.s.inherit(dir, o, id.IsDir())
 		n := &inode{attr: client.Attr{
-			ID: id, Mode: o.Mode & 0o7777, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now,
+			ID: id, Mode: mode, UID: o.UID, GID: gid, Mtime: now, Atime: now, Ctime: now,
 		}}
 		if o.Mtime != 0 {
 			n.attr.Mtime = o.Mtime
@@ -79,6 +81,15 @@ func (m *Memory) make(
 		m.s.mu.Unlock()
 	}
 	return n, err
+}
+
+// inherit returns the mode and the group of a new inode in a directory, which need not exist.
+func (s *store) inherit(dir eggs.InodeID, o client.CreateOptions, isDir bool) (mode, gid uint32) {
+	var from setid.Parent
+	if d := s.inodes[dir]; d != nil && !o.NoInherit {
+		from = setid.Parent{Mode: d.attr.Mode, GID: d.attr.GID}
+	}
+	return from.Inherit(setid.Creator{UID: o.UID, GID: o.GID, Groups: o.Groups}, o.Mode&0o7777, isDir)
 }
 
 // taken reports whether a name is reserved. With mine, reservations of the user m do not count.
@@ -183,7 +194,15 @@ func (m *Memory) Rename(
 	if target.IsDir() && a != b {
 		s.inodes[target].attr.Owner, s.inodes[target].attr.Ctime = toDir, s.now()
 	}
+	s.touchRenamed(target)
 	return nil
+}
+
+// touchRenamed advances the ctime of a file or symlink.
+func (s *store) touchRenamed(id eggs.InodeID) {
+	if !id.IsDir() {
+		s.inodes[id].attr.Ctime = s.now()
+	}
 }
 
 // Exchange swaps what two names in a directory point to.
@@ -207,6 +226,7 @@ func (m *Memory) Exchange(ctx context.Context, dir eggs.InodeID, a, b string) er
 	for _, e := range []*edge{x, y} {
 		d.past[e.name] = append(d.past[e.name], Version{e.target, e.time, false})
 		e.time = now
+		m.s.touchRenamed(e.target)
 	}
 	x.target, y.target = y.target, x.target
 	d.attr.Mtime, d.attr.Ctime = now, now

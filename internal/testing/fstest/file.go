@@ -48,8 +48,9 @@ func (m *Memory) Create(
 		}
 	}
 	now := m.s.now()
+	mode, gid := m.s.inherit(dir, o, false)
 	w.attr = client.Attr{
-		ID: m.s.id(eggs.KindFile), Mode: o.Mode & 0o7777, UID: o.UID, GID: o.GID,
+		ID: m.s.id(eggs.KindFile), Mode: mode, UID: o.UID, GID: gid,
 		Mtime: now, Atime: now, Ctime: now, Transient: true,
 	}
 	if o.Mtime != 0 {
