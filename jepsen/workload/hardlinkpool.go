@@ -19,8 +19,9 @@ const (
 // overlap freely, with these exceptions, whose results are unspecified or unlike POSIX also without links:
 //
 //   - An overwrite excludes other writes, and a chmod other chmods.
-//   - A file that was never linked keeps its name while it is written, and stays in directories of its policy.
-//     If it is write-once, its chmods and overwrites exclude each other.
+//   - A file stays in directories of its policy. In another, it would become changeable or write-once.
+//   - A file that was never linked keeps its name while it is written. If it is write-once, its chmods and overwrites
+//     exclude each other.
 //   - A name is replaced only while nobody uses it.
 //
 // A name leaves the pool for good when an operation that creates, moves or removes it has an unknown outcome.
@@ -64,6 +65,15 @@ func (p *linkPool) record(size int) uint64 {
 
 func (p *linkPool) newName(dir int) string { return fmt.Sprintf("%d/n%d", dir, p.last.Add(1)) }
 
+// nameFor returns a new name in a directory of the file's policy.
+func (p *linkPool) nameFor(f *poolFile, rng *rand.Rand) string {
+	dir := 2 * rng.IntN(hardLinkDirs/2)
+	if f.changeable {
+		dir++
+	}
+	return p.newName(dir)
+}
+
 // claim chooses an operation. It reports false if that conflicts with one under way.
 func (p *linkPool) claim(rng *rand.Rand) (op poolOp, ok bool) {
 	p.mu.Lock()
@@ -87,7 +97,7 @@ func (p *linkPool) claim(rng *rand.Rand) (op poolOp, ok bool) {
 	case "rename", "replace", "unlink":
 		ok = p.claimRemoval(&op, rng)
 	case "link":
-		op.To, ok = p.newName(rng.IntN(hardLinkDirs)), p.count(f) < fileNames
+		op.To, ok = p.nameFor(f, rng), p.count(f) < fileNames
 	case "chmod":
 		if ok = !f.chmoding && (!f.overwriting || f.keepsIdentity()); ok {
 			f.chmoding, f.chmods = true, f.chmods+1
@@ -122,7 +132,7 @@ func (p *linkPool) claimWrite(op *poolOp, rng *rand.Rand) bool {
 		size = [...]int{0, 0, 1, 1, 2, 2, 2, 2, 2, 3}[rng.IntN(10)]
 	}
 	if op.Lines = []uint64{p.record(size)}; rng.IntN(4) == 0 && p.count(f) < fileNames {
-		op.To, op.Lines = p.newName(rng.IntN(hardLinkDirs)), append(op.Lines, p.record(0))
+		op.To, op.Lines = p.nameFor(f, rng), append(op.Lines, p.record(0))
 	}
 	return true
 }
@@ -134,14 +144,14 @@ func (p *linkPool) claimRemoval(op *poolOp, rng *rand.Rand) bool {
 	}
 	switch op.Op {
 	case "rename":
-		op.To = p.newName(rng.IntN(hardLinkDirs))
+		op.To = p.nameFor(f, rng)
 	case "replace":
 		op.Op, op.replaced = "rename", p.names[rng.IntN(len(p.names))]
 		if op.To = op.replaced.path; op.replaced.users > 0 || op.replaced.file == f {
 			return false
 		}
 	}
-	if op.To != "" && !f.linked && isChangeable(op.To) != f.changeable {
+	if op.To != "" && isChangeable(op.To) != f.changeable {
 		return false
 	}
 	p.names = slices.DeleteFunc(p.names, func(n *poolName) bool { return n == op.name || n == op.replaced })
