@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/internal/testing/needs"
 )
 
@@ -88,6 +89,29 @@ func TestAttrOfReplacedFile(t *testing.T) {
 	r.reads("f", "new")
 	r.hasAttr("f", "%a %u:%g", "600 5:7")
 	r.sh(`test "$(getfattr -d "$O/f" | grep user | xargs)" = user.new=2`)
+}
+
+// TestLateChmodYieldsToNewerOne: a chmod(2) that arrived during a publish is applied just afterwards. It must not undo
+// one that the new version has got in between.
+func TestLateChmodYieldsToNewerOne(t *testing.T) {
+	r := newTestMount(t)
+	r.sh(`echo old > f`)
+	f := r.create("f")
+	defer f.Close()
+	r.write(f, "new")
+	chmod := func(mode uint32) error {
+		e, err := r.api.Lookup(r.Context(), r.root, "f")
+		if err == nil {
+			_, err = r.api.SetAttr(r.Context(), e.Target, client.SetAttr{Mode: &mode})
+		}
+		return err
+	}
+	r.before("Close", func() error {
+		defer r.before("Stat", func() error { return chmod(0o600) })
+		return chmod(0o666)
+	})
+	r.ok(f.Close())
+	r.hasAttr("f", "%a", "600")
 }
 
 // TestAttrOfUnrelatedFile: another mount has put a different file under the name meanwhile. The replacement does not

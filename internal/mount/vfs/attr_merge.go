@@ -142,11 +142,17 @@ func (f *file) mergeLateAttr() error {
 	f.mergeAttr(&last)
 	a := f.currentAttr()
 	changed, gone := diffXattrs(sent.Xattrs, a.Xattrs)
+	changesAccess := a.Mode != sent.Mode || a.UID != sent.UID || a.GID != sent.GID
+	if changesAccess {
+		if now, err := fs.client.Stat(fs.ctx, f.id); err == nil {
+			a = f.keepNewerAccess(&sent, &now)
+		}
+	}
 	for name, value := range changed {
 		err = errors.Join(err, fs.client.SetXattr(fs.ctx, f.id, name, value, false, false))
 	}
 	// After a new ACL and before the removal of one, so that the owning group never has the rights of a mask.
-	if a.Mode != sent.Mode || a.UID != sent.UID || a.GID != sent.GID {
+	if changesAccess {
 		_, failed := fs.client.SetAttr(fs.ctx, f.id, client.SetAttr{Mode: &a.Mode, UID: &a.UID, GID: &a.GID})
 		err = errors.Join(err, failed)
 	}
@@ -154,6 +160,25 @@ func (f *file) mergeLateAttr() error {
 		err = errors.Join(err, fs.client.RemoveXattr(fs.ctx, f.id, name))
 	}
 	return err
+}
+
+// keepNewerAccess takes over the mode and owner that the published version has got since it was sent, and returns the
+// result. They are newer than any change of the version before it. io is held.
+func (f *file) keepNewerAccess(sent, now *client.Attr) client.Attr {
+	f.meta.Lock()
+	if withoutSetID(now.Mode) != withoutSetID(sent.Mode) {
+		f.attr.Mode = now.Mode
+	} else if now.Mode != sent.Mode { // perhaps only the side effect of a chown(2)
+		f.attr.Mode = withoutSetID(f.attr.Mode) | now.Mode&^withoutSetID(now.Mode)
+	}
+	if now.UID != sent.UID {
+		f.attr.UID = now.UID
+	}
+	if now.GID != sent.GID {
+		f.attr.GID = now.GID
+	}
+	f.meta.Unlock()
+	return f.currentAttr()
 }
 
 // forEachVersion changes attributes of the version id of a node, and of those that have replaced it meanwhile. These
