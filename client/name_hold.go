@@ -24,7 +24,7 @@ func (c *Client) NameHold(ctx context.Context, dir eggs.InodeID, name string) (h
 		if time.Duration(r.SilentSeconds)*time.Second >= wire.RegistrationOverdue {
 			continue
 		}
-		hold.Reserved = hold.Reserved || slices.Contains(r.Reserved, name)
+		hold.Reserved = hold.Reserved || slices.Contains(r.Reserved, name) || slices.Contains(r.Writing, name)
 		hold.Locked = hold.Locked || slices.ContainsFunc(r.Locks, locksName)
 	}
 	return hold, fail("NameHold", dir, name, err)

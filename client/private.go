@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/registration"
 )
 
 // privateHandle lets Client embed a private.Handle as an unexported field.
@@ -26,4 +27,11 @@ func (p privateMethods) WritesToHardDisks(ctx context.Context, dir eggs.InodeID)
 		return false, fail("WritesToHardDisks", dir, "", err)
 	}
 	return p.c.onHardDisks(spanClass(f.p, maxWriteSpan)), nil
+}
+
+func (p privateMethods) WriteLeases() *registration.Table {
+	if !p.c.registrations.SupportsLeases() || !p.c.SharesLocks() {
+		return nil
+	}
+	return p.c.registrations
 }

@@ -67,6 +67,13 @@ func (w *writer) Succeed(s Succession) {
 	}
 }
 
+// SetLease names the write lease of the link.
+func (w *writer) SetLease(l *wire.LinkLease) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lease = l
+}
+
 // Pin prevents reuse of the id.
 func (w *writer) Pin() {
 	w.mu.Lock()

@@ -43,6 +43,7 @@ type fileState struct {
 	ifAbsent   bool                // see CreateOptions.IfAbsent
 	freeSince  eggs.Time           // see CreateOptions.FreeSince
 	succession Succession
+	lease      *wire.LinkLease // may be nil
 }
 
 // ID is the file's inode. It changes only if the session that leased it is lost before the first request about the

@@ -50,6 +50,7 @@ func (f *transientFile) newLink() *wire.LinkFile {
 		File: f.fileRef(), Cookie: f.cookie, Dir: uint64(f.dir), Name: f.name,
 		Replaces: uint64(cmp.Or(s.Replaces, f.mustReplace)), Follows: uint64(s.Follows), IfAbsent: s.New,
 		ObjectLock: wire.ObjectLockOf(f.version.lock), Origin: int64(f.version.origin), FreeSince: int64(f.freeSince),
+		Lease: f.lease,
 	}
 }
 

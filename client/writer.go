@@ -56,6 +56,8 @@ type FileWriter interface {
 	Successor
 	share.Provider
 	share.Writer
+	// SetLease names the write lease under which Close links the file, or none. The writer takes ownership of l.
+	SetLease(l *wire.LinkLease)
 	// WriteZeros appends n zeros. A long run of them is not sent and becomes a hole.
 	WriteZeros(n int64) error
 	// WriteShared is Write without a copy, for the first bytes of a file. If it reports false, it has done nothing.

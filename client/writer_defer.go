@@ -87,6 +87,9 @@ func (w *writer) handOver(name string) *pendingFile {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.name = name // a concurrent Rename is too late
+	if w.lease != nil {
+		w.lease.Deferred = true
+	}
 	w.attrs.freezeTimes()
 	w.attrs.linked(eggs.TimeOf(time.Now()))
 	w.pending = &pendingFile{transientFile: transientFile{c: w.c, fileState: w.fileState}}

@@ -98,6 +98,9 @@ func (g registrar) register(v *wire.Register) (*wire.Result, error) {
 		g.delegate(r)
 		out.Delegated = true
 	}
+	if err := (lessor{g.a}).register(r, v, returns && held, out); err != nil {
+		return nil, err
+	}
 	return &wire.Result{Result: &wire.Result_Registered{Registered: out}}, g.store(r)
 }
 
@@ -185,7 +188,7 @@ func (g registrar) mayDelegate(r *registration) bool {
 	}
 	free := a.state.reserved == 0 || !sessionsReserve(a.tx, r.dir, a.now)
 	scanRegistrations(a.tx, key1(tableRegistration, r.dir), func(other *registration) bool {
-		free = free && (other.client == r.client || other.rec.Names == 0)
+		free = free && (other.client == r.client || other.rec.Names+other.rec.Leases == 0)
 		return free
 	})
 	return free
@@ -204,6 +207,9 @@ func (g registrar) delegateNew(dir eggs.InodeID, v *wire.Delegate) *wire.Result 
 	r, err := g.create(dir, g.a.req.Client, v.Number, v.Process)
 	if err != nil {
 		return nil
+	}
+	if v.Postpones && (lessor{g.a}).known() {
+		r.rec.PostponesSince = int64(g.a.now)
 	}
 	g.put(r)
 	g.delegate(r)
@@ -246,6 +252,9 @@ func (g registrar) checkFree(p *dirEntry, client uint64, freeSince int64) error 
 	}
 	if err := g.a.checkReservation(p); err != nil {
 		return err
+	}
+	if others := creatorsOf(g.a.tx, p.dir, p.name, client); len(others) > 0 && freeSince == 0 {
+		return p.fail(eggs.Exist, "the name is being written by "+describeClient(g.a.tx, p.dir, others[0].client))
 	}
 	return g.checkExclusive(p, client)
 }
@@ -320,6 +329,7 @@ func (g registrar) published(p *dirEntry) {
 // end removes a registration with all that it has.
 func (g registrar) end(r *registration) {
 	g.dropNames(r, nameClasses...)
+	lessor{g.a}.endAll(r)
 	if delegateOf(g.a.tx, r.dir) == r.client {
 		g.a.tx.Delete(key1(tableDelegate, r.dir))
 	}

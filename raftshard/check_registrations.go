@@ -2,6 +2,7 @@ package raftshard
 
 import (
 	"eggsfs/eggs"
+	"eggsfs/internal/model/writelease"
 	"eggsfs/wire"
 )
 
@@ -18,6 +19,7 @@ func (c *checker) registrations() {
 			c.fault(51, "directory %v is removed, and client %016x is registered in it", g.dir, g.client)
 		}
 		c.registration(g, owned)
+		c.writeLeases(g, owned)
 	})
 	for _, table := range registrationTables {
 		n := 0
@@ -91,5 +93,33 @@ func (c *checker) registeredName(g *registration, class byte, name string, owned
 			}
 			return true
 		})
+	}
+}
+
+// writeLeases checks the write leases of a registration, and counts their keys.
+func (c *checker) writeLeases(g *registration, owned map[byte]int) {
+	all := findWriteLeases(c.r, g.dir, leasesOfClient(g.dir, g.client))
+	if len(all) != int(g.rec.Leases) {
+		c.fault(0, "%v: %d write leases of client %016x are counted; there are %d",
+			g.dir, g.rec.Leases, g.client, len(all))
+	}
+	if delegate := delegateOf(c.r, g.dir); len(all) > 0 && delegate != 0 && delegate != g.client {
+		c.fault(52, "%v: client %016x has write leases, and %016x the delegation", g.dir, g.client, delegate)
+	}
+	for _, l := range all {
+		owned[tableWriteLease]++
+		for _, k := range l.indexKeys() {
+			if _, ok := c.r.Get(k); ok {
+				owned[tableWriteLease]++
+			} else {
+				c.fault(51, "%v %q: a write lease of client %016x is not in its index", g.dir, l.Name, g.client)
+			}
+		}
+		for _, x := range l.others(c.r) {
+			if l.client < x.client && writelease.RightsOf(l.Rights).Excludes(writelease.RightsOf(x.Rights)) {
+				c.fault(53, "%v %q: the write leases of clients %016x and %016x conflict",
+					g.dir, l.Name, l.client, x.client)
+			}
+		}
 	}
 }

@@ -62,6 +62,10 @@
 // needs a recall. The leader then finds the registrations in the way (obstacles.go), and recalls or evicts them
 // (eviction.go). What it knows about heartbeats is in memory, for one term (liveness.go).
 //
+// Since version 20 a registration also has write leases (write_leases.go, docs/adr/0059). A request for rights that
+// conflicts stays in its lease's record, and a link moves the leases of its file to the new version
+// (apply_write_leases.go). The leader sends the recalls (write_lease_recalls.go).
+//
 // # Snapshots
 //
 // A snapshot of a directory at a time has, for each name, the newest edge that is not younger, unless that is a

@@ -165,10 +165,14 @@ func (s *Shard) recall(t *leaseTable, all []obstacle) {
 			continue
 		}
 		t.liveness.noteRecall(o.registration, o.recall)
-		s.holders.Recall(o.client, &wire.Recall{Group: uint32(s.id), Registration: &wire.RegistrationState{
-			Dir: uint64(o.dir), Number: o.rec.Number, Recall: o.recall,
-		}})
+		s.sendRecall(o.registration, o.recall)
 	}
+}
+
+func (s *Shard) sendRecall(g *registration, reason wire.RecallReason) {
+	s.holders.Recall(g.client, &wire.Recall{Group: uint32(s.id), Registration: &wire.RegistrationState{
+		Dir: uint64(g.dir), Number: g.rec.Number, Recall: reason,
+	}})
 }
 
 // heartbeat notes that a client is alive, and returns its registrations.

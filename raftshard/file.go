@@ -178,6 +178,10 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 	if err := a.checkReplaced(p, old, v.Replaces); err != nil {
 		return 0, err
 	}
+	lease, err := lessor{a}.checkLink(p, v)
+	if err != nil {
+		return 0, err
+	}
 	if err := p.checkQuota(edgeWeight(l.edge), edgeWeight(old)); err != nil {
 		return 0, err
 	}
@@ -190,6 +194,7 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 	p.reported = reportedDirTime(a, v.DirTime)
 	replaced = a.linkName(p, l.edge, old)
 	a.markThin(p, old, v.Follows)
+	lessor{a}.linked(p, v, lease, old.GetTarget(), l.edge.Target)
 	a.endReservation(p)
 	if !v.KeepReserved {
 		registrations.published(p)

@@ -66,6 +66,9 @@ import (
 //	'E' dir name                the client that has reserved the name
 //	'K' dir class(1) name 0 client  wire.NameLocks, without name and kind
 //	'K' dir 'i' class(1) file client name  nothing: those locks are on the file. Since version 13
+//	'Q' dir 'l' client number   wire.WriteLease. This and the next two since version 20
+//	'Q' dir 'f' file client number    nothing: that lease is on the file
+//	'Q' dir 'n' name 0 client number  nothing: that lease creates the name
 //
 // Both kinds of edge sort by (directory, hash, name), which is the order of a
 // listing's cursor. A name has no NUL, so that one name's snapshot edges are together even
@@ -123,6 +126,7 @@ const (
 	tableRegisteredName = 'N'
 	tableExclusive      = 'E'
 	tableLocks          = 'K'
+	tableWriteLease     = 'Q'
 )
 
 // number is anything that is a key's 8 bytes.

@@ -49,6 +49,10 @@ type watch struct {
 	recalls  map[wire.RecallReason]int64 // the unanswered ones, and since when
 	evicting bool                        // final: the eviction may be in the log
 	seen     int64                       // the last second in which it was stored
+
+	// When a lookup first recalled the delegation, and the time at which that was granted.
+	lookupRecall time.Time
+	delegation   int64
 }
 
 // waited returns for how many seconds the client has been silent, or has left a recall unanswered.
@@ -181,6 +185,18 @@ func (l *liveness) noteRecall(g *registration, reason wire.RecallReason) {
 		l.contended = map[eggs.InodeID]time.Time{}
 	}
 	l.contended[g.dir] = time.Now()
+}
+
+// noteLookupRecall returns when a lookup first recalled the present delegation of a registration. Such a recall does
+// not make the directory contended, since the reader does not want to write.
+func (l *liveness) noteLookupRecall(g *registration) time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w := l.watch(g)
+	if w.delegation != g.rec.PostponesSince {
+		w.lookupRecall, w.delegation = time.Now(), g.rec.PostponesSince
+	}
+	return w.lookupRecall
 }
 
 // isContended reports whether a directory had a recall lately.

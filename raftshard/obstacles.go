@@ -29,9 +29,7 @@ func (o *obstacles) ofRequest(req *wire.ShardRequest) {
 	for _, v := range req.Verbs {
 		switch x := v.GetVerb().(type) {
 		case *wire.Verb_LinkFile:
-			if l := x.LinkFile; l.GetIfAbsent() && !l.AssumesFree && !l.Archive {
-				o.ofName(l.Dir, l.Name, req.Client)
-			}
+			o.ofLink(x.LinkFile, req.Client)
 		case *wire.Verb_Rename:
 			if r := x.Rename; r.GetNoReplace() && !r.AssumesFree && !r.Exchange {
 				o.ofName(r.Dir, r.To, req.Client)
@@ -58,6 +56,12 @@ func (o *obstacles) ofRequest(req *wire.ShardRequest) {
 			id := x.Register.GetId()
 			for _, n := range x.Register.GetReserve() {
 				o.ofName(id.GetDir(), n.GetName(), id.GetClient())
+				for _, l := range creatorsOf(o.r, eggs.InodeID(id.GetDir()), n.GetName(), id.GetClient()) {
+					o.add(l.dir, l.client, id.GetClient(), wire.RecallReason_RECALL_NONE)
+				}
+			}
+			for _, l := range x.Register.GetLeases() {
+				o.ofWriteLease(id, l)
 			}
 			for _, l := range x.Register.GetLocks() {
 				o.ofLocks(id.GetDir(), id.GetClient(), l)
@@ -67,6 +71,17 @@ func (o *obstacles) ofRequest(req *wire.ShardRequest) {
 		case *wire.Verb_RemoveOwner:
 			o.ofRemoval(eggs.InodeID(x.RemoveOwner.GetDir()))
 		}
+	}
+}
+
+func (o *obstacles) ofLink(l *wire.LinkFile, client uint64) {
+	if !l.GetIfAbsent() || l.Archive {
+		return
+	}
+	if !l.AssumesFree {
+		o.ofName(l.Dir, l.Name, client)
+	} else if g := postponerOf(o.r, eggs.InodeID(l.Dir), client); g != nil && l.Lease == nil {
+		o.add(g.dir, g.client, client, wire.RecallReason_RECALL_DELEGATION)
 	}
 }
 

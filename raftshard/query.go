@@ -75,6 +75,9 @@ func (s *Shard) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswe
 // ask answers once. again: another leadership has begun meanwhile, whose holders were not asked.
 func (s *Shard) ask(ctx context.Context, q *wire.ShardQuery) (a *query, again bool, err error) {
 	knew := s.machine.leased.Load()
+	if err := s.awaitPostponed(ctx, q); err != nil {
+		return nil, false, err
+	}
 	reading, err := s.beginQuery(ctx, q)
 	if err != nil {
 		return nil, false, err
@@ -125,6 +128,9 @@ func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted)
 		return nil, eggs.E(queryOp, eggs.Unavailable, "the root directory is being created")
 	}
 	if b := q.GetBrowse(); b != nil {
+		if leased != nil && postponerOf(view, eggs.InodeID(b.Dir), b.Client) != nil {
+			leased = nil // the delegate creates files without recalling it
+		}
 		err = a.browse(ctx, b, leased)
 	} else {
 		err = a.run(q)

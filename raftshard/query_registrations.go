@@ -3,6 +3,7 @@ package raftshard
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
@@ -78,10 +79,11 @@ func (g *registration) listed(r statestore.Reader) *wire.Registration {
 	out := &wire.Registration{
 		Id: g.id(), Process: g.process(), Since: g.rec.Since, Delegated: delegateOf(r, g.dir) == g.client,
 	}
-	if g.rec.Names == 0 {
+	if g.rec.Names+g.rec.Leases == 0 {
 		return out
 	}
 	out.Reserved, out.Writing = g.names(r, classReserved), g.names(r, classWriting)
+	g.listLeases(r, out)
 	size := 0
 	for _, kind := range []wire.NameLocks_Kind{wire.NameLocks_FLOCK, wire.NameLocks_POSIX} {
 		for _, name := range g.names(r, lockClass(kind)) {
@@ -98,4 +100,21 @@ func (g *registration) listed(r statestore.Reader) *wire.Registration {
 		}
 	}
 	return out
+}
+
+// listLeases adds the names of up to wire.MaxRegisteredNames write leases, as they were when the files were opened.
+func (g *registration) listLeases(r statestore.Reader, out *wire.Registration) {
+	if g.rec.Leases == 0 {
+		return
+	}
+	all := findWriteLeases(r, g.dir, leasesOfClient(g.dir, g.client))
+	for _, l := range all[:min(len(all), wire.MaxRegisteredNames)] {
+		if !l.Creates {
+			out.Leased = append(out.Leased, l.Name)
+		} else if !l.Reserved {
+			out.Writing = append(out.Writing, l.Name)
+		}
+	}
+	out.Leased = slices.Compact(slices.Sorted(slices.Values(out.Leased)))
+	out.Writing = slices.Compact(slices.Sorted(slices.Values(out.Writing)))
 }

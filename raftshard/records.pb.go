@@ -1936,14 +1936,17 @@ func (x *ReservationRecord) GetDeadline() int64 {
 
 // RegistrationRecord says that a client writes or locks in a directory. Since protocol version 8.
 type RegistrationRecord struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	Process       []byte                 `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"` // wire.Process
-	Since         int64                  `protobuf:"fixed64,3,opt,name=since,proto3" json:"since,omitempty"`
-	Names         uint32                 `protobuf:"varint,4,opt,name=names,proto3" json:"names,omitempty"`    // how many it has reserved, being written and locked
-	Volume        uint64                 `protobuf:"fixed64,5,opt,name=volume,proto3" json:"volume,omitempty"` // to which the key that created it is confined. Since protocol version 15
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Number  uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Process []byte                 `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"` // wire.Process
+	Since   int64                  `protobuf:"fixed64,3,opt,name=since,proto3" json:"since,omitempty"`
+	Names   uint32                 `protobuf:"varint,4,opt,name=names,proto3" json:"names,omitempty"`    // how many it has reserved, being written and locked
+	Volume  uint64                 `protobuf:"fixed64,5,opt,name=volume,proto3" json:"volume,omitempty"` // to which the key that created it is confined. Since protocol version 15
+	// Since protocol version 20.
+	Leases         uint32 `protobuf:"varint,6,opt,name=leases,proto3" json:"leases,omitempty"`                                        // how many write leases it has
+	PostponesSince int64  `protobuf:"fixed64,7,opt,name=postpones_since,json=postponesSince,proto3" json:"postpones_since,omitempty"` // when it got its delegation, if with wire.Register.postpones; otherwise 0
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RegistrationRecord) Reset() {
@@ -2007,6 +2010,20 @@ func (x *RegistrationRecord) GetNames() uint32 {
 func (x *RegistrationRecord) GetVolume() uint64 {
 	if x != nil {
 		return x.Volume
+	}
+	return 0
+}
+
+func (x *RegistrationRecord) GetLeases() uint32 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
+func (x *RegistrationRecord) GetPostponesSince() int64 {
+	if x != nil {
+		return x.PostponesSince
 	}
 	return 0
 }
@@ -2212,13 +2229,15 @@ const file_raftshard_records_proto_rawDesc = "" +
 	" \x01(\tR\trenamedTo\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
-	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\x8a\x01\n" +
+	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\xcb\x01\n" +
 	"\x12RegistrationRecord\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\fR\aprocess\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x10R\x05since\x12\x14\n" +
 	"\x05names\x18\x04 \x01(\rR\x05names\x12\x16\n" +
-	"\x06volume\x18\x05 \x01(\x06R\x06volumeB\x12Z\x10eggsfs/raftshardb\x06proto3"
+	"\x06volume\x18\x05 \x01(\x06R\x06volume\x12\x16\n" +
+	"\x06leases\x18\x06 \x01(\rR\x06leases\x12'\n" +
+	"\x0fpostpones_since\x18\a \x01(\x10R\x0epostponesSinceB\x12Z\x10eggsfs/raftshardb\x06proto3"
 
 var (
 	file_raftshard_records_proto_rawDescOnce sync.Once

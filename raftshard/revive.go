@@ -73,4 +73,5 @@ func SkippedByRestore(k []byte) bool {
 
 var registrationTables = []byte{
 	tableRegistration, tableRegisteredBy, tableDelegate, tableRegisteredName, tableExclusive, tableLocks,
+	tableWriteLease,
 }

@@ -222,11 +222,15 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 		return nil, waitError(err)
 	}
 	earlier := leases.unresolvedChanges()
+	ended := s.endingLeases(req)
 	reply, proposed, err := s.replicate(ctx, leases, withoutHolder(change.withoutObservedTimes(req)))
 	if proposed && err == nil {
 		leases.resolve(earlier)
 		change.fillReply(reply)
 		s.logEvictions(req, reply)
+		if reply.Error == nil {
+			s.notifyWriters(req, ended)
+		}
 	}
 	change.finish(err)
 	s.recallObstacles(ctx, leases, req, reply)

@@ -182,7 +182,7 @@ func protoFiles() []protoreflect.FileDescriptor {
 	return []protoreflect.FileDescriptor{
 		File_wire_common_proto, File_wire_shard_proto, File_wire_cdc_proto,
 		File_wire_block_proto, File_wire_node_proto, File_wire_cut_proto, File_wire_registration_proto,
-		File_wire_snapshot_proto, File_wire_mirror_proto,
+		File_wire_snapshot_proto, File_wire_mirror_proto, File_wire_write_lease_proto,
 	}
 }
 

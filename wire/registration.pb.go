@@ -232,15 +232,21 @@ func (x *RegistrationId) GetNumber() uint64 {
 // Register creates or updates a registration. It fails with Evicted if the registration is gone, and with Locked if it
 // reserves names under another client's delegation.
 type Register struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            *RegistrationId        `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Create        bool                   `protobuf:"varint,2,opt,name=create,proto3" json:"create,omitempty"`  // it replaces the client's earlier registration in the directory
-	Process       *Process               `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"` // with create
-	Delegation    Register_Delegation    `protobuf:"varint,4,opt,name=delegation,proto3,enum=eggs.wire.Register_Delegation" json:"delegation,omitempty"`
-	Reserve       []*ReservedName        `protobuf:"bytes,5,rep,name=reserve,proto3" json:"reserve,omitempty"` // names to reserve for exclusive creates
-	Writing       []string               `protobuf:"bytes,6,rep,name=writing,proto3" json:"writing,omitempty"` // names of unpublished files; they only keep the directory from being removed
-	Release       []string               `protobuf:"bytes,7,rep,name=release,proto3" json:"release,omitempty"` // names to drop from both sets, before any is added
-	Locks         []*NameLocks           `protobuf:"bytes,8,rep,name=locks,proto3" json:"locks,omitempty"`     // only with RETURN: they replace all locks of the registration
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Id         *RegistrationId        `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Create     bool                   `protobuf:"varint,2,opt,name=create,proto3" json:"create,omitempty"`  // it replaces the client's earlier registration in the directory
+	Process    *Process               `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"` // with create
+	Delegation Register_Delegation    `protobuf:"varint,4,opt,name=delegation,proto3,enum=eggs.wire.Register_Delegation" json:"delegation,omitempty"`
+	Reserve    []*ReservedName        `protobuf:"bytes,5,rep,name=reserve,proto3" json:"reserve,omitempty"` // names to reserve for exclusive creates
+	Writing    []string               `protobuf:"bytes,6,rep,name=writing,proto3" json:"writing,omitempty"` // names of unpublished files; they only keep the directory from being removed
+	Release    []string               `protobuf:"bytes,7,rep,name=release,proto3" json:"release,omitempty"` // names to drop from both sets, before any is added
+	Locks      []*NameLocks           `protobuf:"bytes,8,rep,name=locks,proto3" json:"locks,omitempty"`     // only with RETURN: they replace all locks of the registration
+	// Since version 20.
+	Leases      []*WriteLease   `protobuf:"bytes,9,rep,name=leases,proto3" json:"leases,omitempty"` // to create or update. They fail with Locked under another client's delegation
+	EndedLeases []uint64        `protobuf:"varint,10,rep,packed,name=ended_leases,json=endedLeases,proto3" json:"ended_leases,omitempty"`
+	Refusals    []*WriteRefusal `protobuf:"bytes,11,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	// With WANT: the delegate may postpone the first links of changeable files, so other clients' lookups recall it.
+	Postpones     bool `protobuf:"varint,12,opt,name=postpones,proto3" json:"postpones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -331,6 +337,34 @@ func (x *Register) GetLocks() []*NameLocks {
 	return nil
 }
 
+func (x *Register) GetLeases() []*WriteLease {
+	if x != nil {
+		return x.Leases
+	}
+	return nil
+}
+
+func (x *Register) GetEndedLeases() []uint64 {
+	if x != nil {
+		return x.EndedLeases
+	}
+	return nil
+}
+
+func (x *Register) GetRefusals() []*WriteRefusal {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
+func (x *Register) GetPostpones() bool {
+	if x != nil {
+		return x.Postpones
+	}
+	return false
+}
+
 // ReservedName is a name to reserve. free_since is as in LinkFile.
 type ReservedName struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -385,9 +419,12 @@ func (x *ReservedName) GetFreeSince() int64 {
 }
 
 type Registered struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Delegated     bool                   `protobuf:"varint,1,opt,name=delegated,proto3" json:"delegated,omitempty"`
-	Taken         []string               `protobuf:"bytes,2,rep,name=taken,proto3" json:"taken,omitempty"` // names of reserve that exist, are reserved by another client, or were used meanwhile
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Delegated bool                   `protobuf:"varint,1,opt,name=delegated,proto3" json:"delegated,omitempty"`
+	Taken     []string               `protobuf:"bytes,2,rep,name=taken,proto3" json:"taken,omitempty"` // names of reserve that exist, are reserved by another client, or were used meanwhile
+	// Since version 20.
+	Leases        []*WriteLeaseState `protobuf:"bytes,3,rep,name=leases,proto3" json:"leases,omitempty"`
+	Postpones     bool               `protobuf:"varint,4,opt,name=postpones,proto3" json:"postpones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -434,6 +471,20 @@ func (x *Registered) GetTaken() []string {
 		return x.Taken
 	}
 	return nil
+}
+
+func (x *Registered) GetLeases() []*WriteLeaseState {
+	if x != nil {
+		return x.Leases
+	}
+	return nil
+}
+
+func (x *Registered) GetPostpones() bool {
+	if x != nil {
+		return x.Postpones
+	}
+	return false
 }
 
 // Unregister ends a registration with its delegation, names and locks. It is no error if it is gone. With if_empty it
@@ -592,6 +643,7 @@ type Delegate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	Process       *Process               `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"`
+	Postpones     bool                   `protobuf:"varint,3,opt,name=postpones,proto3" json:"postpones,omitempty"` // as in Register. Since version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -638,6 +690,13 @@ func (x *Delegate) GetProcess() *Process {
 		return x.Process
 	}
 	return nil
+}
+
+func (x *Delegate) GetPostpones() bool {
+	if x != nil {
+		return x.Postpones
+	}
+	return false
 }
 
 // NameLocks are one client's locks of one kind on a name. Locks of different kinds never conflict.
@@ -1136,6 +1195,7 @@ type RegistrationState struct {
 	Delegated     bool                   `protobuf:"varint,3,opt,name=delegated,proto3" json:"delegated,omitempty"`
 	Recall        RecallReason           `protobuf:"varint,4,opt,name=recall,proto3,enum=eggs.wire.RecallReason" json:"recall,omitempty"`
 	Evicting      bool                   `protobuf:"varint,5,opt,name=evicting,proto3" json:"evicting,omitempty"`
+	WriteRecall   *WriteRecall           `protobuf:"bytes,6,opt,name=write_recall,json=writeRecall,proto3" json:"write_recall,omitempty"` // only in a Recall. Since version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1203,6 +1263,13 @@ func (x *RegistrationState) GetEvicting() bool {
 		return x.Evicting
 	}
 	return false
+}
+
+func (x *RegistrationState) GetWriteRecall() *WriteRecall {
+	if x != nil {
+		return x.WriteRecall
+	}
+	return nil
 }
 
 // ListRegistrations lists a shard's registrations by directory and client. A dir or client of 0 matches all.
@@ -1337,6 +1404,7 @@ type Registration struct {
 	Locks         []*NameLocks           `protobuf:"bytes,7,rep,name=locks,proto3" json:"locks,omitempty"`
 	SilentSeconds uint32                 `protobuf:"varint,8,opt,name=silent_seconds,json=silentSeconds,proto3" json:"silent_seconds,omitempty"` // since this leader last confirmed it
 	Recall        RecallReason           `protobuf:"varint,9,opt,name=recall,proto3,enum=eggs.wire.RecallReason" json:"recall,omitempty"`
+	Leased        []string               `protobuf:"bytes,10,rep,name=leased,proto3" json:"leased,omitempty"` // published files with a write lease; new ones are in writing. Since version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1434,15 +1502,22 @@ func (x *Registration) GetRecall() RecallReason {
 	return RecallReason_RECALL_NONE
 }
 
+func (x *Registration) GetLeased() []string {
+	if x != nil {
+		return x.Leased
+	}
+	return nil
+}
+
 var File_wire_registration_proto protoreflect.FileDescriptor
 
 const file_wire_registration_proto_rawDesc = "" +
 	"\n" +
-	"\x17wire/registration.proto\x12\teggs.wire\x1a\x11wire/common.proto\"R\n" +
+	"\x17wire/registration.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x16wire/write_lease.proto\"R\n" +
 	"\x0eRegistrationId\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\x06R\x06client\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xfc\x02\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xa1\x04\n" +
 	"\bRegister\x12)\n" +
 	"\x02id\x18\x01 \x01(\v2\x19.eggs.wire.RegistrationIdR\x02id\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12,\n" +
@@ -1453,7 +1528,12 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\areserve\x18\x05 \x03(\v2\x17.eggs.wire.ReservedNameR\areserve\x12\x18\n" +
 	"\awriting\x18\x06 \x03(\tR\awriting\x12\x18\n" +
 	"\arelease\x18\a \x03(\tR\arelease\x12*\n" +
-	"\x05locks\x18\b \x03(\v2\x14.eggs.wire.NameLocksR\x05locks\",\n" +
+	"\x05locks\x18\b \x03(\v2\x14.eggs.wire.NameLocksR\x05locks\x12-\n" +
+	"\x06leases\x18\t \x03(\v2\x15.eggs.wire.WriteLeaseR\x06leases\x12!\n" +
+	"\fended_leases\x18\n" +
+	" \x03(\x04R\vendedLeases\x123\n" +
+	"\brefusals\x18\v \x03(\v2\x17.eggs.wire.WriteRefusalR\brefusals\x12\x1c\n" +
+	"\tpostpones\x18\f \x01(\bR\tpostpones\",\n" +
 	"\n" +
 	"Delegation\x12\b\n" +
 	"\x04KEEP\x10\x00\x12\b\n" +
@@ -1463,11 +1543,13 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\fReservedName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"free_since\x18\x02 \x01(\x03R\tfreeSince\"@\n" +
+	"free_since\x18\x02 \x01(\x03R\tfreeSince\"\x92\x01\n" +
 	"\n" +
 	"Registered\x12\x1c\n" +
 	"\tdelegated\x18\x01 \x01(\bR\tdelegated\x12\x14\n" +
-	"\x05taken\x18\x02 \x03(\tR\x05taken\"R\n" +
+	"\x05taken\x18\x02 \x03(\tR\x05taken\x122\n" +
+	"\x06leases\x18\x03 \x03(\v2\x1a.eggs.wire.WriteLeaseStateR\x06leases\x12\x1c\n" +
+	"\tpostpones\x18\x04 \x01(\bR\tpostpones\"R\n" +
 	"\n" +
 	"Unregister\x12)\n" +
 	"\x02id\x18\x01 \x01(\v2\x19.eggs.wire.RegistrationIdR\x02id\x12\x19\n" +
@@ -1476,10 +1558,11 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\x06client\x18\x01 \x01(\x06R\x06client\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\"/\n" +
 	"\aEvicted\x12$\n" +
-	"\rregistrations\x18\x01 \x01(\rR\rregistrations\"P\n" +
+	"\rregistrations\x18\x01 \x01(\rR\rregistrations\"n\n" +
 	"\bDelegate\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12,\n" +
-	"\aprocess\x18\x02 \x01(\v2\x12.eggs.wire.ProcessR\aprocess\"\xca\x01\n" +
+	"\aprocess\x18\x02 \x01(\v2\x12.eggs.wire.ProcessR\aprocess\x12\x1c\n" +
+	"\tpostpones\x18\x03 \x01(\bR\tpostpones\"\xca\x01\n" +
 	"\tNameLocks\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x19.eggs.wire.NameLocks.KindR\x04kind\x12,\n" +
@@ -1514,13 +1597,14 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\vconfinement\x18\x03 \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\"l\n" +
 	"\x0eHeartbeatReply\x12\x16\n" +
 	"\x06shards\x18\x01 \x03(\rR\x06shards\x12B\n" +
-	"\rregistrations\x18\x02 \x03(\v2\x1c.eggs.wire.RegistrationStateR\rregistrations\"\xa8\x01\n" +
+	"\rregistrations\x18\x02 \x03(\v2\x1c.eggs.wire.RegistrationStateR\rregistrations\"\xe3\x01\n" +
 	"\x11RegistrationState\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1c\n" +
 	"\tdelegated\x18\x03 \x01(\bR\tdelegated\x12/\n" +
 	"\x06recall\x18\x04 \x01(\x0e2\x17.eggs.wire.RecallReasonR\x06recall\x12\x1a\n" +
-	"\bevicting\x18\x05 \x01(\bR\bevicting\"\x84\x01\n" +
+	"\bevicting\x18\x05 \x01(\bR\bevicting\x129\n" +
+	"\fwrite_recall\x18\x06 \x01(\v2\x16.eggs.wire.WriteRecallR\vwriteRecall\"\x84\x01\n" +
 	"\x11ListRegistrations\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\x06R\x06client\x12/\n" +
@@ -1528,7 +1612,7 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\"`\n" +
 	"\rRegistrations\x12=\n" +
 	"\rregistrations\x18\x01 \x03(\v2\x17.eggs.wire.RegistrationR\rregistrations\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\bR\x03end\"\xd5\x02\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"\xed\x02\n" +
 	"\fRegistration\x12)\n" +
 	"\x02id\x18\x01 \x01(\v2\x19.eggs.wire.RegistrationIdR\x02id\x12,\n" +
 	"\aprocess\x18\x02 \x01(\v2\x12.eggs.wire.ProcessR\aprocess\x12\x14\n" +
@@ -1538,7 +1622,9 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\awriting\x18\x06 \x03(\tR\awriting\x12*\n" +
 	"\x05locks\x18\a \x03(\v2\x14.eggs.wire.NameLocksR\x05locks\x12%\n" +
 	"\x0esilent_seconds\x18\b \x01(\rR\rsilentSeconds\x12/\n" +
-	"\x06recall\x18\t \x01(\x0e2\x17.eggs.wire.RecallReasonR\x06recall*J\n" +
+	"\x06recall\x18\t \x01(\x0e2\x17.eggs.wire.RecallReasonR\x06recall\x12\x16\n" +
+	"\x06leased\x18\n" +
+	" \x03(\tR\x06leased*J\n" +
 	"\fRecallReason\x12\x0f\n" +
 	"\vRECALL_NONE\x10\x00\x12\x15\n" +
 	"\x11RECALL_DELEGATION\x10\x01\x12\x12\n" +
@@ -1583,7 +1669,11 @@ var file_wire_registration_proto_goTypes = []any{
 	(*Registrations)(nil),     // 21: eggs.wire.Registrations
 	(*Registration)(nil),      // 22: eggs.wire.Registration
 	(*Process)(nil),           // 23: eggs.wire.Process
-	(*Confinement)(nil),       // 24: eggs.wire.Confinement
+	(*WriteLease)(nil),        // 24: eggs.wire.WriteLease
+	(*WriteRefusal)(nil),      // 25: eggs.wire.WriteRefusal
+	(*WriteLeaseState)(nil),   // 26: eggs.wire.WriteLeaseState
+	(*Confinement)(nil),       // 27: eggs.wire.Confinement
+	(*WriteRecall)(nil),       // 28: eggs.wire.WriteRecall
 }
 var file_wire_registration_proto_depIdxs = []int32{
 	3,  // 0: eggs.wire.Register.id:type_name -> eggs.wire.RegistrationId
@@ -1591,30 +1681,34 @@ var file_wire_registration_proto_depIdxs = []int32{
 	1,  // 2: eggs.wire.Register.delegation:type_name -> eggs.wire.Register.Delegation
 	5,  // 3: eggs.wire.Register.reserve:type_name -> eggs.wire.ReservedName
 	11, // 4: eggs.wire.Register.locks:type_name -> eggs.wire.NameLocks
-	3,  // 5: eggs.wire.Unregister.id:type_name -> eggs.wire.RegistrationId
-	23, // 6: eggs.wire.Delegate.process:type_name -> eggs.wire.Process
-	2,  // 7: eggs.wire.NameLocks.kind:type_name -> eggs.wire.NameLocks.Kind
-	12, // 8: eggs.wire.NameLocks.ranges:type_name -> eggs.wire.LockRange
-	3,  // 9: eggs.wire.SetLocks.id:type_name -> eggs.wire.RegistrationId
-	11, // 10: eggs.wire.SetLocks.locks:type_name -> eggs.wire.NameLocks
-	15, // 11: eggs.wire.LocksSet.conflict:type_name -> eggs.wire.LockConflict
-	23, // 12: eggs.wire.LockConflict.process:type_name -> eggs.wire.Process
-	12, // 13: eggs.wire.LockConflict.range:type_name -> eggs.wire.LockRange
-	11, // 14: eggs.wire.TestLock.locks:type_name -> eggs.wire.NameLocks
-	24, // 15: eggs.wire.Heartbeat.confinement:type_name -> eggs.wire.Confinement
-	19, // 16: eggs.wire.HeartbeatReply.registrations:type_name -> eggs.wire.RegistrationState
-	0,  // 17: eggs.wire.RegistrationState.recall:type_name -> eggs.wire.RecallReason
-	3,  // 18: eggs.wire.ListRegistrations.after:type_name -> eggs.wire.RegistrationId
-	22, // 19: eggs.wire.Registrations.registrations:type_name -> eggs.wire.Registration
-	3,  // 20: eggs.wire.Registration.id:type_name -> eggs.wire.RegistrationId
-	23, // 21: eggs.wire.Registration.process:type_name -> eggs.wire.Process
-	11, // 22: eggs.wire.Registration.locks:type_name -> eggs.wire.NameLocks
-	0,  // 23: eggs.wire.Registration.recall:type_name -> eggs.wire.RecallReason
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	24, // 5: eggs.wire.Register.leases:type_name -> eggs.wire.WriteLease
+	25, // 6: eggs.wire.Register.refusals:type_name -> eggs.wire.WriteRefusal
+	26, // 7: eggs.wire.Registered.leases:type_name -> eggs.wire.WriteLeaseState
+	3,  // 8: eggs.wire.Unregister.id:type_name -> eggs.wire.RegistrationId
+	23, // 9: eggs.wire.Delegate.process:type_name -> eggs.wire.Process
+	2,  // 10: eggs.wire.NameLocks.kind:type_name -> eggs.wire.NameLocks.Kind
+	12, // 11: eggs.wire.NameLocks.ranges:type_name -> eggs.wire.LockRange
+	3,  // 12: eggs.wire.SetLocks.id:type_name -> eggs.wire.RegistrationId
+	11, // 13: eggs.wire.SetLocks.locks:type_name -> eggs.wire.NameLocks
+	15, // 14: eggs.wire.LocksSet.conflict:type_name -> eggs.wire.LockConflict
+	23, // 15: eggs.wire.LockConflict.process:type_name -> eggs.wire.Process
+	12, // 16: eggs.wire.LockConflict.range:type_name -> eggs.wire.LockRange
+	11, // 17: eggs.wire.TestLock.locks:type_name -> eggs.wire.NameLocks
+	27, // 18: eggs.wire.Heartbeat.confinement:type_name -> eggs.wire.Confinement
+	19, // 19: eggs.wire.HeartbeatReply.registrations:type_name -> eggs.wire.RegistrationState
+	0,  // 20: eggs.wire.RegistrationState.recall:type_name -> eggs.wire.RecallReason
+	28, // 21: eggs.wire.RegistrationState.write_recall:type_name -> eggs.wire.WriteRecall
+	3,  // 22: eggs.wire.ListRegistrations.after:type_name -> eggs.wire.RegistrationId
+	22, // 23: eggs.wire.Registrations.registrations:type_name -> eggs.wire.Registration
+	3,  // 24: eggs.wire.Registration.id:type_name -> eggs.wire.RegistrationId
+	23, // 25: eggs.wire.Registration.process:type_name -> eggs.wire.Process
+	11, // 26: eggs.wire.Registration.locks:type_name -> eggs.wire.NameLocks
+	0,  // 27: eggs.wire.Registration.recall:type_name -> eggs.wire.RecallReason
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_wire_registration_proto_init() }
@@ -1623,6 +1717,7 @@ func file_wire_registration_proto_init() {
 		return
 	}
 	file_wire_common_proto_init()
+	file_wire_write_lease_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

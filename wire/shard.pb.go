@@ -3521,7 +3521,8 @@ type LinkFile struct {
 	Size uint64 `protobuf:"varint,15,opt,name=size,proto3" json:"size,omitempty"`
 	// The directory's mtime and ctime as write-behind has already reported them; 0: the group time. The leader clears it
 	// if another client may have read the directory since. Since version 13, and not with archive.
-	DirTime       int64 `protobuf:"varint,16,opt,name=dir_time,json=dirTime,proto3" json:"dir_time,omitempty"`
+	DirTime       int64      `protobuf:"varint,16,opt,name=dir_time,json=dirTime,proto3" json:"dir_time,omitempty"`
+	Lease         *LinkLease `protobuf:"bytes,17,opt,name=lease,proto3" json:"lease,omitempty"` // since version 20, and not with archive
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3666,6 +3667,13 @@ func (x *LinkFile) GetDirTime() int64 {
 		return x.DirTime
 	}
 	return 0
+}
+
+func (x *LinkFile) GetLease() *LinkLease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
 }
 
 // ShareSpans appends a range of another file of the shard to a file under construction, by reference. The range must
@@ -8832,6 +8840,7 @@ type ShardQuery struct {
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
 	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
+	Client        uint64             `protobuf:"fixed64,32,opt,name=client,proto3" json:"client,omitempty"`         // of a Lookup or ReadDir, as in Browse. Since version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9135,6 +9144,13 @@ func (x *ShardQuery) GetConfinement() *Confinement {
 		return x.Confinement
 	}
 	return nil
+}
+
+func (x *ShardQuery) GetClient() uint64 {
+	if x != nil {
+		return x.Client
+	}
+	return 0
 }
 
 type isShardQuery_Query interface {
@@ -13478,7 +13494,7 @@ var File_wire_shard_proto protoreflect.FileDescriptor
 
 const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
-	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x13wire/snapshot.proto\"\x86\x04\n" +
+	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x16wire/write_lease.proto\x1a\x13wire/snapshot.proto\"\x86\x04\n" +
 	"\fShardRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x1a\n" +
@@ -13747,7 +13763,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\" \n" +
 	"\fNamesOrdered\x12\x10\n" +
-	"\x03end\x18\x01 \x01(\bR\x03end\"\xc5\x03\n" +
+	"\x03end\x18\x01 \x01(\bR\x03end\"\xf1\x03\n" +
 	"\bLinkFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -13767,7 +13783,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"objectLock\x12\x16\n" +
 	"\x06origin\x18\x0e \x01(\x03R\x06origin\x12\x12\n" +
 	"\x04size\x18\x0f \x01(\x04R\x04size\x12\x19\n" +
-	"\bdir_time\x18\x10 \x01(\x03R\adirTime\"\xc6\x01\n" +
+	"\bdir_time\x18\x10 \x01(\x03R\adirTime\x12*\n" +
+	"\x05lease\x18\x11 \x01(\v2\x14.eggs.wire.LinkLeaseR\x05lease\"\xc6\x01\n" +
 	"\n" +
 	"ShareSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
@@ -14156,7 +14173,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\x85\r\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\x9d\r\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -14200,7 +14217,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"stat_links\x18\x1f \x01(\v2\x14.eggs.wire.StatLinksH\x00R\tstatLinks\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
-	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinementB\a\n" +
+	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12\x16\n" +
+	"\x06client\x18  \x01(\x06R\x06clientB\a\n" +
 	"\x05query\"\x91\f\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
@@ -14747,22 +14765,23 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Certificate)(nil),        // 169: eggs.wire.Certificate
 	(*Proof)(nil),              // 170: eggs.wire.Proof
 	(*ObjectLock)(nil),         // 171: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 172: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 173: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 174: eggs.wire.Clearance
-	(*Location)(nil),           // 175: eggs.wire.Location
-	(*Usage)(nil),              // 176: eggs.wire.Usage
-	(*Delegate)(nil),           // 177: eggs.wire.Delegate
-	(*Presence)(nil),           // 178: eggs.wire.Presence
-	(*TestLock)(nil),           // 179: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 180: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 181: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 182: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 183: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 184: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 185: eggs.wire.SpanClass
-	(*Span)(nil),               // 186: eggs.wire.Span
-	(*Safety)(nil),             // 187: eggs.wire.Safety
+	(*LinkLease)(nil),          // 172: eggs.wire.LinkLease
+	(*Policies)(nil),           // 173: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 174: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 175: eggs.wire.Clearance
+	(*Location)(nil),           // 176: eggs.wire.Location
+	(*Usage)(nil),              // 177: eggs.wire.Usage
+	(*Delegate)(nil),           // 178: eggs.wire.Delegate
+	(*Presence)(nil),           // 179: eggs.wire.Presence
+	(*TestLock)(nil),           // 180: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 181: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 182: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 183: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 184: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 185: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 186: eggs.wire.SpanClass
+	(*Span)(nil),               // 187: eggs.wire.Span
+	(*Safety)(nil),             // 188: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
@@ -14881,136 +14900,137 @@ var file_wire_shard_proto_depIdxs = []int32{
 	16,  // 113: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
 	170, // 114: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
 	171, // 115: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	172, // 116: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	40,  // 117: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	40,  // 118: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	40,  // 119: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	40,  // 120: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	48,  // 121: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	173, // 122: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	172, // 123: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	33,  // 124: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	35,  // 125: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	172, // 126: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	171, // 127: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	66,  // 128: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	66,  // 129: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	174, // 130: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	66,  // 131: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	171, // 132: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	171, // 133: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	174, // 134: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	169, // 135: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	170, // 136: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	174, // 137: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 138: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	175, // 139: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	176, // 140: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	177, // 141: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	172, // 142: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	90,  // 143: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	176, // 144: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	171, // 145: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	178, // 146: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	176, // 147: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	178, // 148: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	176, // 149: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	174, // 150: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	106, // 151: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	108, // 152: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	110, // 153: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	114, // 154: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	119, // 155: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	122, // 156: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	125, // 157: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	127, // 158: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	148, // 159: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	150, // 160: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	131, // 161: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	134, // 162: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	135, // 163: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	141, // 164: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	112, // 165: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	145, // 166: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	147, // 167: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	179, // 168: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	180, // 169: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	143, // 170: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	129, // 171: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	115, // 172: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	138, // 173: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	140, // 174: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	181, // 175: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	45,  // 176: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	46,  // 177: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	156, // 178: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	158, // 179: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	107, // 180: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	109, // 181: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	111, // 182: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	118, // 183: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	121, // 184: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	124, // 185: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	126, // 186: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	128, // 187: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	149, // 188: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	152, // 189: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	132, // 190: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	137, // 191: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	142, // 192: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	113, // 193: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	146, // 194: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	132, // 195: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	167, // 196: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	182, // 197: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	144, // 198: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	130, // 199: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	117, // 200: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	139, // 201: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	183, // 202: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	184, // 203: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	47,  // 204: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	47,  // 205: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	160, // 206: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	118, // 207: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	171, // 208: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	160, // 209: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	107, // 210: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	160, // 211: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	107, // 212: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 213: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	185, // 214: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	116, // 215: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	160, // 216: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	186, // 217: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	169, // 218: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	118, // 219: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	120, // 220: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 221: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	171, // 222: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	178, // 223: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	123, // 224: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	160, // 225: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	160, // 226: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	133, // 227: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	133, // 228: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	176, // 229: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	136, // 230: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	40,  // 231: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	142, // 232: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	187, // 233: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 234: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	82,  // 235: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	151, // 236: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 237: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	154, // 238: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	155, // 239: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	158, // 240: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	241, // [241:241] is the sub-list for method output_type
-	241, // [241:241] is the sub-list for method input_type
-	241, // [241:241] is the sub-list for extension type_name
-	241, // [241:241] is the sub-list for extension extendee
-	0,   // [0:241] is the sub-list for field type_name
+	172, // 116: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	173, // 117: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	40,  // 118: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	40,  // 119: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	40,  // 120: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	40,  // 121: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	48,  // 122: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	174, // 123: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	173, // 124: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	33,  // 125: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	35,  // 126: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	173, // 127: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	171, // 128: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	66,  // 129: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	66,  // 130: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	175, // 131: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	66,  // 132: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	171, // 133: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	171, // 134: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	175, // 135: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	169, // 136: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	170, // 137: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	175, // 138: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 139: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	176, // 140: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	177, // 141: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	178, // 142: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	173, // 143: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	90,  // 144: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	177, // 145: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	171, // 146: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	179, // 147: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	177, // 148: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	179, // 149: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	177, // 150: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	175, // 151: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	106, // 152: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	108, // 153: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	110, // 154: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	114, // 155: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	119, // 156: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	122, // 157: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	125, // 158: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	127, // 159: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	148, // 160: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	150, // 161: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	131, // 162: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	134, // 163: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	135, // 164: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	141, // 165: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	112, // 166: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	145, // 167: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	147, // 168: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	180, // 169: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	181, // 170: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	143, // 171: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	129, // 172: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	115, // 173: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	138, // 174: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	140, // 175: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	182, // 176: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	45,  // 177: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	46,  // 178: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	156, // 179: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	158, // 180: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	107, // 181: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	109, // 182: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	111, // 183: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	118, // 184: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	121, // 185: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	124, // 186: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	126, // 187: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	128, // 188: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	149, // 189: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	152, // 190: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	132, // 191: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	137, // 192: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	142, // 193: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	113, // 194: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	146, // 195: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	132, // 196: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	167, // 197: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	183, // 198: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	144, // 199: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	130, // 200: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	117, // 201: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	139, // 202: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	184, // 203: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	185, // 204: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	47,  // 205: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	47,  // 206: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	160, // 207: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	118, // 208: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	171, // 209: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	160, // 210: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	107, // 211: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	160, // 212: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	107, // 213: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 214: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	186, // 215: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	116, // 216: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	160, // 217: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	187, // 218: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	169, // 219: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	118, // 220: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	120, // 221: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	36,  // 222: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	171, // 223: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	179, // 224: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	123, // 225: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	160, // 226: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	160, // 227: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	133, // 228: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	133, // 229: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	177, // 230: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	136, // 231: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	40,  // 232: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	142, // 233: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	188, // 234: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 235: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	82,  // 236: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	151, // 237: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 238: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	154, // 239: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	155, // 240: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	158, // 241: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	242, // [242:242] is the sub-list for method output_type
+	242, // [242:242] is the sub-list for method input_type
+	242, // [242:242] is the sub-list for extension type_name
+	242, // [242:242] is the sub-list for extension extendee
+	0,   // [0:242] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -15021,6 +15041,7 @@ func file_wire_shard_proto_init() {
 	file_wire_common_proto_init()
 	file_wire_mirror_proto_init()
 	file_wire_registration_proto_init()
+	file_wire_write_lease_proto_init()
 	file_wire_snapshot_proto_init()
 	file_wire_shard_proto_msgTypes[4].OneofWrappers = []any{
 		(*Verb_OpenSession)(nil),

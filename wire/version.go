@@ -68,6 +68,8 @@ import (
 //	19 2026-12-31  permissions of past times (since 6810406a). An inode records when more users may have got
 //	               access, and a snapshot edge the name to which it was renamed: see packages raftshard and past.
 //	               A rename advances the file's ctime
+//	20 2026-12-31  write leases (since FIRSTCOMMIT). A registration has leases on the files that its mount writes, and a
+//	               link names its lease: see packages writelease, raftshard and vfs
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -81,7 +83,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 19
+const newest = 20
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -132,6 +134,8 @@ const (
 
 	AccessChangeVersion = 19 // inodes record when their access has widened, and snapshot edges their new names
 	RenameCtimeVersion  = 19 // a rename advances the file's ctime
+
+	WriteLeaseVersion = 20 // mounts have leases on the files that they write
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
 )
 
 // Methods are the private methods of a client.
@@ -18,6 +19,9 @@ type Methods interface {
 	// WritesToHardDisks reports whether large files in a directory go to hard disks. They then share
 	// Config.StreamMemory, and get larger blocks if fewer are written at a time.
 	WritesToHardDisks(ctx context.Context, dir eggs.InodeID) (bool, error)
+	// WriteLeases returns the table that has the client's write leases. It is nil while the cluster has none, and for
+	// a key that may not write.
+	WriteLeases() *registration.Table
 }
 
 // Client is a type that embeds a Handle: a *client.Client, and so every wrapper that embeds one.

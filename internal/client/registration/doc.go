@@ -20,6 +20,13 @@
 // Write-behind is committed first, since a pending link would end the reservation of a later file of its name. The
 // answer to a recall needs no writer's mutex, no lease and no coordinator.
 //
+// # Write leases
+//
+// A mount has a Lease on each file that it writes (docs/adr/0059). A delegate grants it all rights by itself. Otherwise
+// a request for rights goes to the shard, and waits there until the leader says that it has an answer (lease_send.go).
+// The mount answers recalls through a LeaseHolder (lease_recall.go). A lease ends after the write-behind of its
+// directory, and without a request of its own if another file follows.
+//
 // # Eviction
 //
 // A change that relies on a lock or an exclusive name names its registration, and the shard refuses it if that is gone

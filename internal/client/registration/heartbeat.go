@@ -31,6 +31,10 @@ func (t *Table) tick() (again bool) {
 	var registered, due [eggs.Shards]bool
 	for _, d := range t.dirs {
 		r := d.reg
+		if len(d.leases.ended) > 0 {
+			d.leases.due = true
+			t.update(d)
+		}
 		switch {
 		case r == nil || !r.live:
 			continue
@@ -159,6 +163,9 @@ func (t *Table) notice(s *wire.RegistrationState) {
 		t.unregister(&wire.RegistrationId{Dir: s.Dir, Client: uint64(t.cfg.ID), Number: s.Number})
 		return
 	}
+	if s.WriteRecall != nil {
+		t.noticeLease(d, s.WriteRecall)
+	}
 	t.recall(d, s.Recall)
 }
 
@@ -170,6 +177,7 @@ func (t *Table) recall(d *directory, why wire.RecallReason) {
 		t.update(d)
 	case why != wire.RecallReason_RECALL_DELEGATION:
 	case r.delegation != nil:
+		r.askAfter = t.cfg.Clock() + idleTime
 		t.beginReturn(d)
 	default:
 		r.recalled = d.sending

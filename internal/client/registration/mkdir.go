@@ -1,6 +1,7 @@
 package registration
 
 import (
+	"context"
 	"time"
 
 	"eggsfs/eggs"
@@ -11,16 +12,24 @@ import (
 // mkdir is a mkdir in flight that asks for the delegation. Others can find the directory before the reply arrives.
 type mkdir struct {
 	sent      time.Duration
+	postpones bool
 	recall    wire.RecallReason
 	overtaken map[eggs.InodeID]bool // directories in which the client has registered since, with a higher number
 }
 
+type postponesKey struct{}
+
+// WithChangeableFiles marks the context of a mkdir whose caller may create changeable files in the new directory.
+func WithChangeableFiles(ctx context.Context) context.Context {
+	return context.WithValue(ctx, postponesKey{}, true)
+}
+
 // beginMkdir returns the number of the new directory's registration.
-func (t *Table) beginMkdir() uint64 {
+func (t *Table) beginMkdir(postpones bool) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.number++
-	t.mkdirs[t.number] = &mkdir{sent: t.cfg.Clock(), overtaken: map[eggs.InodeID]bool{}}
+	t.mkdirs[t.number] = &mkdir{sent: t.cfg.Clock(), postpones: postpones, overtaken: map[eggs.InodeID]bool{}}
 	return t.number
 }
 
@@ -38,7 +47,7 @@ func (t *Table) endMkdir(number uint64, reply *wire.CdcReply) {
 		t.unregister(&wire.RegistrationId{Dir: reply.Id, Client: uint64(t.cfg.ID), Number: number})
 	default:
 		r := t.newRegistration(d, number)
-		r.live, r.confirmed, r.delegation = true, m.sent, &delegation{decided: t.cfg.Clock()}
+		r.live, r.confirmed, r.delegation = true, m.sent, &delegation{decided: t.cfg.Clock(), postpones: m.postpones}
 		d.time = eggs.Time(reply.Time)
 		t.recall(d, m.recall)
 	}

@@ -69,7 +69,8 @@ func (t *Table) Transact(ctx context.Context, r *wire.CdcRequest, send func(*wir
 	}
 	op := r.Op
 	if v := r.GetMkdir(); v != nil && t.cfg.Delegate && t.Supported() {
-		number := t.beginMkdir()
+		postpones := ctx.Value(postponesKey{}) != nil && t.SupportsLeases()
+		number := t.beginMkdir(postpones)
 		defer func() {
 			if t.endMkdir(number, reply); eggs.KindOf(err) == eggs.Indeterminate {
 				t.cfg.RPC.Go(func() { t.disown(eggs.InodeID(v.Dir), v.Name, number) })
@@ -77,7 +78,7 @@ func (t *Table) Transact(ctx context.Context, r *wire.CdcRequest, send func(*wir
 		}()
 		op = &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
 			Dir: v.Dir, Name: v.Name, Mode: v.Mode, Uid: v.Uid, Gid: v.Gid, Xattrs: v.Xattrs, NewVolume: v.NewVolume,
-			Delegate: &wire.Delegate{Number: number, Process: t.cfg.Process},
+			Delegate: &wire.Delegate{Number: number, Process: t.cfg.Process, Postpones: postpones},
 		}}
 	}
 	err = t.Fence(ctx, Change{Touched: names}, func(ids []*wire.RegistrationId) (_ eggs.Time, err error) {

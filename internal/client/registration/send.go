@@ -28,6 +28,8 @@ type step func(*Table, *directory)
 // next returns the step that is due, or nil. What others may wait for comes first, and is never refused with Locked.
 func (d *directory) next() step {
 	r := d.reg
+	mustCreate := r == nil && len(d.claims) > len(d.wanted)
+	leasesDue := (d.leases.due || mustCreate) && d.leases.hasNews()
 	switch {
 	case len(d.stale) > 0 || len(d.unsent) > 0 && d.flushes == 0:
 		return (*Table).sendReleases
@@ -35,9 +37,11 @@ func (d *directory) next() step {
 		return (*Table).answerRemoval
 	case r != nil && r.delegation != nil && r.delegation.flushed && d.flushes == 0:
 		return (*Table).sendReturn
-	case !d.paused && (len(d.wanted) > 0 || len(d.requests) > 0):
+	case !d.paused && (len(d.wanted) > 0 || len(d.requests) > 0 || leasesDue):
 		return (*Table).sendRequests
-	case r == nil && len(d.claims) > len(d.wanted):
+	case leasesDue && r != nil && d.leases.hasUpdates():
+		return (*Table).sendLeaseUpdates
+	case mustCreate:
 		return (*Table).sendCreate
 	}
 	return nil
@@ -223,7 +227,10 @@ func (t *Table) sendReturn(d *directory) {
 	for key, ranges := range d.locks {
 		v.Locks = append(v.Locks, key.wire(ranges))
 	}
-	t.record(d, v, claims, nil)
+	leases := d.takeDelegated(v)
+	if !t.finishLeases(d, leases, t.record(d, v, claims, nil)) {
+		d.forgetLeases()
+	}
 	r.delegation = nil
 }
 
@@ -242,7 +249,7 @@ func (t *Table) answerRemoval(d *directory) {
 	}
 	// The fence keeps an eviction from passing for the end of locks in an empty directory.
 	r.ending = true
-	v := &wire.Unregister{Id: r.id, IfEmpty: d.ranges > 0 && !d.evicted}
+	v := &wire.Unregister{Id: r.id, IfEmpty: d.ranges > 0 && !d.evicted || len(d.leases.open) > 0}
 	err := t.unlocked(func() error {
 		_, err := t.commit(d.id.Shard(), []*wire.RegistrationId{r.id}, []*wire.Verb{unregisterVerb(v)})
 		return err
@@ -291,12 +298,14 @@ func (t *Table) makesRoom(d *directory, err error) bool {
 	return ending
 }
 
-// sendRequests asks for names and locks, and with them for the delegation.
+// sendRequests asks for names, locks and write leases, and with them for the delegation.
 func (t *Table) sendRequests(d *directory) {
 	v := &wire.Register{}
-	if r := d.reg; t.cfg.Delegate && !d.evicted && d.size() < maxDelegated/2 &&
-		(r == nil || r.delegation == nil && t.cfg.Clock() >= r.askAfter) {
-		v.Delegation = wire.Register_WANT
+	leases := d.takeLeases(v, true)
+	newLeases, postpones := leases.asksForNew()
+	asks := newLeases || len(d.wanted) > 0 || len(d.requests) > 0
+	if asks && t.wantsDelegation(d, postpones) {
+		v.Delegation, v.Postpones = wire.Register_WANT, postpones
 	}
 	var claims []*Claim
 	for c := range d.wanted {
@@ -319,18 +328,38 @@ func (t *Table) sendRequests(d *directory) {
 		d.reserved(claims, registered.GetTaken())
 		d.locked(requests, reply.Results[1:])
 		if v.Delegation == wire.Register_WANT {
-			t.delegated(d, registered.GetDelegated())
+			t.delegated(d, registered)
 		}
 	case err == nil:
 	case eggs.KindOf(err) == eggs.Locked || t.makesRoom(d, err):
 		t.backOff(d, err)
+	case !asks && d.reg != nil && t.ctx.Err() == nil: // as in record
+		t.lose(d, err)
 	default:
+		leases.failNew(err)
 		for _, c := range claims {
 			c.fail(err)
 		}
 		for _, q := range requests {
 			d.answer(q, nil, err)
 		}
+	}
+	if !t.finishLeases(d, leases, reply) && reply != nil {
+		t.backOff(d, nil)
+	}
+}
+
+// wantsDelegation reports whether to ask for the delegation, or for the right to postpone links under it.
+func (t *Table) wantsDelegation(d *directory, postpones bool) bool {
+	switch r := d.reg; {
+	case !t.cfg.Delegate || d.evicted || d.size() >= maxDelegated/2:
+		return false
+	case r == nil:
+		return true
+	case r.delegation == nil:
+		return t.cfg.Clock() >= r.askAfter
+	default:
+		return postpones && !r.delegation.postpones && !r.delegation.returning
 	}
 }
 
@@ -366,12 +395,18 @@ func (d *directory) locked(requests []*lockRequest, results []*wire.Result) {
 }
 
 // delegated records the answer to a request for the delegation.
-func (t *Table) delegated(d *directory, granted bool) {
+func (t *Table) delegated(d *directory, answer *wire.Registered) {
 	r, now := d.reg, t.cfg.Clock()
-	if !granted {
+	switch {
+	case !answer.GetDelegated():
 		r.askAfter = now + idleTime // each request recalls the leases of others
-	} else if r.delegation = (&delegation{decided: now}); r.recalled {
-		t.beginReturn(d)
+	case r.delegation != nil:
+		r.delegation.postpones = answer.Postpones
+	default:
+		r.delegation = &delegation{decided: now, postpones: answer.Postpones}
+		if r.recalled {
+			t.beginReturn(d)
+		}
 	}
 	r.recalled = false
 }

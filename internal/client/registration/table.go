@@ -66,6 +66,7 @@ type Table struct {
 	dirs    map[eggs.InodeID]*directory
 	mkdirs  map[uint64]*mkdir                       // in flight, by the number that they ask for
 	number  uint64                                  // of the latest registration
+	leases  uint64                                  // the number of the latest write lease
 	ended   map[eggs.ShardID][]*wire.RegistrationId // to be unregistered; a key means that a goroutine sends them
 	beating [eggs.Shards]bool                       // a heartbeat is in flight
 	streams map[eggs.NodeID]bool                    // recalls are being watched
@@ -94,6 +95,8 @@ type directory struct {
 	evicted  bool // locks were lost, and are not all released yet
 	flushes  int  // of changes that were acknowledged under locks; unsent waits for them
 
+	leases leaseSet
+
 	sending bool          // a goroutine sends requests
 	sent    uint64        // counts the requests that have ended
 	paused  bool          // names and locks wait, since the shard has answered Locked
@@ -121,6 +124,7 @@ type registration struct {
 // delegation is one period in which the client is delegate.
 type delegation struct {
 	decided   time.Duration
+	postpones bool // other clients' lookups recall it, so the first links of files may wait
 	returning bool // nothing more is decided
 	flushed   bool // write-behind has been committed since
 }
@@ -150,6 +154,7 @@ func (t *Table) enter(id eggs.InodeID) *directory {
 		d = &directory{
 			id: id, claims: map[*Claim]struct{}{}, names: map[string]*Claim{}, wanted: map[*Claim]struct{}{},
 			stale: map[string]bool{}, locks: map[lockKey]FileLocks{}, unsent: map[lockKey]bool{},
+			leases: leaseSet{open: map[uint64]*Lease{}, changed: map[*Lease]struct{}{}},
 		}
 		t.dirs[id] = d
 	}
@@ -192,7 +197,8 @@ func (t *Table) update(d *directory) {
 }
 
 func (d *directory) unused() bool {
-	return d.users == 0 && len(d.claims) == 0 && len(d.names) == 0 && d.ranges == 0 && d.flushes == 0
+	return d.users == 0 && len(d.claims) == 0 && len(d.names) == 0 && d.ranges == 0 && d.flushes == 0 &&
+		len(d.leases.open) == 0
 }
 
 var errClosed = eggs.E("", eggs.Canceled, "the client is closed")
@@ -243,8 +249,8 @@ func (t *Table) deciding(d *directory, size int) *delegation {
 	return d.reg.delegation
 }
 
-// size bounds the names and ranges in the request that would return the delegation.
-func (d *directory) size() int { return len(d.claims) + d.ranges }
+// size bounds the files and ranges in the request that would return the delegation.
+func (d *directory) size() int { return max(len(d.claims), len(d.leases.open)) + d.ranges }
 
 // beginReturn stops deciding, and has the delegation returned once write-behind is committed. The sender does not wait
 // for that, since a pending link may need it to register again. mu is held.
@@ -254,7 +260,9 @@ func (t *Table) beginReturn(d *directory) {
 		return
 	}
 	g.returning = true
-	t.afterFlush(d, func() { g.flushed = true })
+	t.afterAnnounce(d, func() {
+		t.afterFlush(d, func() { g.flushed = true })
+	})
 }
 
 // afterFlush commits the pending changes in a directory in the background, and then calls done with mu held.
@@ -301,6 +309,7 @@ func (t *Table) retire(d *directory) {
 // forget drops what the table knows of the shard's record.
 func (d *directory) forget() {
 	d.reg = nil
+	d.forgetLeases()
 	clear(d.stale)
 	clear(d.unsent)
 	for c := range d.claims {

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/share"
 )
 
@@ -95,3 +96,5 @@ func (noTransfers) AnticipateOpen(context.Context, eggs.InodeID) func() { return
 func (noTransfers) UploadIdle() time.Duration                           { return math.MaxInt64 }
 
 func (noTransfers) WritesToHardDisks(context.Context, eggs.InodeID) (bool, error) { return false, nil }
+
+func (noTransfers) WriteLeases() *registration.Table { return nil }
