@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/fileattr"
@@ -81,22 +80,36 @@ func (w *writer) Pin() {
 	w.pinned = true
 }
 
-// Moved searches the versions of the name. A file that is not among them counts as renamed, and so does one that may
-// have become a link there.
+// maxRenames is how many renames within a directory Moved follows. Each costs two queries.
+const maxRenames = 16
+
+// Moved searches the versions of the name, and of the names in the directory to which the file was renamed. A file that
+// is not among them counts as renamed, and so does one that has become a link there.
 func (c *Client) Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error) {
-	versions, err := c.edgesSince(ctx, dir, name, 0)
-	if err != nil {
-		return true, ignoreNotExist(err)
-	}
-	for _, v := range slices.Backward(versions) {
-		if v.Anchor != 0 && v.To != 0 {
+	for range maxRenames {
+		versions, err := c.edgesSince(ctx, dir, name, 0)
+		if err != nil {
+			return true, ignoreNotExist(err)
+		}
+		last := len(versions) - 1
+		for last >= 0 && !versions[last].isOf(first) {
+			last--
+		}
+		if last < 0 {
 			return true, nil
 		}
-		if v.Attr != nil && !v.Unfinished() && cmp.Or(v.Attr.First, v.Target) == first {
-			return v.To == 0 || !v.Owned || v.changed, nil
+		v := versions[last]
+		if v.renamedTo == "" {
+			return v.To == 0 || !v.Owned || v.changed || v.Anchor != 0, nil
 		}
+		name = v.renamedTo
 	}
 	return true, nil
+}
+
+// isOf reports whether the version is one of the file whose first version is first.
+func (v Version) isOf(first eggs.InodeID) bool {
+	return v.Attr != nil && !v.Unfinished() && cmp.Or(v.Attr.First, v.Target) == first
 }
 
 // conditional reports whether the shard must check that the name has a certain target, or none. mu is held.

@@ -33,6 +33,7 @@ type Version struct {
 	Shared bool
 
 	changed    bool      // a change of the file has replaced it
+	renamedTo  string    // its next name in the directory, if that is known
 	beforeLink bool      // the name was a hard link later, perhaps of the same file
 	edge       eggs.Time // of a link: the time of its edge, if that is not From
 }
@@ -272,7 +273,7 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 		}
 		v := Version{
 			Name: e.Name, Target: eggs.InodeID(e.Target), From: eggs.Time(e.Time), Owned: e.Owned, changed: e.Thin,
-			ObjectLock: e.ObjectLock.AsObjectLock(), Anchor: eggs.InodeID(e.Anchor),
+			ObjectLock: e.ObjectLock.AsObjectLock(), Anchor: eggs.InodeID(e.Anchor), renamedTo: e.RenamedTo,
 		}
 		if !e.Current && i+1 < len(edges) && edges[i+1].Name == e.Name {
 			v.To = eggs.Time(edges[i+1].Time)

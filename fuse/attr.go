@@ -116,7 +116,14 @@ func (f *fileSystem) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *
 	}
 	r := f.dirTimes.begin(in.Pid)
 	// Only a read(2) or write(2) names its handle.
-	a, err := f.vfs.GetAttr(ctx, f.inode(in.NodeId), in.Flags()&gofuse.FUSE_GETATTR_FH != 0)
+	forIO := in.Flags()&gofuse.FUSE_GETATTR_FH != 0
+	if forIO {
+		if h := f.handles.get(in.Fh()).file; h != nil {
+			a, err := h.GetAttr(ctx)
+			return f.replyAttr(r, out, &a, err)
+		}
+	}
+	a, err := f.vfs.GetAttr(ctx, f.inode(in.NodeId), forIO)
 	return f.replyAttr(r, out, &a, err)
 }
 

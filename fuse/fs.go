@@ -184,9 +184,12 @@ func (f *fileSystem) invalidateAttr(id eggs.InodeID) {
 }
 
 // InvalidatePages implements vfs.Kernel.
-func (f *fileSystem) InvalidatePages(id eggs.InodeID) {
+func (f *fileSystem) InvalidatePages(id eggs.InodeID) { f.InvalidateRange(id, 0, 0) }
+
+// InvalidateRange implements vfs.Kernel. To the kernel, a length of 0 means up to the end.
+func (f *fileSystem) InvalidateRange(id eggs.InodeID, off, n int64) {
 	for _, node := range f.nodesOf(id) {
-		st := f.server.InodeNotify(node, 0, 0)
+		st := f.server.InodeNotify(node, off, n)
 		// During the shutdown the kernel may have disconnected.
 		if !st.Ok() && st != gofuse.ENOENT && st != gofuse.ENODEV && !f.gate.closed.Load() {
 			f.log.Warn("the kernel may show an old version", "inode", id, "err", st)

@@ -68,7 +68,7 @@ import (
 //	19 2026-12-31  permissions of past times (since 6810406a). An inode records when more users may have got
 //	               access, and a snapshot edge the name to which it was renamed: see packages raftshard and past.
 //	               A rename advances the file's ctime
-//	20 2026-12-31  write leases (since FIRSTCOMMIT). A registration has leases on the files that its mount writes, and a
+//	20 2026-12-31  write leases (since fb0765c0). A registration has leases on the files that its mount writes, and a
 //	               link names its lease: see packages writelease, raftshard and vfs
 //
 // A change that raises it adds a line and a constant, and follows these rules:

@@ -274,16 +274,22 @@ func (l *Lease) Link() *writelease.Link {
 	return link
 }
 
-// Linked follows this client's link of a version of the file. The shard has done the same to a recorded lease.
-func (l *Lease) Linked(version eggs.InodeID) {
+// Linked follows the link of a version under the lease. It moves the client's other leases on a write-once file to that
+// version, as the shard does with those that it has.
+func (l *Lease) Linked(version eggs.InodeID, name string) {
 	l.t.mu.Lock()
 	defer l.t.mu.Unlock()
-	if l.reg == nil {
+	was := l.state.LeaseTarget
+	l.state.Creates, l.postponed = false, false
+	if was.Kind != writelease.WriteOnce {
 		return
 	}
-	l.state.Creates, l.postponed = false, false
-	if l.state.Kind == writelease.WriteOnce {
-		l.state.File = version
+	for _, other := range l.d.leases.open {
+		s := &other.state
+		sameFile := s.File == was.File && (s.File != 0 || s.Name == name)
+		if other.reg != nil && s.Kind == was.Kind && sameFile {
+			s.Name, s.File, s.Creates = name, version, false
+		}
 	}
 }
 

@@ -1,6 +1,10 @@
 package spool
 
-import "io"
+import (
+	"io"
+	"math"
+	"sort"
+)
 
 // maxRanges is how many separate ranges Changes records. They take 4 MiB, and cover a file of 2 GiB of which every
 // other page is written.
@@ -70,8 +74,13 @@ func (c *Changes) Truncate(size int64) {
 	c.size = size
 }
 
-// Supersede records that a file which began empty replaces another version, of that size, whole.
-func (c *Changes) Supersede(size int64) { c.base, c.isCut, c.cut = size, size > 0, 0 }
+// Supersede records that the file replaces another version, of that size, whole.
+func (c *Changes) Supersede(size int64) {
+	if c.hasContent {
+		*c = Changes{size: c.size, written: ranges{{0, c.size}}, inPlace: c.inPlace}
+	}
+	c.base, c.isCut, c.cut = size, size > 0, 0
+}
 
 // BeganEmpty reports whether the version was empty, or the file was truncated to nothing.
 func (c *Changes) BeganEmpty() bool { return !c.hasContent }
@@ -122,4 +131,34 @@ func (c *Changes) Overlaps(version io.ReaderAt, size int64) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// Full reports whether one more range may be too many for Exact.
+func (c *Changes) Full() bool { return c.overflow || len(c.written) >= maxRanges }
+
+// Next returns the first offset from off on that was changed outside the tail, or math.MaxInt64. A truncation changes
+// the last byte that it leaves, which shows the new size, and all bytes that it removes.
+func (c *Changes) Next(off int64) int64 {
+	next := int64(math.MaxInt64)
+	if i := sort.Search(len(c.written), func(i int) bool { return c.written[i].to > off }); i < len(c.written) {
+		next = max(c.written[i].from, off)
+	}
+	if c.floor > off {
+		next = min(next, c.floor-1)
+	}
+	if c.isCut {
+		next = min(next, max(c.cut, off))
+	}
+	return next
+}
+
+// Bytes returns how many bytes were written.
+func (c *Changes) Bytes() (n int64) {
+	for _, r := range c.written {
+		n += r.to - r.from
+	}
+	if c.hasTail {
+		n += c.size - c.tail
+	}
+	return n
 }

@@ -56,7 +56,7 @@ func (fs *FS) lookupLink(ctx context.Context, c Caller, at dentry, a *client.Att
 	if fs.inodes.isOpenAt(at, at) || fs.inodes.openName(fs.inodes.nodeFor(nodeOf(a))) != nil {
 		fs.followLink(at, a)
 	}
-	if f := fs.unpublishedAt(home, c.PID); f != nil {
+	if f := fs.unpublishedAt(ctx, home, c.PID); f != nil {
 		return fs.openEntry(f), nil
 	}
 	e, err := fs.lookupFile(ctx, home, a)

@@ -82,7 +82,7 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 	if err := fs.unsettled.settle(ctx, at); err != nil {
 		return Entry{}, err
 	}
-	if f := fs.unpublishedAt(at, c.PID); f != nil {
+	if f := fs.unpublishedAt(ctx, at, c.PID); f != nil {
 		return fs.openEntry(f), nil
 	}
 	e, f, err := fs.refusals.lookup(ctx, c, at)

@@ -32,7 +32,12 @@ func (f writeOnce) sendBlank() (linked bool, err error) {
 	if f.blank == yielded {
 		return false, nil
 	}
-	_, err = f.send(&client.Succession{New: true, Exclusive: true, MayDefer: true})
+	next := &client.Succession{New: true, Exclusive: true, MayDefer: true}
+	_, err = f.send(next)
+	if f.lostRace(err) { // its lease has ended, and it needs none
+		f.endLease()
+		_, err = f.send(next)
+	}
 	if eggs.KindOf(err) != eggs.Exist {
 		return err == nil, err
 	}

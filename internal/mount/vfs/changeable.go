@@ -21,6 +21,9 @@ type changeable struct {
 	indeterminate []indeterminateCommit
 	declined      eggs.InodeID // the newest version, if the readers keep an older one (kept.go)
 
+	keepsPages    bool // during catchUpToLease
+	grown, shrunk bool // by other mounts' versions, since the kernel last asked for the end of the file
+
 	lastCommit time.Time
 	commitTook time.Duration
 }
@@ -36,6 +39,7 @@ func (f *changeable) onFirstChange(e event) error {
 		return eggs.E("fuse.write", eggs.NoSpace, "the extended attributes exceed the limit of a changeable file")
 	}
 	f.base, f.displaces, f.overwrites, f.lockedChange = f.currentAttr(), false, false, f.isLocked()
+	f.leasedOn = f.id
 	if e == onTruncate { // nothing of the last version is part of the next one
 		f.body.Reset()
 		return nil
@@ -50,6 +54,7 @@ func (f *changeable) placeWrite(by origin, off int64, appends bool) (int64, bool
 	}
 	if off != f.body.Size() {
 		f.inode.pages.stale.Store(true)
+		f.shrunk = f.shrunk || off > f.body.Size()
 	}
 	return f.body.Size(), true
 }
@@ -89,6 +94,9 @@ func (f *changeable) onRelease(h *Handle) {
 	if f.err != nil && len(f.writable) == 0 && f.id != 0 {
 		f.revert()
 		f.dropStalePages(false)
+	}
+	if len(f.writable) == 0 && !f.state.unpublished() {
+		f.endLease()
 	}
 }
 
@@ -154,6 +162,7 @@ func (f *changeable) commit() error {
 	f.fs.names.put(f.node, f.info().at)
 	f.committed(next.First, start)
 	f.setLineage(next.Lineage(f.id))
+	f.notePublished()
 	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
 	return nil
 }
@@ -162,8 +171,12 @@ func (f *changeable) publishedVersion() (*client.Attr, error) { return f.locate(
 
 func (f *changeable) beforeRename() error {
 	_, err := f.resolveIndeterminate()
-	if s := f.info(); err == nil && s.id != 0 && s.linked && !s.ended {
+	switch s := f.info(); {
+	case err != nil || !s.linked || s.ended || s.pending:
+	case s.id != 0:
 		_, err = f.locate(f.fs.ctx)
+	case f.lease.Load() != nil && s.unpublished:
+		err = f.checkNewName(f.fs.ctx)
 	}
 	return err
 }
@@ -186,7 +199,7 @@ func (f *changeable) onEnd() {
 		f.inode.pages.stale.Store(false) // nobody can open the node again
 		return
 	}
-	if f.state.unpublished() || f.err != nil {
+	if f.inode.pages.suspect.Swap(false) || f.state.unpublished() || f.err != nil {
 		f.inode.pages.stale.Store(true)
 	}
 	if f.id != f.node || f.inode.version != 0 || f.inode.first != 0 || f.inode.pages.stale.Load() {

@@ -35,6 +35,7 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 	}
 	if f.countClosed(h); f.err != nil && f.unclosed == 0 && !f.isChangeable() {
 		f.hideIncomplete()
+		f.releaseLease()
 	}
 	return f.err
 }
@@ -134,6 +135,7 @@ func (f *file) endIfUnused() {
 	if !f.fs.inodes.remove(f) {
 		return
 	}
+	f.endLease()
 	if f.refused || s.unpublished && (s.linked || s.orphan != notOrphan) && !s.pending {
 		f.archiveUnfinished()
 	}

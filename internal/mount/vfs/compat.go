@@ -2,11 +2,14 @@ package vfs
 
 import (
 	"context"
+	"slices"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
-// This file has the fallbacks for clusters without registrations, shared spans or hard links.
+// This file has the fallbacks for clusters without registrations, shared spans or hard links, and for clusters and
+// mounts without write leases.
 
 // maxFreeTries is how often a first version may be refused although its name looks free. Below protocol 8 another
 // mount's reservation has that effect. The version then takes the name unconditionally, as any plain create does.
@@ -40,3 +43,51 @@ func (f *file) hasCheapVersions() bool {
 
 // supportsLinks reports whether files can have hard links now.
 func (fs *FS) supportsLinks() bool { return fs.client.SupportsLinks() }
+
+// replacesWhole reports whether the content takes the place of a version that a mount has published without a write
+// lease, instead of being merged with it.
+//
+// That is so for a file that began empty, as a copy does, unless the two are parts of one file: this one was written
+// only where the other has zeros, and the other has none of the content that this one has discarded. io is held.
+func (f *changeable) replacesWhole(theirs *client.Attr) (bool, error) {
+	switch emptied := theirs.Lineage.Emptied; {
+	case !f.changes.BeganEmpty():
+		return false, nil
+	case f.changes.Discards() && (emptied == 0 || emptied == f.lineage().Emptied):
+		return true, nil
+	}
+	r := f.fs.openReader(theirs.ID, f.user)
+	defer r.Close()
+	return f.changes.Overlaps(r, theirs.Size)
+}
+
+// A truncation, and the rename of a new file, discard what the name has when they are published. If that were later
+// than the call, they would also discard what mounts without write leases have appended and synced in between. So for a
+// file that is written with O_APPEND they are published at once. For any other file they wait, since they begin a copy,
+// of which no part may be seen.
+
+// hasOverwriter reports whether a handle without O_APPEND is open for writing. io is held.
+func (f *changeable) hasOverwriter() bool {
+	return slices.ContainsFunc(f.writable, func(h *Handle) bool { return h.counted && !h.appends() })
+}
+
+// publishTruncation follows a truncation through a handle, which may be nil. It publishes a changeable file that has
+// become shorter, if the handle appends.
+func publishTruncation(f *file, h *Handle) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	c := f.changeable.Load()
+	if c == nil || !h.appends() || f.id == 0 || !f.state.unpublished() || !f.changes.Shortens() {
+		return nil
+	}
+	return c.commit()
+}
+
+// publishRenamedLog publishes a new file that was renamed, if programs only append to it, and slowly. So it does
+// with one whose name other mounts must find. io is held.
+func (f *changeable) publishRenamedLog() {
+	isLog := f.unclosed > 0 && !f.hasOverwriter() && f.changes.OnlyAppends() && f.body.Size() <= logPart
+	if (isLog || f.naming == postponed) && f.err == nil && !f.midLine(nil) {
+		_ = f.commit() // it logs a failure, and the next poll or close tries again
+	}
+}

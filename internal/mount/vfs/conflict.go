@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -46,15 +47,27 @@ func (f *changeable) sendVersion() (*client.Succession, error) {
 			return nil, err
 		}
 	}
+	hasTurn := false
 	for try, notFree := 0, 0; ; try++ {
+		if err := f.secureLease(f.fs.ctx); err != nil || !f.info().linked && f.orphan != movedAway {
+			return nil, err
+		}
+		if !hasTurn && f.needsTurn(try) {
+			hasTurn = true
+			defer f.takeTurn()()
+		}
 		next, err := f.prepareSuccession()
 		if next == nil {
 			return nil, err
 		}
-		next.New = next.New && (notFree < maxFreeTries || f.isGuarded())
+		next.New = next.New && (notFree < maxFreeTries || f.lease.Load() != nil || f.isGuarded())
 		_, err = f.send(next)
-		if !f.lostRace(err) && eggs.KindOf(err) != eggs.Exist || f.isExclusive() || try == maxConflicts {
+		wasTaken := eggs.KindOf(err) == eggs.Exist
+		if !f.lostRace(err) && !wasTaken || try == maxConflicts {
 			return next, err
+		}
+		if failed := f.afterLostRace(next); failed != nil || wasTaken && f.isExclusive() {
+			return next, cmp.Or(failed, err)
 		}
 		if notFree++; !next.New {
 			notFree = 0
@@ -93,7 +106,9 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 	case newest == nil && f.id != 0:
 		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
 		return nil, nil
-	case newest == nil || newest.ID.Kind() != eggs.KindFile || newest.Special.Valid():
+	case !f.info().linked:
+		return nil, nil
+	case !isRegular(newest):
 		// Most new files are neither locked nor appended to. They need no hidden attribute, and may be written behind.
 		plain := !locked && !f.changes.Appends()
 		next := &client.Succession{
@@ -111,7 +126,7 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 	case newest.ID == f.id:
 		f.mergeAttr(newest)
 	default:
-		if err := f.rebase(newest, locked); err != nil || !f.state.unpublished() {
+		if err := f.rebase(newest, locked); err != nil || !f.state.unpublished() || !f.info().linked {
 			return nil, err
 		}
 	}
@@ -124,6 +139,11 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 		next.Follows = f.id
 	}
 	return next, nil
+}
+
+// isRegular reports whether a, which may be nil, is a regular file.
+func isRegular(a *client.Attr) bool {
+	return a != nil && a.ID.Kind() == eggs.KindFile && !a.Special.Valid()
 }
 
 // newest returns the version that the next one will replace, or nil. For a new file that is whatever another mount has
@@ -151,6 +171,9 @@ func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
 	case a == nil || f.id != 0:
 		return a, nil
 	}
+	if continues, err := f.continuesName(ctx, a); !continues || err != nil {
+		return nil, err
+	}
 	if joins, err := f.mayJoin(ctx, a); !joins {
 		f.displaces = err == nil
 		return nil, err
@@ -161,7 +184,14 @@ func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
 // rebase resolves a write conflict: it makes another mount's version the one that the changes build on. locked: a
 // program relied on a lock when it made them. The file is clean afterwards if nothing is left to publish. io is held.
 func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
-	whole, err := f.replacesWhole(theirs)
+	if err := f.checkRank(f.fs.ctx); err != nil || !f.info().linked {
+		return err
+	}
+	whole := f.stage == replacing
+	var err error
+	if !f.mergesExactly() {
+		whole, err = f.replacesWhole(theirs)
+	}
 	a := f.currentAttr()
 	delete(a.Xattrs, acl.Access) // it may be inherited; setting one changes the ctime
 	switch {
@@ -195,21 +225,6 @@ func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
 	return nil
 }
 
-// replacesWhole reports whether the content takes the place of another mount's version instead of being merged with it.
-// That is so for a file that began empty, as a copy does, unless the two are parts of one file: this one was written
-// only where the other has zeros, and the other has none of the content that this one has discarded. io is held.
-func (f *changeable) replacesWhole(theirs *client.Attr) (bool, error) {
-	switch emptied := theirs.Lineage.Emptied; {
-	case !f.changes.BeganEmpty():
-		return false, nil
-	case f.changes.Discards() && (emptied == 0 || emptied == f.lineage().Emptied):
-		return true, nil
-	}
-	r := f.fs.openReader(theirs.ID, f.user)
-	defer r.Close()
-	return f.changes.Overlaps(r, theirs.Size)
-}
-
 // replay applies the changes to another version's content. io is held.
 func (f *changeable) replay(theirs *client.Attr) error {
 	if f.body.Streaming() {
@@ -218,7 +233,8 @@ func (f *changeable) replay(theirs *client.Attr) error {
 		}
 	}
 	f.dropWriter() // it may have bytes of the old content
-	f.inode.pages.stale.Store(true)
+	defer f.contentMoved(f.body.Size())
+	f.setStage(inPlace)
 	f.body.Replay(&f.changes, f.fs.openReader(theirs.ID, f.user), theirs.Size)
 	_ = f.body.Load(f.wholeSize()) // it only saves requests; whoever needs the bytes gets the error
 	f.touch()
@@ -255,6 +271,10 @@ func (f *changeable) resolveIndeterminate() (committed bool, err error) {
 		f.indeterminate, f.changes, f.overwrites = nil, x.later, false
 		f.setFirst(nodeOf(&a))
 		f.setVersion(&a)
+		f.leasedOn = a.ID
+		if !f.hasRivals() {
+			f.setStage(inPlace)
+		}
 		return true, nil
 	}
 	return false, nil
@@ -279,7 +299,7 @@ func (fs *FS) statDecided(id eggs.InodeID) (client.Attr, error) {
 func (f *changeable) orphanError() error {
 	s := f.info()
 	switch s.orphan {
-	case notOrphan:
+	case notOrphan, superseded:
 		return nil
 	case movedAway:
 		return f.staleError(errMovedAway)

@@ -7,7 +7,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
 )
 
 // Mkdir creates a directory.
@@ -15,7 +17,11 @@ func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
 		return Entry{}, err
 	}
-	a, err := fs.client.Mkdir(fs.ctx, dir, name, createOptions(c, mode))
+	ctx := fs.ctx
+	if changeable, _ := fs.mayChange(ctx, dir); changeable { // the mkdir reports an error
+		ctx = registration.WithChangeableFiles(ctx)
+	}
+	a, err := fs.client.Mkdir(ctx, dir, name, createOptions(c, mode))
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
@@ -130,6 +136,24 @@ func (fs *FS) Rename(
 	if noReplace {
 		defer func() { err = fs.refusals.noteRename(ctx, c, from, to, err) }()
 	}
+	var moved client.Entry
+	if oldDir != newDir && fs.writeLeases() != nil {
+		moved, _ = fs.client.Lookup(ctx, oldDir, oldName) // the rename reports an error
+	}
+	if err := fs.rename(ctx, c, from, to, noReplace); err != nil {
+		return err
+	}
+	if moved.Anchor == 0 {
+		fs.moveLeases(from, to, moved.Attr)
+	}
+	for _, f := range changeableOf(fs.inodes.filesAt(to)) {
+		f.dropStalePages(false)
+	}
+	return nil
+}
+
+// rename does the work of Rename after its checks.
+func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace bool) (err error) {
 	home := fs.openHomeAt(from)
 	defer fs.linkRemoved(fs.openHomeAt(to))
 	renamed, err := fs.locks.beforeRename(ctx, from, to)
@@ -148,7 +172,7 @@ func (fs *FS) Rename(
 		return err
 	}
 	if f != nil {
-		if s := f.info(); (!over || s.visibility == toAll) && s.id == 0 && s.unpublished && s.at == from {
+		if s := f.info(); (!over || s.visibility == toAll) && s.id == 0 && s.unpublished && s.linked && s.at == from {
 			err = fs.renameNew(ctx, f, to, noReplace)
 			if c := f.changeable.Load(); c != nil && err == nil {
 				c.publishRenamedLog()
@@ -159,8 +183,11 @@ func (fs *FS) Rename(
 	if err := fs.checkNoNewFiles(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err // a directory that is not empty is not replaced
 	}
+	if err := locked.publishAnnounced(from); err != nil {
+		return err
+	}
 	err = fs.unsettled.commit(nameChange{from: from, to: to}, func() error {
-		return fs.client.Rename(fs.ctx, from.dir, oldName, to.dir, newName, noReplace)
+		return fs.client.Rename(fs.ctx, from.dir, from.name, to.dir, to.name, noReplace)
 	})
 	if err != nil {
 		return fs.paths.staleIfRemoved(fs.ctx, c.PID, to.dir, err)
@@ -249,6 +276,8 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 		f.exclusive = wasExclusive
 		return err
 	}
+	f.releaseLease()
+	f.renamed = true
 	t := fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -317,6 +346,7 @@ func (list lockedFiles) moveRegistrations(from, to dentry) {
 func (list lockedFiles) unlock() {
 	for _, f := range list {
 		if !f.info().linked {
+			f.releaseLease()
 			f.unreserve()
 		}
 		f.io.Unlock()

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -53,15 +52,17 @@ type binding struct {
 	orphan   orphan
 	blank    blankness
 	handles  int
-	id       eggs.InodeID // of what was published last, or 0
-	first    eggs.InodeID // of a changeable file: the first version; 0: none is published
-	replaced eggs.InodeID // the file that had the name when this one was started, or 0
-	writers  []uint32     // processes that wrote, the opener first
+	id       eggs.InodeID   // of what was published last, or 0
+	first    eggs.InodeID   // of a changeable file: the first version; 0: none is published
+	replaced eggs.InodeID   // the file that had the name when this one was started, or 0
+	writers  []uint32       // processes that wrote, the opener first
+	siblings []eggs.InodeID // write-once versions that this mount has sent for the name while the file was open
 }
 
 // data is a file's content, and what publishing it takes.
 type data struct {
 	openers
+	leasing
 
 	body      spool.File
 	err       error       // why the content is lost
@@ -166,46 +167,6 @@ func (f *file) setOpener(thread uint32) {
 	f.writers = []uint32{f.opener}
 }
 
-// startFile creates an unpublished file for a caller. b has its name, and says what it replaces.
-func (fs *FS) startFile(ctx context.Context, c Caller, b binding, o client.CreateOptions) (*file, error) {
-	mayChange, err := fs.mayChange(ctx, b.at.dir)
-	if err != nil {
-		return nil, err
-	}
-	// Few new files stay empty, and shells report a failed open(2) but no failed close(2). So one byte is charged now.
-	o.Charge = fs.client.NewCharge()
-	o.Charge.SetAnchor(b.at.anchor())
-	via := fs.viaOf(b.at)
-	if err := o.Charge.Resize(ctx, via.dir, via.name, 1); err != nil {
-		return nil, err
-	}
-	o.Charge.Shrink(0)
-	w, err := fs.create(ctx, b.at, o)
-	if err != nil {
-		o.Charge.Release()
-		return nil, err
-	}
-	b.state, b.linked = dirty, true
-	f := fs.newFile(w.ID(), b)
-	f.setOpener(c.PID)
-	f.creator = userOf(c)
-	f.user = o.UID
-	f.charge = o.Charge
-	f.writer, f.writerFor, f.exclusive = w, b.at, o.Exclusive
-	f.attrs = initialAttrs(w)
-	if b.pending {
-		f.handles = 0
-	}
-	if mayChange && !b.replaces { // a replacement was started by the rule for write-once files
-		f.changeable.Store(&changeable{file: f})
-		fs.inodes.isSecondOpen(pendingKey{pid: c.PID}, 0) // this may be the second try after checkName
-	}
-	fs.inodes.mu.Lock()
-	defer fs.inodes.mu.Unlock()
-	fs.inodes.insert(f)
-	return f, nil
-}
-
 // currentAttr returns the attributes, with the node's id.
 func (f *file) currentAttr() client.Attr {
 	f.meta.Lock()
@@ -288,6 +249,12 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) er
 	defer f.io.Unlock()
 	if !writeback {
 		f.split.queued.Add(-1)
+	}
+	if err := f.authorizeWrite(writeAccess(by, off, len(p), appends), writeback); err != nil {
+		f.split.end()
+		return err
+	}
+	if !writeback {
 		if err := f.admitContent(f.sizeAfter(off, len(p), appends)); err != nil {
 			f.split.end() // the error ends the write(2)
 			return err
@@ -362,6 +329,29 @@ func (f *file) truncate(by origin, size int64) error {
 	f.io.Lock()
 	defer f.io.Unlock()
 	f.split.end() // the kernel does not truncate a file during a write(2)
+	if err := f.authorize(f.fs.ctx, access{kind: accessResize, off: size, end: size, by: by}); err != nil {
+		return err
+	}
+	return f.setSize(by, size)
+}
+
+// extend is truncate, unless the file has that size already.
+func (f *file) extend(by origin, size int64) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	f.split.end()
+	if size <= f.body.Size() && !f.isChangeable() || size == 0 {
+		return nil
+	}
+	err := f.authorize(f.fs.ctx, access{kind: accessExtend, off: size, end: size, by: by})
+	if err != nil || size <= f.body.Size() {
+		return err
+	}
+	return f.setSize(by, size)
+}
+
+// setSize does the work of truncate. io is held.
+func (f *file) setSize(by origin, size int64) error {
 	e, was := onWrite, f.state
 	if size == 0 {
 		e = onTruncate
@@ -390,6 +380,9 @@ func (f *file) truncate(by origin, size int64) error {
 func (f *file) zero(by origin, off, n int64) error {
 	f.io.Lock()
 	defer f.io.Unlock()
+	if err := f.authorize(f.fs.ctx, access{kind: accessZero, off: off, end: off + n, by: by}); err != nil {
+		return err
+	}
 	if err := f.beginChange(by, onWrite); err != nil {
 		return err
 	}

@@ -19,6 +19,8 @@ type Kernel interface {
 	// InvalidatePages writes back a node's dirty pages and drops all of them. It waits for reads and writes of them.
 	// It also drops the node's cached attributes.
 	InvalidatePages(node eggs.InodeID)
+	// InvalidateRange is InvalidatePages for the pages that have n bytes from off on.
+	InvalidateRange(node eggs.InodeID, off, n int64)
 	// InvalidateTimes drops the cached times of a directory. It waits for no request.
 	InvalidateTimes(dir eggs.InodeID)
 	// InvalidateName drops a cached name. It waits for the calls that have locked the directory.
@@ -98,6 +100,9 @@ type FS struct {
 	paths     *pathCheck
 	unsettled unsettled
 	refusals  refusals
+
+	leaseWaits      leaseWaits
+	explainedShared nameCache // by directory: see refuseSecondWriter
 
 	closedVolumes sync.Map // the roots that CheckEnter refuses, each with an *atomic.Bool: that has been logged
 

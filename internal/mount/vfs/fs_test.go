@@ -28,10 +28,11 @@ type testFS struct {
 
 type noKernel struct{}
 
-func (noKernel) InvalidatePages(eggs.InodeID)          {}
-func (noKernel) InvalidateTimes(eggs.InodeID)          {}
-func (noKernel) InvalidateName(eggs.InodeID, string)   {}
-func (noKernel) StorePage(eggs.InodeID, int64, []byte) {}
+func (noKernel) InvalidatePages(eggs.InodeID)               {}
+func (noKernel) InvalidateRange(eggs.InodeID, int64, int64) {}
+func (noKernel) InvalidateTimes(eggs.InodeID)               {}
+func (noKernel) InvalidateName(eggs.InodeID, string)        {}
+func (noKernel) StorePage(eggs.InodeID, int64, []byte)      {}
 
 // blind answers as /proc does for another pid namespace.
 type blind struct{ *procfs.Inspector }

@@ -31,6 +31,8 @@ type Handle struct {
 	closed    atomic.Int64 // when one of its descriptors was last closed, in ns since 1970; or releasing
 
 	file          *file  // nil for a reader of a write-once file
+	byName        bool   // it stands for a truncate(2), and has no descriptor
+	emptied       bool   // it has created the file or truncated it to nothing, as a copy does; under file.io
 	publishes     bool   // its close may publish
 	counted       bool   // it is counted in file.unclosed; under file.io
 	opener        uint32 // the thread that opened it
@@ -49,6 +51,9 @@ func Mutates(flags uint32) bool { return flags&(unix.O_ACCMODE|unix.O_TRUNC) != 
 
 func (h *Handle) mayWrite() bool  { return h.flags&unix.O_ACCMODE != unix.O_RDONLY }
 func (h *Handle) truncates() bool { return h.flags&unix.O_TRUNC != 0 }
+
+// appends reports whether the handle, which may be nil, was opened with O_APPEND.
+func (h *Handle) appends() bool { return h != nil && h.flags&unix.O_APPEND != 0 }
 
 // mayMap reports whether the file can be mapped for writing through the handle.
 func (h *Handle) mayMap() bool { return h.flags&unix.O_ACCMODE == unix.O_RDWR }
@@ -92,6 +97,9 @@ func (h *Handle) Read(p []byte, off int64) (n int, view *client.View, err error)
 	case err != nil:
 		return 0, nil, err
 	case f != nil:
+		if err := f.authorizeRead(h, off, len(p)); err != nil {
+			return 0, nil, err
+		}
 		n, err = f.read(p, off, h.mayWrite())
 		return n, nil, err
 	case h.reader.copy == nil:
@@ -153,11 +161,8 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 			return err
 		}
 	}
-	f.io.Lock()
-	size := f.body.Size()
-	f.io.Unlock()
-	if mode&unix.FALLOC_FL_KEEP_SIZE == 0 && off+n > size {
-		return f.truncate(origin{c, h}, off+n)
+	if mode&unix.FALLOC_FL_KEEP_SIZE == 0 {
+		return f.extend(origin{c, h}, off+n)
 	}
 	return nil
 }

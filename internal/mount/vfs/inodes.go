@@ -144,6 +144,13 @@ func (t *inodeTable) retain(node eggs.InodeID) *file {
 	return f
 }
 
+// add is insert for a caller that does not hold mu.
+func (t *inodeTable) add(f *file) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.insert(f)
+}
+
 // insert makes f the open file of its node. mu is held.
 func (t *inodeTable) insert(f *file) {
 	f.inode = t.record(f.node)
@@ -151,6 +158,9 @@ func (t *inodeTable) insert(f *file) {
 	f.inode.pages.sizeIgnored.Store(false)
 	if f.state.unpublished() {
 		t.unpublished++
+	}
+	if others := t.files[f.at]; len(others) > 0 { // some of these versions may be on their way
+		f.siblings = slices.Clone(others[0].siblings)
 	}
 	if f.linked {
 		t.files[f.at] = append(t.files[f.at], f)

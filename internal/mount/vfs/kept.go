@@ -36,7 +36,9 @@ func (f *changeable) hasOnlyReaders() bool {
 }
 
 // isBehind reports whether the file has declined the newest version that it has seen. io is held.
-func (f *changeable) isBehind() bool { return f.declined != 0 && f.hasOnlyReaders() }
+func (f *changeable) isBehind() bool {
+	return f.orphan == superseded || f.declined != 0 && f.hasOnlyReaders()
+}
 
 // isContinuedBy reports whether a newer version begins with the file's content. io is held.
 func (f *changeable) isContinuedBy(newer *client.Attr) (bool, error) {

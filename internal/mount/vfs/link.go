@@ -143,6 +143,7 @@ func (fs *FS) anchorSource(node eggs.InodeID, at dentry, a *client.Attr) error {
 		if err := fs.moveToAnchor(node, at, a); err != nil {
 			return err
 		}
+		defer fs.moveLeases(at, homeOf(a, at), a)
 	}
 	// Only now: a program may have opened and locked the file during the request. Later locks find the anchor.
 	open := []*openName{fs.inodes.openName(node), fs.inodes.openVersions(fs.viaOf(at), a)}

@@ -24,6 +24,7 @@ const (
 	notOrphan  orphan = iota
 	removed           // or replaced by another file
 	movedAway         // to a name that this mount has not come across
+	superseded        // it is a replacement of a changeable file, and one that began later has been published
 	incomplete        // a write-once file was closed after a failed write
 )
 
@@ -43,6 +44,9 @@ func (fs *FS) lookupVersion(ctx context.Context, at dentry, first eggs.InodeID) 
 // locate returns the newest version of a changeable file that has been published. It follows another mount's rename.
 // It returns nil when the file has become an orphan. io is held.
 func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
+	if f.orphan == superseded {
+		return nil, nil
+	}
 	at := f.info().at
 	a, err := f.fs.lookupVersion(ctx, at, f.first)
 	if a == nil && err == nil && !at.inAnchor() {
@@ -146,7 +150,7 @@ func (f *changeable) seenAt(ctx context.Context, at dentry) error {
 
 // link gives the file the name that it has in the cluster. io is held.
 func (f *changeable) link(at dentry) {
-	if s := f.info(); !s.ended && (!s.linked || s.at != at) {
+	if s := f.info(); !s.ended && s.orphan != superseded && (!s.linked || s.at != at) {
 		f.fs.sawLinks.CompareAndSwap(false, at.inAnchor())
 		f.fs.inodes.relink(f.file, at)
 		f.fs.names.put(f.node, at)

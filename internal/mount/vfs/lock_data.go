@@ -216,6 +216,7 @@ func (f writeOnce) adoptNewest(ctx context.Context, name *openName) error {
 
 // adopt makes a finished file the content, as if that had been opened. io is held.
 func (f writeOnce) adopt(at dentry, a client.Attr) {
+	f.endLease()
 	f.dropWriter()
 	f.inode.pages.stale.Store(true) // for readers of the file that the node was
 	f.body.Reset()

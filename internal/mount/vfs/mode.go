@@ -6,6 +6,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/procfs"
 )
 
@@ -13,6 +15,12 @@ import (
 type mode interface {
 	// These methods are called with file.io held.
 
+	// checkLease returns the request that an access still needs, or nil. It may release io meanwhile.
+	checkLease(ctx context.Context, a access) (*writelease.Request, error)
+	// onRecall makes way for another mount's request, or refuses it. It may release io meanwhile.
+	onRecall(l *registration.Lease, q writelease.Request) error
+	// followLease finds the file after a move to another directory, and takes the lease there.
+	followLease(ctx context.Context, to dentry) error
 	// onFirstChange prepares the content for the first change since the last publish.
 	onFirstChange(e event) error
 	// placeWrite returns the offset at which a write takes effect, and whether it appends.

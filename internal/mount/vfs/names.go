@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"context"
 	"slices"
 
 	"eggsfs/eggs"
@@ -65,13 +66,16 @@ func (t *inodeTable) filesAt(at dentry) []*file {
 }
 
 // unpublishedAt returns the open file that a lookup by a thread finds instead of the cluster's entry, or nil.
-func (fs *FS) unpublishedAt(at dentry, pid uint32) *file {
+func (fs *FS) unpublishedAt(ctx context.Context, at dentry, pid uint32) *file {
 	if fs.inodes.count() == 0 {
 		return nil
 	}
 	f := fs.inodes.awaited(pendingKey{at, pid})
 	if f == nil {
 		f, _ = fs.visible(at, pid)
+		for f != nil && !f.verifyName(ctx, at) {
+			f, _ = fs.visible(at, pid)
+		}
 	}
 	return f
 }
@@ -91,7 +95,7 @@ func (fs *FS) visible(at dentry, pid uint32) (f *file, replaces bool) {
 
 // isListed reports whether a listing needs the file: its name may have no entry in the cluster. That includes a
 // changeable file that was renamed over another one, which another mount may remove. inodeTable.mu is held.
-func (f *file) isListed() bool { return f.isNew() || f.mode().visibility() == toAll }
+func (f *file) isListed() bool { return !f.pending && (f.isNew() || f.mode().visibility() == toAll) }
 
 // newIn lists the unpublished files with new names in a directory.
 func (t *inodeTable) newIn(dir eggs.InodeID) []*file {

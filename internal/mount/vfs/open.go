@@ -47,7 +47,7 @@ func (fs *FS) createFile(ctx context.Context, by origin, at dentry, mode uint32)
 	if !o.Exclusive && !by.h.truncates() {
 		b.blank = blank
 	}
-	f, err := fs.startFile(ctx, by.Caller, b, o)
+	f, err := fs.startFile(ctx, by, b, o)
 	if err != nil {
 		return fs.refusals.note(by.Caller, at, mode&^by.Umask, err)
 	}

@@ -161,7 +161,7 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 func (fs *FS) startReplacement(ctx context.Context, c Caller, b binding, old *client.Attr) (*file, error) {
 	mode, o := withoutSetID(old.Mode), versionOptions(old)
 	o.Mode, b.replaces = o.Mode&mode, true
-	f, err := fs.startFile(ctx, c, b, o)
+	f, err := fs.startFile(ctx, origin{Caller: c}, b, o)
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +238,12 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 	if a.Size > 0 && f.state == clean && f.unclosed == 0 {
 		h.foundFinished = f.publishes + 1
 	}
+	err := f.leaseReopened(by, a.Size == 0)
 	f.io.Unlock()
+	if err != nil {
+		f.release(h)
+		return err
+	}
 	if err := f.truncateAndAttach(by, h.truncates() && a.Size > 0); err != nil {
 		return err
 	}

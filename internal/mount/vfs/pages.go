@@ -9,6 +9,7 @@ import (
 // pageCache tracks the pages that the kernel has cached for a node.
 type pageCache struct {
 	stale       atomic.Bool   // some may be of another version
+	suspect     atomic.Bool   // some may be, but only of changes that took no lease: reads and writes do not drop them
 	mu          ioMutex       // held while the kernel drops them
 	dropping    atomic.Bool   // set with mu, before stale is cleared
 	drops       atomic.Uint64 // how often it has
@@ -16,7 +17,7 @@ type pageCache struct {
 }
 
 // valid reports whether the pages are neither stale nor being dropped.
-func (p *pageCache) valid() bool { return !p.stale.Load() && !p.dropping.Load() }
+func (p *pageCache) valid() bool { return !p.stale.Load() && !p.suspect.Load() && !p.dropping.Load() }
 
 // invalidateStale makes the kernel drop a node's pages if they are stale. file.io must not be held: the kernel waits
 // for requests that read or write these pages.
@@ -25,7 +26,8 @@ func (fs *FS) invalidateStale(n *inode) {
 	defer n.pages.mu.Unlock()
 	n.pages.dropping.Store(true)
 	defer n.pages.dropping.Store(false)
-	if n.pages.stale.Swap(false) {
+	suspect := n.pages.suspect.Swap(false)
+	if n.pages.stale.Swap(false) || suspect {
 		fs.kernel.InvalidatePages(n.id)
 		n.pages.drops.Add(1)
 		n.pages.sizeIgnored.Store(true)

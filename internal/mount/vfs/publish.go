@@ -22,16 +22,21 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	f.publishes++
 	f.writer, f.sent = nil, nil
 	f.accessDeferred, f.guests = false, nil
-	f.fs.names.put(f.id, at)
-	// The kernel does not expect a close to change the directory's times.
-	if f.fs.config.DirTimeout > 0 && !at.inAnchor() {
-		f.fs.kernel.InvalidateTimes(at.dir)
-	}
+	f.renamed = false
+	f.noteNamed(at)
 	if err := f.mergeLateAttr(); err != nil {
 		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}
 	f.body.Rebase(&lazyReader{fs: f.fs, id: f.id, uid: f.user}, f.wholeSize())
 	f.fs.log.Debug("published", "inode", f.id, "name", at.name, "size", f.body.Size(), "took", time.Since(start))
+}
+
+// noteNamed follows the link of a version. The kernel does not expect that to change the directory's times. io is held.
+func (f *file) noteNamed(at dentry) {
+	f.fs.names.put(f.id, at)
+	if f.fs.config.DirTimeout > 0 && !at.inAnchor() {
+		f.fs.kernel.InvalidateTimes(at.dir)
+	}
 }
 
 // send sends the rest of the content and closes the writer, which makes the file durable and gives it its name. next
@@ -98,8 +103,13 @@ func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err 
 		return 0, err
 	}
 	f.describe()
-	f.pin(f.writer)                                       // the file may outlive a close that fails
-	f.writer.Succeed(*cmp.Or(next, &client.Succession{})) // the writer may still have the condition of an earlier try
+	f.pin(f.writer) // the file may outlive a close that fails
+	next = cmp.Or(next, &client.Succession{})
+	f.nameLease(next)
+	if !f.isChangeable() {
+		f.noteSending(f.writer.ID())
+	}
+	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
 	if replaced, err = f.writer.Close(f.fs.ctx); err != nil {
 		f.sent = f.writer
 	}
@@ -149,6 +159,10 @@ func (f *file) describe() {
 // giveUp fails the file after a failed publish, keeps its content as an unfinished version, and returns err. In an
 // outage the content waits for the last RELEASE, so that close(2) does not wait a second time. io is held.
 func (f *file) giveUp(err error, keepName bool) error {
+	if f.err == err { // a caller further down has given it up
+		return err
+	}
+	f.endLease()
 	f.err, f.refused = err, true
 	t := f.fs.inodes
 	t.mu.Lock()

@@ -17,11 +17,22 @@ const explainTimeout = time.Second
 // system", so the first one in a directory is explained in the log. A file with hard links is explained separately; at
 // is then its home.
 func (fs *FS) refuseChange(op string, at dentry, cause string) error {
-	err := eggs.E(op, eggs.ReadOnly, cause)
-	if _, explained := fs.explained.get(at.dir); explained {
-		return err
+	fs.explainWriteOnce(&fs.explained, at, "cannot be changed in place")
+	return eggs.E(op, eggs.ReadOnly, cause)
+}
+
+// refuseSecondWriter is refuseChange for a file that another mount is writing, or has written since it was opened.
+func (fs *FS) refuseSecondWriter(at dentry) error {
+	fs.explainWriteOnce(&fs.explainedShared, at, "cannot be written by several mounts, as MPI-IO or a shared log needs")
+	return eggs.E("fuse.write", eggs.ReadOnly, "another mount has written the file")
+}
+
+// explainWriteOnce logs what a write-once file does not allow, and the remedy, unless logged has its directory.
+func (fs *FS) explainWriteOnce(logged *nameCache, at dentry, limit string) {
+	if _, explained := logged.get(at.dir); explained {
+		return
 	}
-	fs.explained.put(at.dir, at)
+	logged.put(at.dir, at)
 	name := fs.describe(fs.viaOf(at))
 	problem, target, placeholder := "files in this directory are write-once", path.Dir(name), "DIRECTORY"
 	if at.inAnchor() && !fs.followsVia(at) {
@@ -33,9 +44,8 @@ func (fs *FS) refuseChange(op string, at dentry, cause string) error {
 		target = display.ShellWord(path.Join("/", fs.config.RootPath, target))
 		name = path.Join(fs.config.Mountpoint, name)
 	}
-	fs.log.Info("a program got EROFS: "+problem+", and cannot be changed in place",
+	fs.log.Info("a program got EROFS: "+problem+", and "+limit,
 		"path", name, "fix", "eggs policy set "+target+" files=changeable")
-	return err
 }
 
 // followsVia reports whether the tag files of a file with hard links is that of its via's directory alone. It is not

@@ -76,7 +76,7 @@ func (f *file) catchUpToOpen(ctx context.Context) error {
 // done before their publish. A file that began empty may turn out to replace it, and a lock has its own rules.
 // io is held.
 func (f *changeable) mayReplayEarly() bool {
-	merges := f.changes.OnlyAppends() || !f.changes.BeganEmpty()
+	merges := f.changes.OnlyAppends() || !f.changes.BeganEmpty() || f.stage == inPlace && f.mergesExactly()
 	return merges && f.changes.Exact() && len(f.indeterminate) == 0 && !f.lockedChange && !f.isLocked()
 }
 
@@ -89,6 +89,9 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 		if err := f.recoverName(); err != nil {
 			return nil, err
 		}
+	}
+	if competes, err := f.competes(ctx, replay); competes || err != nil {
+		return nil, err
 	}
 	s := f.info()
 	keepsChanges := s.unpublished && !(replay && f.mayReplayEarly())
@@ -135,7 +138,8 @@ func (f *changeable) adopt(version *client.Attr) {
 		f.setFirst(nodeOf(version))
 		f.fs.names.put(f.node, f.info().at)
 	}
-	f.inode.pages.stale.Store(true)
+	defer f.contentMoved(f.body.Size())
+	f.setStage(inPlace)
 	f.body.Reset()
 	f.body.SetBase(f.fs.openReader(version.ID, f.user), version.Size)
 	f.setVersion(version)

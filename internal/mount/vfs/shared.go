@@ -20,9 +20,12 @@ func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
 		return err
 	}
 	f.addGuest(by)
+	if err = f.mayOpen(ctx, h, truncates); err == nil && h.mayMap() && !truncates {
+		err = f.leaseForReading(ctx, by)
+	}
 	f.mode().dropStalePages(true)
-	if err = f.mayOpen(ctx, h, truncates); err == nil && truncates {
-		err = f.empty(by)
+	if err == nil && truncates {
+		err = f.empty(ctx, by)
 	}
 	if err != nil {
 		f.release(h)
@@ -132,10 +135,14 @@ func (f *file) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
 }
 
 // empty truncates a file to nothing. One that is empty gets another time only.
-func (f *file) empty(by origin) error {
+func (f *file) empty(ctx context.Context, by origin) error {
 	f.io.Lock()
+	err := f.authorize(ctx, access{kind: accessResize, by: by})
 	nothing := f.body.Size() == 0 && !f.state.unpublished()
 	f.io.Unlock()
+	if err != nil {
+		return err
+	}
 	if !nothing {
 		if err := f.truncate(by, 0); err != nil {
 			return err
@@ -148,14 +155,14 @@ func (f *file) empty(by origin) error {
 			return err
 		}
 	}
-	_, err := f.setAttr(s, by.PID)
+	_, err = f.setAttr(s, by.PID)
 	return err
 }
 
 // resize changes the size of a file that the caller has not opened. It publishes that at once, since there is no close
 // to wait for, unless another handle's will.
 func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int64, by origin) error {
-	h := &Handle{node: node, flags: unix.O_WRONLY, publishes: true}
+	h := &Handle{node: node, flags: unix.O_WRONLY, publishes: true, byName: true}
 	by.h = h
 	f, err := fs.share(ctx, h, at, by.PID)
 	if err != nil {
@@ -167,7 +174,7 @@ func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int
 		return err
 	}
 	if size == 0 {
-		err = f.empty(by)
+		err = f.empty(ctx, by)
 	} else {
 		err = f.truncate(by, size)
 	}

@@ -68,7 +68,7 @@ func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64
 	if !h.fs.client.SharesSpans() || from.file == f || n < share.MinVersion && !f.isStream() {
 		return 0, eggs.Unsupported
 	}
-	id, err := from.content()
+	id, err := from.content(fromOff, n)
 	if err == nil {
 		err = h.checkLocks()
 	}
@@ -102,7 +102,7 @@ func (f *file) isStream() bool {
 }
 
 // content returns the published file that has all the bytes which the handle reads. Kind Unsupported if there is none.
-func (h *Handle) content() (eggs.InodeID, error) {
+func (h *Handle) content(off, n int64) (eggs.InodeID, error) {
 	if err := h.checkLocks(); err != nil {
 		return 0, err
 	}
@@ -112,6 +112,9 @@ func (h *Handle) content() (eggs.InodeID, error) {
 	case f == nil:
 		return h.reader.id, nil
 	default:
+		if err := f.authorizeRead(h, off, int(n)); err != nil {
+			return 0, err
+		}
 		f.io.RLock()
 		defer f.io.RUnlock()
 		if s := f.info(); !s.unpublished && s.id != 0 && f.err == nil {
@@ -126,6 +129,12 @@ func (f *file) shareExtents(by origin, off int64, src *share.Source, extents []s
 	f.io.Lock()
 	defer f.io.Unlock()
 	end := off + extents[len(extents)-1].End() - extents[0].Offset
+	if err := f.authorize(f.fs.ctx, access{kind: accessWrite, off: off, end: end, by: by}); err != nil {
+		return 0, err
+	}
+	if err := f.announceBeforeStream(); err != nil {
+		return 0, err
+	}
 	if err := f.admitContent(max(f.body.Size(), end)); err != nil {
 		return 0, err
 	}

@@ -73,7 +73,14 @@ func (f writeOnce) onRelease(h *Handle) {
 	}
 }
 
-func (f writeOnce) onFsync() error { return f.saveUnfinished() }
+func (f writeOnce) onFsync() error {
+	if f.lease.Load() != nil && f.info().linked {
+		if err := f.renewLease(f.fs.ctx); f.err != nil {
+			return err
+		}
+	}
+	return f.saveUnfinished()
+}
 
 // commit gives the file up if it fails, which close(2) reports.
 func (f writeOnce) commit() error {
@@ -81,7 +88,7 @@ func (f writeOnce) commit() error {
 		return f.giveUp(err, false)
 	}
 	if !f.info().linked {
-		return nil
+		return f.movedAwayError()
 	}
 	start, send := time.Now(), f.sendBlank
 	if f.blank == notBlank {
@@ -92,21 +99,36 @@ func (f writeOnce) commit() error {
 		return f.giveUp(err, false)
 	}
 	if !linked {
-		return nil
+		return f.movedAwayError()
 	}
 	w := f.writer
 	f.committed(0, start)
+	f.notePublished()
 	if f.durable {
 		return f.syncPublished(w)
 	}
 	return nil
 }
 
-// sendReplacement publishes the file in place of whatever has its name, and reports whether it had one. If the file
-// that it overwrites has been linked, all names of that get the content. io is held.
+// movedAwayError returns the error of a close that has published nothing. As on a local disk, a program that writes to
+// a removed file gets none. io is held.
+func (f writeOnce) movedAwayError() error {
+	if f.orphan == movedAway {
+		return f.staleError(errMovedAway)
+	}
+	return nil
+}
+
+// sendReplacement publishes the file, and reports whether it had a name. If the file that it overwrites has been
+// linked, all names of that get the content. io is held.
 func (f writeOnce) sendReplacement() (linked bool, err error) {
 	for try := 0; ; try++ {
-		next, err := f.findReplaced(try == 0)
+		var next *client.Succession
+		if f.lease.Load() != nil {
+			next, err = f.leasedSuccession(try)
+		} else {
+			next, err = f.findReplaced(try == 0)
+		}
 		if err != nil || !f.info().linked || f.blank == yielded {
 			return false, err
 		}
@@ -115,13 +137,18 @@ func (f writeOnce) sendReplacement() (linked bool, err error) {
 		if !f.lostRace(err) && !wasTaken || try == maxConflicts {
 			return err == nil, err
 		}
+		if failed := f.afterLostRace(next); failed != nil || wasTaken && f.isExclusive() {
+			return false, cmp.Or(failed, err)
+		}
 		if !f.body.Streaming() { // a stream's writer has the only copy of the bytes, and is closed again
 			f.body.SetWriterStale(true) // send replaces it, and keeps what fsync(2) has saved in it until then
 		}
 	}
 }
 
-// findReplaced moves the file to its home if it has one, and merges the attributes of the file that it will replace. It
+// findReplaced is leasedSuccession for a file without a lease, which replaces whatever has its name.
+//
+// It moves the file to its home if it has one, and merges the attributes of the file that it will replace. It
 // returns the condition under which the name is not a link of that file yet, or nil. A failed lookup must not cost the
 // content, and is left to that condition and to mergeLateAttr. io is held.
 //
@@ -150,22 +177,18 @@ func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
 			return f.findReplaced(firstTry)
 		}
 	}
-	if e.Target != origin { // its publisher may have resized the link
-		f.counted = linkSize{}
-	}
 	isNewer := !failed && e.Attr != nil && e.Attr.ID != origin && e.Target.Kind() == eggs.KindFile
-	if own := f.currentAttr(); isNewer && f.idle && own.Ctime == own.Mtime { // nor were attributes set
+	if isNewer && f.isIdle() {
 		f.yield()
 		return nil, nil
 	}
 	switch {
 	case failed:
+		f.counted = linkSize{}
 	case e.Attr == nil && at.inAnchor():
 		f.becomeOrphan(removed)
-	case e.Attr == nil || e.Target.Kind() != eggs.KindFile:
-		f.base = client.Attr{}
-	case f.base.ID != 0 && (e.Target == f.base.ID || at.inAnchor() || !grantsMore(e.Attr, &f.base)):
-		f.mergeAttr(e.Attr)
+	default:
+		f.mergeReplaced(e, false)
 	}
 	if (e.Target != origin || origin == 0) && !failed && f.isGuarded() {
 		return f.guard(&client.Succession{MayDefer: true})
@@ -174,6 +197,27 @@ func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
 		return nil, nil
 	}
 	return &client.Succession{Replaces: origin, MayDefer: true}, nil
+}
+
+// isIdle reports whether the file's program has only opened it with O_TRUNC, and has set no attribute. io is held.
+func (f writeOnce) isIdle() bool {
+	own := f.currentAttr()
+	return f.idle && own.Ctime == own.Mtime
+}
+
+// mergeReplaced merges the attributes of the entry that the publish replaces. sameFile: that is known to be a version of
+// the file that was opened. io is held.
+func (f writeOnce) mergeReplaced(e client.Entry, sameFile bool) {
+	if e.Target != f.origin() { // its publisher may have resized the link
+		f.counted = linkSize{}
+	}
+	switch {
+	case e.Attr == nil || e.Target.Kind() != eggs.KindFile:
+		f.base = client.Attr{}
+	case f.base.ID == 0:
+	case sameFile, e.Target == f.base.ID, f.info().at.inAnchor(), !grantsMore(e.Attr, &f.base):
+		f.mergeAttr(e.Attr)
+	}
 }
 
 // grantsMore reports whether a file may be accessible to a user to whom another one is not.
@@ -189,7 +233,24 @@ func (f writeOnce) publishedVersion() (*client.Attr, error) {
 	return a, err
 }
 
-func (writeOnce) beforeRename() error { return nil }
+func (f writeOnce) beforeRename() error {
+	if s := f.info(); f.lease.Load() == nil || !s.linked || s.pending || f.err != nil {
+		return nil
+	}
+	if err := f.endReservationIfTaken(f.fs.ctx); err != nil || f.isExclusive() {
+		return err
+	}
+	e, err := f.locate(f.fs.ctx)
+	if f.err != nil { // its writers get that
+		return nil
+	}
+	if e.Target != 0 { // another mount may have published the same new file
+		f.fs.inodes.mu.Lock()
+		defer f.fs.inodes.mu.Unlock()
+		f.replaces = true
+	}
+	return err
+}
 
 func (f writeOnce) allowChanges(ctx context.Context) error {
 	s := f.info()
@@ -208,6 +269,7 @@ func (f writeOnce) allowChanges(ctx context.Context) error {
 	if f.state == finished {
 		f.setState(clean)
 	}
+	f.endLease()
 	f.inode.pages.stale.Store(true)
 	f.changeable.Store(&changeable{file: f.file, displaces: s.replaces && s.id == 0 && f.blank == notBlank})
 	return nil

@@ -201,3 +201,5 @@ func (k *kernel) Inspect(c procfs.Close) (info procfs.CloseInfo) {
 	}
 	return info
 }
+
+func (k *kernel) InvalidateRange(node eggs.InodeID, _, _ int64) { k.InvalidatePages(node) }

@@ -170,3 +170,5 @@ func (p procDir) Inspect(c procfs.Close) procfs.CloseInfo {
 	defer p.mu.Unlock()
 	return p.kernel.Inspect(c)
 }
+
+func (m *machine) InvalidateRange(node eggs.InodeID, _, _ int64) { m.InvalidatePages(node) }

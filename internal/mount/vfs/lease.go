@@ -1,0 +1,358 @@
+package vfs
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/model/writelease"
+)
+
+var errLeaseLost = eggs.E("", eggs.Conflict,
+	"this mount was evicted, and another one has written or replaced the file since")
+
+// leasing is a file's write lease, and what the mount has done under it. file.io guards it.
+type leasing struct {
+	lease atomic.Pointer[registration.Lease] // may be nil, and may be read without a lock
+	stage stage
+	// leasedOn is the newest version that is known to precede the unpublished changes. Any later one conflicts with
+	// them, unless the lease has held meanwhile.
+	leasedOn eggs.InodeID
+	renamed  bool // it was renamed before its first publish, and takes its name without a lease
+
+	// Write-once files.
+	written   bool // it has content that the lease protects
+	retaken   bool // the lease is not the first one, which an eviction has ended
+	unrelated bool // another file had the name by the time of the lease
+
+	// Changeable files.
+	grants    uint64       // of the lease, as last seen
+	behind    bool         // other holders may have published bytes that the lease now covers
+	unlocated bool         // and the file may have left the lease's directory
+	recalls   int          // of ranges to write, since the last publish
+	outranks  eggs.InodeID // a version of another replacement, which has not ended this one
+	naming    naming
+}
+
+// stage says whether the unpublished content is a replacement: it began empty, and was first written at offset 0
+// without O_APPEND. Replacements on several mounts are not merged. The last one to begin wins.
+type stage uint8
+
+const (
+	inPlace   stage = iota
+	undecided       // it was created or truncated to nothing, and has not been written since
+	replacing
+)
+
+// access is what a request is about to do to the content.
+type access struct {
+	kind     accessKind
+	off, end int64 // both are the new size for accessResize and accessExtend
+	by       origin
+	pages    byteRange // that the kernel may keep locked until the request is answered
+}
+
+type accessKind uint8
+
+const (
+	accessOpen accessKind = iota // it needs no right, and takes all if the mount is alone
+	accessRead
+	accessWrite
+	accessAppend
+	accessZero
+	accessResize
+	accessExtend // it never shortens the file
+)
+
+func (a access) changes() bool    { return a.kind > accessRead }
+func (a access) empties() bool    { return a.kind == accessResize && a.end == 0 }
+func (a access) resizes() bool    { return a.kind == accessResize || a.kind == accessExtend }
+func (a access) writesHead() bool { return a.kind == accessWrite && a.off == 0 }
+
+// writeAccess returns the access of a WRITE request. The kernel may lock its last page.
+func writeAccess(by origin, off int64, n int, appends bool) access {
+	a := access{kind: accessWrite, off: off, end: off + int64(n), by: by}
+	a.pages = pagesOf(a.end-1, a.end)
+	if appends {
+		a.kind = accessAppend
+	}
+	return a
+}
+
+// writeLeases returns the table of write leases, or nil if the cluster has none.
+func (fs *FS) writeLeases() *registration.Table { return private.Of(fs.client).WriteLeases() }
+
+// authorize returns when the lease covers an access, and the content is as new as that needs. io is held, and is
+// released while it waits for other mounts.
+func (f *file) authorize(ctx context.Context, a access) error {
+	if a.end < a.off || f.fs.writeLeases() == nil { // the spool refuses an offset that overflows
+		return nil
+	}
+	for f.err == nil {
+		if s := f.info(); !s.linked || s.ended {
+			break
+		}
+		q, err := f.mode().checkLease(ctx, a)
+		if q != nil {
+			q.UID = a.by.UID
+			err = f.acquire(ctx, *q, a.pages)
+		}
+		if err != nil {
+			return f.accessError(ctx, a, err)
+		}
+		if q == nil {
+			break
+		}
+	}
+	return nil
+}
+
+// authorizeWrite is authorize for a WRITE request. The writeback of a changeable file's mapping takes no lease, since a
+// recall waits for it. io is held.
+func (f *file) authorizeWrite(a access, writeback bool) error {
+	if writeback && f.isChangeable() {
+		if f.stage == undecided {
+			f.setStage(inPlace)
+		}
+		return nil
+	}
+	if a.kind == accessAppend && a.off != f.body.Size() && f.fs.procs.OverridesAppend(a.by.PID) {
+		a.kind = accessWrite
+	}
+	if f.naming == postponed && a.end > f.fs.config.Limits.FileMemory {
+		if err := f.announceBeforeStream(); err != nil {
+			return err
+		}
+	}
+	return f.authorize(f.fs.ctx, a)
+}
+
+// authorizeRead is authorize for a READ request. All handles share the kernel's pages, so all need the lease while one
+// is open for reading and writing. io must not be held.
+func (f *file) authorizeRead(h *Handle, off int64, n int) error {
+	if !f.isChangeable() || !f.mappable.Load() {
+		return nil
+	}
+	f.io.Lock()
+	defer f.io.Unlock()
+	end := off + int64(n)
+	return f.authorize(f.fs.ctx, access{kind: accessRead, off: off, end: end, by: origin{h: h}, pages: pagesOf(off, end)})
+}
+
+// acquire waits for rights. io is held, and is released meanwhile, so that the mount can answer recalls.
+func (f *file) acquire(ctx context.Context, q writelease.Request, pages byteRange) error {
+	l := f.lease.Load()
+	defer f.fs.leaseWaits.add(f.node, pages)()
+	f.io.Unlock()
+	err := l.Acquire(ctx, q)
+	f.io.Lock()
+	if err == nil {
+		l.Resume()
+	}
+	return err
+}
+
+// accessError returns the error of an access that has got no lease, or nil if it needs none after all. io is held.
+func (f *file) accessError(ctx context.Context, a access, err error) error {
+	if f.stage == undecided {
+		f.setStage(undecided)
+	}
+	at, kind := f.info().at, eggs.KindOf(err)
+	switch refused := errors.Is(err, registration.ErrRefused); {
+	case f.err != nil:
+		return f.err
+	case refused && kind == eggs.ReadOnly:
+		err = f.fs.refuseSecondWriter(at)
+	case refused, isOutage(err), kind == eggs.Canceled:
+	case kind == eggs.Evicted: // locks are lost, which fences all changes in the directory
+		return nil
+	case !a.changes(): // this mount can no longer write the file, and reads it like any other
+		return nil
+	case f.mode().beforeRename() == nil && !f.info().linked: // its directory is removed
+		return nil
+	}
+	err = &eggs.Error{Op: "fuse.lease", Inode: at.dir, Name: at.name, Kind: kind, Err: err}
+	if a.changes() && !f.isChangeable() && f.state.unpublished() && ctx.Err() == nil {
+		return f.failWrite(err)
+	}
+	return err
+}
+
+// stageFor returns the stage in which a handle, which may be nil, finds the file. A file without changes becomes a
+// replacement only through a handle that has emptied it. io is held.
+func (f *file) stageFor(h *Handle) stage {
+	if f.state.unpublished() || h != nil && h.emptied {
+		return f.stage
+	}
+	return inPlace
+}
+
+// setStage changes the stage. Only a replacement has a start time. io is held.
+func (f *file) setStage(s stage) {
+	f.stage = s
+	if l := f.lease.Load(); l != nil && s != replacing {
+		l.SetBegun(0)
+	}
+}
+
+// setEmptied follows a truncation to nothing that may begin a replacement. h may be nil. io is held.
+func (f *file) setEmptied(h *Handle) {
+	f.setStage(undecided)
+	f.written = false
+	if h != nil {
+		h.emptied = true
+	}
+}
+
+// mayReplace reports whether a replacement may write. Beside others it first needs its start time from the shard.
+func mayReplace(l *registration.Lease, s registration.LeaseState) bool {
+	if s.Begun == 0 {
+		l.SetBegun(writelease.BeginsNow)
+	}
+	return s.Rights.IsAll() || s.Rights.Shared == writelease.Replace && s.Begun > 0
+}
+
+// newLease returns a lease without rights on the file with an id under its present name. io is held.
+func (f *file) newLease(id eggs.InodeID, creates, byName bool) *registration.Lease {
+	at, kind := f.info().at, writelease.WriteOnce
+	if f.isChangeable() {
+		kind = writelease.Changeable
+	}
+	return f.fs.writeLeases().NewLease(registration.LeaseTarget{
+		Kind: kind, Dir: at.dir, Name: at.name, File: id, Creates: creates, ByName: byName, Reserved: f.isExclusive(),
+	}, leaseHolder{f})
+}
+
+// setLease makes a lease, which may be nil, that of the file, and ends the previous one. io is held.
+func (f *file) setLease(l *registration.Lease) {
+	f.grants, f.recalls = 0, 0
+	if old := f.lease.Swap(l); old != nil {
+		old.End()
+	}
+}
+
+// endLease ends the file's lease, if it has one. io is held.
+func (f *file) endLease() {
+	f.setLease(nil)
+	f.stage, f.written, f.retaken, f.unrelated = inPlace, false, false, false
+}
+
+// releaseLease is endLease for a file that this mount has taken its name from. io is held.
+func (f *file) releaseLease() {
+	if l := f.lease.Load(); l != nil {
+		l.Release(f.fs.ctx)
+	}
+	f.endLease()
+}
+
+// transferLease replaces the lease, after an eviction or a move, by one that has rights of a mode. A replacement keeps
+// its start time. io is held while it waits: nobody can be waiting for the new lease.
+func (f *file) transferLease(ctx context.Context, l *registration.Lease, m writelease.Mode) error {
+	if f.stage == replacing {
+		l.SetBegun(max(f.lease.Load().State().Begun, 1))
+	}
+	if err := l.Acquire(ctx, writelease.Whole(m)); err != nil {
+		l.End()
+		return err
+	}
+	f.setLease(l)
+	l.Resume()
+	return nil
+}
+
+// leaseLostError is the error of changes that cannot be published after an eviction.
+func (f *file) leaseLostError() error {
+	at := f.info().at
+	return &eggs.Error{Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Evicted, Err: errLeaseLost}
+}
+
+// nameLease tells the writer under which lease it links the file. Write-behind skips the fence, so it needs a lease
+// that is trusted. io is held.
+func (f *file) nameLease(next *client.Succession) {
+	var link *writelease.Link
+	if l := f.lease.Load(); l != nil {
+		s := l.State()
+		if s.Dir == f.info().at.dir {
+			link = l.Link()
+			link.First, link.InPlace = uint64(next.First), f.written && f.stage == inPlace
+		}
+		next.MayDefer = next.MayDefer && s.Trusted && !s.Lost
+	} else if f.renamed && f.fs.writeLeases() != nil {
+		link = &writelease.Link{}
+	}
+	f.writer.SetLease(link)
+}
+
+// afterLostRace follows a link that was refused. If its condition holds, the lease may have ended. io is held.
+func (f *file) afterLostRace(next *client.Succession) error {
+	l, at := f.lease.Load(), f.info().at
+	if l == nil {
+		return nil
+	}
+	e, err := f.fs.client.Lookup(f.fs.ctx, at.dir, at.name)
+	switch {
+	case ignoreNotExist(err) != nil:
+		return err
+	case e.Target != next.Replaces:
+		return f.endReservationIfTaken(f.fs.ctx)
+	}
+	l.Doubt()
+	return l.Refresh(f.fs.ctx)
+}
+
+// endReservationIfTaken treats a file that was created with O_EXCL like any other, if another file has its name and its
+// lease has held. The name was then taken as it may be on a local disk, and no exclusive operation has won it twice. io
+// is held.
+func (f *file) endReservationIfTaken(ctx context.Context) error {
+	l, at := f.lease.Load(), f.info().at
+	if !f.isExclusive() || f.retaken {
+		return nil
+	}
+	if _, err := f.fs.client.Lookup(ctx, at.dir, at.name); err != nil {
+		return ignoreNotExist(err)
+	}
+	l.Doubt()
+	if err := l.Refresh(ctx); err != nil || l.State().Lost {
+		return err
+	}
+	return f.retarget(ctx, at, false)
+}
+
+// loseName makes the file an orphan whose content is kept as a version of the name. io is held.
+func (f *file) loseName(how orphan, cause string) {
+	if f.body.Size() > 0 && f.state.unpublished() {
+		f.fs.log.Warn("an open file will not be published, and is kept for eggs undelete: "+cause,
+			"path", f.fs.describe(f.info().at))
+	}
+	f.becomeOrphan(how)
+	f.endLease()
+	f.unreserve()
+}
+
+const (
+	causeSuperseded = "another mount has begun to replace it later"
+	causeDisplaced  = "another client has removed it, or has given its name to another file"
+)
+
+// verifyName makes sure that an unpublished file still has the name by which a lookup has found it. Otherwise the next
+// program would write to a file that is never published. It reports whether it has. io must not be held.
+func (f *file) verifyName(ctx context.Context, at dentry) bool {
+	l := f.lease.Load()
+	if l == nil || f.info().pending {
+		return true
+	}
+	var expected eggs.InodeID
+	if s := l.State(); s.Kind == writelease.WriteOnce {
+		expected = s.File
+	}
+	if e, err := f.fs.client.Lookup(ctx, at.dir, at.name); ignoreNotExist(err) != nil || e.Target == expected {
+		return true
+	}
+	_ = f.updateName() // the publish finds out otherwise
+	s := f.info()
+	return s.linked && s.at == at && s.visibility != toNobody
+}

@@ -1,0 +1,195 @@
+package vfs
+
+import (
+	"context"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/model/writelease"
+)
+
+// naming says when other mounts learn of a new changeable file.
+type naming uint8
+
+const (
+	atPublish naming = iota // with its first version, like a write-once file
+	postponed               // as soon as another client could notice that it is missing
+	announced               // it has an empty first version, and no other yet
+)
+
+var errNameTaken = eggs.E("fuse.create", eggs.Stale, "another mount has created the name since its lookup")
+
+// announces reports whether a changeable file that the handle creates exists everywhere when open(2) returns. Programs
+// open files in this way that several of them will write. A copy or a checkpoint is write-only or has O_TRUNC.
+func (h *Handle) announces() bool { return h.mayMap() && !h.truncates() }
+
+// leaseNewFile gives a file that is not in the inode table yet its claim and its lease, in at most one request. The
+// caller resumes the lease. It fails with errNameTaken if a changeable file exists by now, unless mayJoin is set. io is
+// held.
+func (f *file) leaseNewFile(ctx context.Context, by origin, mayJoin bool) error {
+	h, at := by.h, f.at
+	emptied := f.replaces || h.flags&(unix.O_TRUNC|unix.O_EXCL) != 0
+	id, q := eggs.InodeID(0), writelease.Whole(writelease.None)
+	if f.isChangeable() {
+		emptied = emptied && !h.appends() && !h.announces()
+		id, q.Mode, q.UID = f.node, writelease.Write, by.UID
+		if emptied {
+			q.Mode = writelease.Replace
+		}
+	}
+	l := f.newLease(id, true, true)
+	f.setLease(l)
+	if emptied {
+		f.setEmptied(h)
+	}
+	var err error
+	if f.exclusive {
+		l.Ask(writelease.Whole(writelease.None)) // it must recall nothing if the name is refused
+		err = f.writer.Reserve(ctx, at.dir, at.name)
+	} else if l.Ask(q); !at.inAnchor() {
+		err = f.writer.Move(ctx, at.dir, at.name)
+	}
+	if err == nil {
+		err = l.Await(ctx)
+	}
+	if s := l.State(); err == nil && q.Mode != writelease.None && !s.Rights.Covers(q) {
+		l.Resume()
+		err = l.Acquire(ctx, q)
+	}
+	switch s := l.State(); {
+	case err != nil:
+		return &eggs.Error{Op: "fuse.create", Inode: at.dir, Name: at.name, Kind: eggs.KindOf(err), Err: err}
+	case !f.isChangeable():
+		return writeOnce{f}.noteLeased(ctx)
+	case s.Target != 0 && f.exclusive:
+		return eggs.Exist
+	case s.Target != 0 && !mayJoin:
+		return errNameTaken
+	}
+	return nil
+}
+
+// beginNaming follows the creation of a file by a handle that announces it. io is held.
+func (f *changeable) beginNaming() error {
+	f.naming = postponed
+	if f.lease.Load().Postpone() {
+		return nil
+	}
+	return f.announce()
+}
+
+// announce links an empty first version of a file whose name is postponed. The content stays unpublished. If the name
+// is taken, it leaves the file to its publish. io is held.
+func (f *changeable) announce() error {
+	if s := f.info(); f.naming != postponed || s.id != 0 || !s.linked || s.ended || f.err != nil {
+		return nil
+	}
+	f.naming = atPublish
+	if f.writer == nil || f.writer.Size() > 0 { // a publish has failed
+		return f.commit()
+	}
+	next := &client.Succession{First: f.node, New: true, Empties: true, SharedLocks: !f.locksAreLocal()}
+	w := f.writer
+	f.describe()
+	f.pin(w)
+	f.nameLease(next)
+	w.Succeed(*next)
+	switch _, err := w.Close(f.fs.ctx); eggs.KindOf(err) {
+	case eggs.Exist, eggs.Conflict:
+		return nil
+	default:
+		if err != nil {
+			f.dropWriter()
+			return err
+		}
+	}
+	f.writer, f.guests, f.naming = nil, nil, announced
+	f.base = f.currentAttr()
+	f.base.ID, f.base.Size, f.base.Lineage = w.ID(), 0, next.Lineage(w.ID())
+	f.setFirst(f.node)
+	f.setVersion(&f.base)
+	f.setBlank(notBlank)
+	if f.changes.Blank() {
+		f.setState(clean)
+	}
+	f.leasedOn = f.id
+	if l := f.lease.Load(); l != nil {
+		l.Linked(f.id, f.info().at.name)
+	}
+	f.noteNamed(f.info().at)
+	return nil
+}
+
+// announceBeforeStream precedes the first use of the writer for content. From then on io may be held for as long as an
+// upload takes, which is too long for another mount's lookup. io is held.
+func (f *file) announceBeforeStream() error {
+	if c := f.changeable.Load(); c != nil {
+		return c.announce()
+	}
+	return nil
+}
+
+// publishAnnounced precedes the rename of files. One that other mounts know only as empty gets its content first, or it
+// would replace a complete file by an empty one.
+func (list lockedFiles) publishAnnounced(from dentry) error {
+	for _, f := range changeableOf(list) {
+		if s := f.info(); f.naming == announced && s.unpublished && s.linked && s.at == from && f.err == nil {
+			if err := f.commit(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// continuesName reports whether a new file may become a version of what has its name: another mount has created that at
+// the same time. Otherwise a rename or a put has displaced the new file, which becomes an orphan. io is held.
+func (f *changeable) continuesName(ctx context.Context, theirs *client.Attr) (bool, error) {
+	l := f.lease.Load()
+	if l == nil || nodeOf(theirs) == f.node {
+		return true, nil
+	}
+	if l.State().Version == 0 {
+		if err := l.Refresh(ctx); err != nil {
+			return false, err
+		}
+	}
+	s := l.State()
+	if s.Lost || s.File == nodeOf(theirs) || s.Version == theirs.ID { // retakeLease decides about a lost one
+		return true, nil
+	}
+	if s.Version != 0 {
+		created, err := f.fs.client.Stat(ctx, s.Version)
+		if err != nil || nodeOf(&created) == nodeOf(theirs) { // a later version may have let it be collected
+			return true, ignoreNotExist(err)
+		}
+	}
+	f.loseName(removed, causeDisplaced)
+	return false, nil
+}
+
+// checkNewName finds out whether a new file has been displaced or superseded. If another mount has created the same
+// file, it becomes a version of that, so that it follows its renames. io is held.
+func (f *changeable) checkNewName(ctx context.Context) error {
+	if err := f.endReservationIfTaken(ctx); err != nil {
+		return err
+	}
+	theirs, err := f.newest(ctx)
+	if !isRegular(theirs) || f.id != 0 || f.lease.Load().State().Lost {
+		return err
+	}
+	return f.joinCreated(theirs)
+}
+
+// joinCreated makes a new replacement one of the file that its rival has published. io is held.
+func (f *changeable) joinCreated(theirs *client.Attr) error {
+	if f.stage == undecided || !f.mayAdopt(theirs) { // the first write or the publish decides
+		return nil
+	}
+	if err := f.rebase(theirs, false); !isUnmergeable(err) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,344 @@
+package vfs
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
+	"eggsfs/internal/model/writelease"
+)
+
+const (
+	// maxSiblings is how many publishes of other open files of its name a file remembers. It needs those that are in
+	// progress at once, and the last one.
+	maxSiblings = 1024
+	// maxSiblingRaces is after how many lost races a file replaces a sibling's version without a condition.
+	maxSiblingRaces = 3
+)
+
+var errSecondWriter = &eggs.Error{Kind: eggs.ReadOnly, Err: registration.ErrRefused}
+
+// checkLease admits one writer, or any number of replacements.
+func (f writeOnce) checkLease(ctx context.Context, a access) (*writelease.Request, error) {
+	isFinished := f.stateFor(a.by.h) == finished && !a.empties() // beginChange refuses it
+	if !a.changes() || isFinished || f.lease.Load() == nil && f.state.unpublished() {
+		return nil, nil
+	}
+	if err := f.renewLease(ctx); err != nil || f.lease.Load() == nil {
+		return nil, err
+	}
+	l, stage := f.lease.Load(), f.stageFor(a.by.h)
+	s := l.State()
+	switch {
+	case a.empties():
+		return nil, f.noteEmptied(ctx, a.by.h)
+	case f.written, stage == undecided && (a.resizes() || a.kind == accessZero):
+		return nil, nil
+	case stage == undecided && a.writesHead():
+		if !mayReplace(l, s) {
+			return new(writelease.Whole(writelease.Replace)), nil
+		}
+		if s.WrittenInPlace && s.File != f.leasedOn {
+			return nil, errSecondWriter
+		}
+		f.setStage(replacing)
+	default:
+		if !s.Rights.IsAll() {
+			return new(writelease.Whole(writelease.Write)), nil
+		}
+		if err := f.checkStillEmpty(ctx, s.File); err != nil {
+			return nil, err
+		}
+		f.setStage(inPlace)
+	}
+	f.written = true
+	return nil, nil
+}
+
+// noteEmptied follows a truncation to nothing, which is one of the version that is the newest now. io is held.
+func (f writeOnce) noteEmptied(ctx context.Context, h *Handle) error {
+	l := f.lease.Load()
+	f.setEmptied(h)
+	if !l.State().Rights.IsAll() {
+		if err := l.Refresh(ctx); err != nil {
+			return err
+		}
+	}
+	f.leasedOn = l.State().File
+	return nil
+}
+
+// checkStillEmpty refuses the first write in place if another mount has published content since the file was opened.
+func (f writeOnce) checkStillEmpty(ctx context.Context, newest eggs.InodeID) error {
+	if newest == 0 || newest == f.leasedOn || f.isSiblings(newest) {
+		return nil
+	}
+	a, err := f.fs.client.Stat(ctx, newest)
+	if a.Size > 0 || f.id != 0 && f.body.Size() > 0 && f.stage == inPlace {
+		return errSecondWriter
+	}
+	return ignoreNotExist(err)
+}
+
+// leaseByName gives a file without changes a lease on whatever has its name, unless it has one. io is held.
+func (f writeOnce) leaseByName(ctx context.Context) error {
+	if f.lease.Load() != nil || f.fs.writeLeases() == nil || f.state.unpublished() || !f.info().linked {
+		return nil
+	}
+	if err := f.transferLease(ctx, f.newLease(0, true, true), writelease.None); err != nil {
+		return err
+	}
+	return f.noteLeased(ctx)
+}
+
+// noteLeased follows the grant of a lease by name, which may have found another file than the kernel's lookup. If the
+// name has just become a link, the file goes without a lease. io is held.
+func (f writeOnce) noteLeased(ctx context.Context) error {
+	found := f.lease.Load().State().File
+	f.leasedOn, f.unrelated = f.origin(), found != f.origin()
+	if f.stage == undecided {
+		f.leasedOn = found
+	}
+	if !f.unrelated || f.info().at.inAnchor() {
+		return nil
+	}
+	home, err := f.fs.findHome(ctx, f.origin())
+	if home.inAnchor() {
+		f.endLease()
+	}
+	return err
+}
+
+// renewLease gives the file a lease that holds, unless it has lost its name. io is held.
+func (f writeOnce) renewLease(ctx context.Context) error {
+	l := f.lease.Load()
+	if l == nil && f.id == 0 { // a placeholder
+		return f.leaseByName(ctx)
+	}
+	if l == nil {
+		return f.leaseAgain(ctx)
+	}
+	s := l.State()
+	moved := s.Dir != f.info().at.dir
+	if moved && !s.Rights.IsAll() || !s.Trusted && !f.written {
+		if err := l.Refresh(ctx); err != nil {
+			return err
+		}
+		s = l.State()
+	}
+	if s.Superseded {
+		f.loseName(removed, causeSuperseded)
+		return nil
+	}
+	if !s.Lost && !moved {
+		return nil
+	}
+	mode := writelease.None
+	if f.stage == replacing {
+		mode = writelease.Replace
+	} else if f.written {
+		mode = writelease.Write
+	}
+	f.unrelated = f.unrelated || s.Unleased
+	f.retaken = f.retaken || s.Lost
+	err := f.transferLease(ctx, f.newLease(s.File, s.File == 0, false), mode)
+	if errors.Is(err, registration.ErrRefused) && s.Lost {
+		return f.giveUp(f.leaseLostError(), false)
+	}
+	if err == nil && s.Lost && !f.isExclusive() { // the link of an exclusive file reports that its name is taken
+		_, err = f.locate(ctx)
+	}
+	return err
+}
+
+// leaseAgain takes a lease for a descriptor that is written after its file was published. Without a lease meanwhile, an
+// overwrite by another mount cannot be told from an unrelated file, so both refuse the write. io is held.
+func (f writeOnce) leaseAgain(ctx context.Context) error {
+	at, e, err := f.find(ctx, f.id, f.info().at.name)
+	switch {
+	case err != nil:
+		return err
+	case e.Target == 0 && at == (dentry{}):
+		f.loseName(removed, causeDisplaced)
+		return nil
+	case e.Target != f.id && !f.isSiblings(e.Target):
+		return errSecondWriter
+	}
+	f.relink(at)
+	if err := f.transferLease(ctx, f.newLease(0, true, true), writelease.None); err != nil {
+		return err
+	}
+	return f.noteLeased(ctx)
+}
+
+// locate returns the entry that the publish replaces, which is empty for a free name. It follows other clients'
+// renames, and makes the file an orphan if they have removed or displaced it. The file has a lease. io is held.
+func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
+	l := f.lease.Load()
+	for {
+		s, at := l.State(), f.info().at
+		to, e, err := f.find(ctx, s.File, s.Name)
+		if err != nil {
+			return e, err
+		}
+		found := to != dentry{} && (e.Target == s.File || f.isSiblings(e.Target))
+		if !found {
+			if err := l.Refresh(ctx); err != nil {
+				return e, err
+			}
+		}
+		switch now := l.State(); {
+		case now.Superseded:
+			f.loseName(removed, causeSuperseded)
+		case now.File != s.File:
+			continue
+		case found, to.inAnchor() && !now.Lost && !f.retaken: // an anchor has only versions of one file
+			f.relink(to)
+			return e, nil
+		case (now.Lost || f.retaken) && !f.written && f.stage == undecided && e.Target != 0:
+			f.retaken, f.unrelated = false, true // it has not begun, so it may still replace the newer file
+			if err := f.transferLease(ctx, f.newLease(0, true, true), writelease.None); err != nil {
+				return e, err
+			}
+			l = f.lease.Load()
+			continue
+		case (now.Lost || f.retaken) && e.Target != 0:
+			return e, f.giveUp(f.leaseLostError(), false)
+		case to == at && e.Target == 0:
+			f.loseName(movedAway, "another client has moved it, and this mount has not found it")
+		default:
+			f.loseName(removed, causeDisplaced)
+		}
+		return client.Entry{}, nil
+	}
+}
+
+// find looks for the version id of the file, which is 0 for a new one. lastName is another name that it may have had in
+// its directory. The results are:
+//
+//	its name and entry                    it was found, or has hard links and another version
+//	no name, and what has the old one     it was removed or replaced
+//	its old name, and no entry            it was moved out of reach
+func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (dentry, client.Entry, error) {
+	fs, at := f.fs, f.info().at
+	e, err := fs.client.Lookup(ctx, at.dir, at.name)
+	switch {
+	case ignoreNotExist(err) != nil:
+		return at, e, err
+	case at.inAnchor() && e.Target == 0:
+		return dentry{}, e, nil
+	case at.inAnchor() || e.Target == id || f.isSiblings(e.Target):
+		return at, e, nil
+	case id == 0:
+		return dentry{}, e, nil
+	}
+	a, err := fs.client.Stat(ctx, id)
+	if err != nil || a.Transient {
+		return dentry{}, e, ignoreNotExist(err)
+	}
+	if home := homeOf(&a, at); home.inAnchor() {
+		linked, err := fs.client.Lookup(ctx, home.dir, home.name)
+		if err != nil {
+			return dentry{}, e, ignoreNotExist(err)
+		}
+		return home, linked, nil
+	}
+	for _, name := range slices.Compact([]string{at.name, lastName}) {
+		if moved, err := fs.client.Moved(ctx, at.dir, name, nodeOf(&a)); !moved || err != nil {
+			return dentry{}, e, err
+		}
+	}
+	to, moved, err := fs.searchVersion(ctx, at.dir, nodeOf(&a))
+	if moved == nil {
+		return at, client.Entry{}, err
+	}
+	return homeOf(moved, to), client.Entry{Target: moved.ID, Attr: moved}, nil
+}
+
+// relink follows another client's rename or link of the file that will be replaced. io is held.
+func (f writeOnce) relink(to dentry) {
+	switch s := f.info(); {
+	case s.at == to || s.pending:
+	case to.inAnchor():
+		f.moveHome(to)
+	default:
+		f.fs.inodes.relink(f.file, to)
+	}
+}
+
+// leasedSuccession returns the condition of the link, and merges the attributes of the version that it replaces. It
+// returns nil if the file is not to be published. try counts from 0. io is held.
+func (f writeOnce) leasedSuccession(try int) (*client.Succession, error) {
+	ctx := f.fs.ctx
+	if err := f.renewLease(ctx); err != nil || !f.info().linked {
+		return nil, err
+	}
+	if f.isExclusive() || try == 0 && f.lease.Load().State().File == 0 { // the name is usually still free
+		return &client.Succession{New: true, MayDefer: true}, nil
+	}
+	e, err := f.locate(ctx)
+	if err != nil || !f.info().linked {
+		return nil, err
+	}
+	s := f.lease.Load().State()
+	if s.Dir != f.info().at.dir {
+		return f.leasedSuccession(try)
+	}
+	isSiblings := f.isSiblings(e.Target)
+	if e.Target != 0 && e.Target != f.leasedOn && !f.written && (!isSiblings || f.isIdle()) {
+		f.yield()
+		return nil, nil
+	}
+	f.mergeReplaced(e, !f.unrelated && !s.Unleased && !isSiblings)
+	if e.Target != f.origin() && f.isGuarded() {
+		if _, err := f.guard(&client.Succession{}); err != nil {
+			return nil, err
+		}
+	} else if isSiblings && try >= maxSiblingRaces {
+		return &client.Succession{}, nil
+	}
+	return &client.Succession{New: e.Target == 0, Replaces: e.Target, MayDefer: true}, nil
+}
+
+// noteSending tells the other open files of the name that a version of this mount may get it. Among them, the last
+// close wins. io is held.
+func (f *file) noteSending(id eggs.InodeID) {
+	t := f.fs.inodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, x := range t.files[f.at] {
+		x.siblings = append(x.siblings[max(0, len(x.siblings)+1-maxSiblings):], id)
+	}
+}
+
+// isSiblings reports whether this mount has published a version under the file's name while the file was open.
+func (f *file) isSiblings(version eggs.InodeID) bool {
+	f.fs.inodes.mu.RLock()
+	defer f.fs.inodes.mu.RUnlock()
+	return slices.Contains(f.siblings, version)
+}
+
+// notePublished moves the leases of the name's open files to the new version, and ends the file's own. io is held.
+func (f writeOnce) notePublished() {
+	if l := f.lease.Load(); l != nil {
+		l.Linked(f.id, f.info().at.name)
+	}
+	f.endLease()
+}
+
+// leaseReopened gives a published file that is opened for writing its lease. io is held.
+func (f *file) leaseReopened(by origin, isEmpty bool) error {
+	if f.isChangeable() {
+		return nil
+	}
+	if err := (writeOnce{f}).leaseByName(f.fs.ctx); err != nil {
+		return f.accessError(f.fs.ctx, access{kind: accessOpen}, err)
+	}
+	if isEmpty && by.h.truncates() && !f.state.unpublished() {
+		return f.authorize(f.fs.ctx, access{kind: accessResize, by: by})
+	}
+	return nil
+}
