@@ -23,6 +23,8 @@ const (
 	// one part in mergeShare of the file.
 	minMerge   = 32 << 20
 	mergeShare = 64
+	// minCompact takes the place of minMerge for the rest of a sparse holder that is sent again at once.
+	minCompact = 4 << 20
 )
 
 // maxParts bounds the extents of a version and the runs of new bytes between them, which are the extents of the next
@@ -37,18 +39,13 @@ func Worthwhile(dir, predecessor eggs.InodeID, size int64) bool {
 
 // Plan says how to write a version.
 type Plan struct {
-	Extents []Extent // to share, in order. They have the same offsets in both versions
+	Extents []Extent // to share, in order. They have their offsets in the new version
 	Cuts    []int64  // at which a span should end, in order
 }
 
 // PlanVersion plans a version of size bytes for w. The unchanged ranges, which are in order, are as in src.
 func PlanVersion(w Writer, src *Source, unchanged []Range, size int64) (Plan, error) {
-	if len(unchanged) > maxParts { // the shorter ones could not stay
-		unchanged = slices.Clone(unchanged)
-		slices.SortFunc(unchanged, func(a, b Range) int { return cmp.Compare(b.Size, a.Size) })
-		unchanged = unchanged[:maxParts]
-		slices.SortFunc(unchanged, func(a, b Range) int { return cmp.Compare(a.Offset, b.Offset) })
-	}
+	unchanged = Longest(unchanged, maxParts) // the shorter ones could not stay
 	extents, err := w.Extents(src, unchanged)
 	if err != nil || len(extents) == 0 && src.ID.Shard() != w.ID().Shard() {
 		return Plan{}, err
@@ -56,9 +53,22 @@ func PlanVersion(w Writer, src *Source, unchanged []Range, size int64) (Plan, er
 	return plan(extents, unchanged, size), nil
 }
 
+// Longest returns the n longest of some ranges, which are and stay in order.
+func Longest[R interface{ bounds() Range }](all []R, n int) []R {
+	if len(all) <= n {
+		return all
+	}
+	all = slices.Clone(all)
+	slices.SortFunc(all, func(a, b R) int { return cmp.Compare(b.bounds().Size, a.bounds().Size) })
+	slices.SortFunc(all[:n], func(a, b R) int { return cmp.Compare(a.bounds().Offset, b.bounds().Offset) })
+	return all[:n]
+}
+
+func (r Range) bounds() Range { return r }
+
 func plan(extents []Extent, unchanged []Range, size int64) Plan {
 	cuts := cutsOf(extents, unchanged)
-	return Plan{limitParts(mergeTail(dropSparseHolders(extents), unchanged, size), size), cuts}
+	return Plan{limitParts(mergeTail(dropSparseHolders(extents, size), unchanged, size), size), cuts}
 }
 
 // cutsOf divides the unchanged bytes that are in no extent, which are the rests of changed spans.
@@ -85,13 +95,41 @@ func cutsOf(extents []Extent, unchanged []Range) (cuts []int64) {
 }
 
 // dropSparseHolders removes the extents of holders of which less than half is used. A holder is kept whole, so a
-// version retains at most twice its size.
-func dropSparseHolders(extents []Extent) []Extent {
-	used := map[eggs.InodeID]int64{}
-	for _, x := range extents {
-		used[x.Holder] += x.Size
+// version retains at most twice its size. A large rest stays for as long as that bound holds: when a file is
+// overwritten part by part, the next versions replace it anyway.
+func dropSparseHolders(extents []Extent, size int64) []Extent {
+	type usage struct {
+		held, used int64
+		data       int64 // used, without holes
+		dropped    bool
 	}
-	return slices.DeleteFunc(extents, func(x Extent) bool { return 2*used[x.Holder] < x.HolderBytes })
+	var holders []*usage
+	var unused int64
+	byID := map[eggs.InodeID]*usage{}
+	for _, x := range extents {
+		h := byID[x.Holder]
+		if h == nil {
+			h = &usage{held: x.HolderBytes}
+			byID[x.Holder] = h
+			holders = append(holders, h)
+			unused += h.held
+		}
+		h.used += x.Size
+		h.data += x.Size - x.holeBytes
+	}
+	for _, h := range holders {
+		unused -= min(h.used, h.held)
+	}
+	slices.SortStableFunc(holders, func(a, b *usage) int { return cmp.Compare(a.data, b.data) })
+	for _, h := range holders {
+		sparse := 2*h.used < h.held
+		due := unused > size || h.data <= max(minCompact, size/mergeShare)
+		if sparse && due {
+			h.dropped = true
+			unused -= h.held - h.used
+		}
+	}
+	return slices.DeleteFunc(extents, func(x Extent) bool { return byID[x.Holder].dropped })
 }
 
 // mergeTail removes the extents before appended bytes that are not much longer than those. So a log has few extents,

@@ -32,6 +32,8 @@ type Extent struct {
 
 	// As in wire.Extent. Nodes before protocol 13 report 0.
 	References, ReferencesEver uint64
+
+	holeBytes int64 // of the range; set by PlanPieces
 }
 
 // Writer is a file under construction that can share spans. The writers of a client.Client implement it.
@@ -87,10 +89,10 @@ func Find(ctx context.Context, query Query, src *Source, ranges []Range, want fu
 	for _, x := range got.GetExtents() {
 		if !slices.ContainsFunc(x.Layouts, worse) {
 			all = append(all, Extent{
-				Range{int64(x.Offset), int64(x.Size)},
-				eggs.InodeID(x.Holder), int64(x.HolderOffset),
-				int64(x.HolderBytes), x.Nameless,
-				x.References, x.ReferencesEver,
+				Range:  Range{int64(x.Offset), int64(x.Size)},
+				Holder: eggs.InodeID(x.Holder), HolderAt: int64(x.HolderOffset),
+				HolderBytes: int64(x.HolderBytes), Nameless: x.Nameless,
+				References: x.References, ReferencesEver: x.ReferencesEver,
 			})
 		}
 	}
