@@ -50,10 +50,13 @@ func (f *File) AdoptWriter(w Writer) bool {
 	return true
 }
 
-// AdoptedWriter returns the writer that AdoptWriter took, or nil.
+// AdoptedWriter returns the writer that AdoptWriter took, also before a Replay, or nil.
 func (f *File) AdoptedWriter() Writer {
 	if f.over == nil {
 		return nil
+	}
+	if m := f.over.merged; m != nil {
+		return m.mine.AdoptedWriter()
 	}
 	return f.over.adopted
 }

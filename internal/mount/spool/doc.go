@@ -18,8 +18,9 @@
 // changes meanwhile.
 //
 // Changes records which ranges were written since a file's last version. After a write conflict, Replay applies them to
-// another version.
+// another version. The result shares the spans of that version, and those that the file has uploaded (pieces.go): as a
+// stream, or by UploadAhead.
 //
 // The package knows nothing of FUSE, names or attributes. The caller creates and closes the writers, decides when a
-// file is published, and serializes the calls on a File.
+// file is published, and serializes the calls on a File. Only writers from a Scratch belong to the File.
 package spool

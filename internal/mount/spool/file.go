@@ -56,6 +56,7 @@ type File struct {
 	over        *overlay
 	overwritten bool // a write went below end
 	checkpoints int  // each one ends a span
+	holes       holeWriter
 
 	// checkpoint is the prefix of buf that Checkpoint has sent to a writer.
 	checkpoint struct {
@@ -185,7 +186,7 @@ func (f *File) padTo(off int64) error {
 	if off <= f.end {
 		return nil
 	}
-	if err := writeZeros(f.stream, off-f.end); err != nil {
+	if err := f.holes.write(f.stream, off-f.end); err != nil {
 		return err
 	}
 	f.end = off

@@ -46,10 +46,11 @@ func (f *File) Holes() []client.Hole {
 
 // sender writes bytes of an overlay to a writer.
 type sender struct {
-	o    *overlay
-	w    Writer
-	cuts []int64 // see share.Plan
-	buf  []byte
+	o     *overlay
+	w     Writer
+	cuts  []int64 // see share.Plan
+	buf   []byte
+	holes *holeWriter // may be nil
 }
 
 // send writes the bytes [from, to). Long runs of zeros are passed as a count.
@@ -79,18 +80,21 @@ func (s *sender) send(from, to int64) error {
 			gap += int64(len(p))
 			continue
 		}
-		err := writeZeros(s.w, gap)
+		// Another mount may write the zeros with which p begins, so they must not be in a long span.
+		afterHole := s.holes != nil && gap >= minSeparateHole && p[0] == 0
+		endsSpan := cut && off < to
+		err := s.holes.write(s.w, gap)
 		if gap = 0; err == nil {
 			err = writeAll(s.w, p)
 		}
-		if err == nil && cut && off < to {
+		if err == nil && (endsSpan || afterHole) {
 			err = s.w.EndSpan()
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return writeZeros(s.w, gap)
+	return s.holes.write(s.w, gap)
 }
 
 // gapEnd returns the end of the unwritten or punched range that contains off, or off if there is data at off.

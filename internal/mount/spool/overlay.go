@@ -3,6 +3,7 @@ package spool
 import (
 	"errors"
 	"io"
+	"math"
 	"math/bits"
 	"os"
 	"syscall"
@@ -26,12 +27,14 @@ type overlay struct {
 	adopted Writer   // the base, if it is a writer that the overlay owns
 	file    *os.File // the spill file, created by the first change
 	bits    []uint64
-	used    int64  // bytes in the blocks whose bit is set
-	punched ranges // holes punched into the base
-	staged  bool   // see File.staged
+	used    int64   // bytes in the blocks whose bit is set
+	punched ranges  // holes punched into the base
+	staged  bool    // see File.staged
+	ahead   uploads // see File.UploadAhead
 
 	changesBase bool // a write began below baseLen; otherwise the spill file has only copies of the bytes there
 	fragmented  bool // the base is a stream with so many spans that it should not be shared
+	freshBase   bool // the base is a stream that UploadAhead has finished
 }
 
 func (o *overlay) has(b int64) bool {
@@ -83,6 +86,7 @@ func (o *overlay) closeBase() {
 
 func (o *overlay) close() {
 	o.closeBase()
+	o.ahead.close()
 	o.lim.spill.Add(-o.used)
 	o.used, o.bits = 0, nil
 	if o.file != nil {
@@ -171,6 +175,7 @@ func (o *overlay) prepare(off, to int64) error {
 
 func (o *overlay) write(p []byte, off int64) error {
 	to := off + int64(len(p))
+	o.ahead.invalidate(off, to)
 	o.changesBase = o.changesBase || off < o.baseLen
 	if err := o.prepare(off, to); err != nil {
 		return err
@@ -189,6 +194,7 @@ const punchHole = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
 // zero fills a range with zeros. Only the partial blocks at its edges use space in the spill file.
 func (o *overlay) zero(off, n int64) error {
 	end := off + n
+	o.ahead.invalidate(off, end)
 	from, to := blocksIn(off), end/blockSize
 	if from >= to {
 		return o.write(zeros[:n], off)
@@ -225,6 +231,7 @@ func (o *overlay) discard(from, to int64) error {
 }
 
 func (o *overlay) truncate(size int64) error {
+	o.ahead.invalidate(size, math.MaxInt64)
 	o.baseLen = min(o.baseLen, size)
 	if o.file == nil {
 		return nil

@@ -40,7 +40,7 @@ func (f *File) Replay(c *Changes, version Base, size int64) {
 // unchangedMerge returns the result of the last Replay, if that still is the file's content.
 func (f *File) unchangedMerge() *merged {
 	o := f.over
-	if o == nil || o.file != nil || len(o.punched) > 0 {
+	if o == nil || o.file != nil || len(o.punched) > 0 || len(o.ahead.pieces) > 0 {
 		return nil
 	}
 	if m := o.merged; m != nil && m.size == o.baseLen && m.size == f.size {
@@ -94,6 +94,6 @@ func (m *merged) Close() error {
 	return m.theirs.Close()
 }
 
-// ID and Source are those of the version. overlay.unchanged tells which of its ranges apply.
+// ID and Source are those of the version. overlay.pieces tells which of its ranges apply.
 func (m *merged) ID() eggs.InodeID               { return m.theirs.ID() }
 func (m *merged) Source() (*share.Source, error) { return m.theirs.Source() }

@@ -5,7 +5,10 @@ package spool
 const maxCheckpoints = 64
 
 // Send writes to w all bytes that it has not received yet.
-func (f *File) Send(w Writer) error {
+func (f *File) Send(w Writer) error { return f.send(w, nil) }
+
+// send is Send, and passes the holes of an overlay to holes, which may be nil.
+func (f *File) send(w Writer, holes *holeWriter) error {
 	if f.staged() {
 		err := (&sender{o: f.over, w: w}).send(f.sentTo(w), f.size)
 		if err != nil { // after a failed read of the spill file, w is intact and has a part of the bytes
@@ -14,7 +17,7 @@ func (f *File) Send(w Writer) error {
 		return err
 	}
 	if f.over != nil {
-		return f.over.sendVersion(w, f.size)
+		return (&sender{o: f.over, w: w, holes: holes}).sendVersion(f.size)
 	}
 	if f.stream == nil {
 		if err := f.sendBuffer(w); err != nil {
@@ -55,7 +58,7 @@ func (f *File) Checkpoint(w Writer) error {
 		f.checkpoint.to, f.checkpoint.bytes, f.checkpoint.stale = w, f.end, f.checkpoints%maxCheckpoints == 0
 		return nil
 	}
-	if err := f.Send(w); err != nil {
+	if err := f.send(w, &f.holes); err != nil {
 		return err
 	}
 	if f.HasBase() { // w may need the base until then

@@ -27,82 +27,50 @@ func (f *File) ReplaceOrigin(same Base) {
 	*f.over.origin() = same
 }
 
-// provider returns the origin, if a file in dir should share its spans.
-func (o *overlay) provider(dir eggs.InodeID) share.Provider {
-	p := *o.origin()
-	if p == nil || o.fragmented || !share.Worthwhile(dir, p.ID(), o.baseLen) {
-		return nil
+// sharesOrigin reports whether a file in dir should share spans of the origin.
+func (o *overlay) sharesOrigin(dir eggs.InodeID) bool {
+	p, size := *o.origin(), o.baseLen
+	if m := o.merged; m != nil {
+		size = min(size, m.theirSize)
 	}
-	return p
+	return p != nil && !o.fragmented && share.Worthwhile(dir, p.ID(), size)
 }
 
-// Beside returns client.CreateOptions.Beside for a writer in dir that the file will be sent to.
+// Beside returns client.CreateOptions.Beside for a writer in dir that the file will be sent to. It prefers the origin
+// to this mount's uploads, so that all mounts choose the same shard.
 func (f *File) Beside(dir eggs.InodeID) eggs.InodeID {
-	if f.over == nil || f.over.provider(dir) == nil {
+	if f.over == nil {
 		return 0
 	}
-	return f.over.provider(dir).ID()
-}
-
-// unchanged returns the ranges in which the overlay has the bytes of its origin.
-func (o *overlay) unchanged() (all []share.Range) {
-	var changed ranges
-	end := o.baseLen
-	if m := o.merged; m != nil {
-		changed, end = append(changed, m.written...), min(end, m.theirSize)
+	if f.over.sharesOrigin(dir) {
+		return f.Origin().ID()
 	}
-	blocks := blocksIn(end)
-	for b := o.nextSpilled(0, blocks); b < blocks && o.changesBase; b = o.nextSpilled(b+1, blocks) {
-		changed = changed.with(interval{b * blockSize, (b + 1) * blockSize})
-	}
-	for _, p := range o.punched {
-		changed = changed.with(interval{p.from * blockSize, p.to * blockSize})
-	}
-	from := int64(0)
-	for _, c := range append(changed, interval{end, end}) {
-		if to := min(c.from, end); to > from {
-			all = append(all, share.Range{Offset: from, Size: to - from})
+	for _, p := range f.over.pieces(dir) {
+		if share.Worthwhile(dir, p.From.ID(), p.Size) {
+			return p.From.ID()
 		}
-		from = max(from, c.to)
 	}
-	return all
+	return 0
 }
 
-// plan decides what an empty writer shares with the origin.
-func (o *overlay) plan(w Writer, size int64) (*share.Source, share.Plan, error) {
-	p := o.provider(w.ID())
-	if p == nil || p.ID().Shard() != w.ID().Shard() {
-		return nil, share.Plan{}, nil
-	}
-	src, err := p.Source()
-	if err != nil {
-		return nil, share.Plan{}, nil // what is still readable of a failed stream is sent
-	}
-	plan, err := share.PlanVersion(w, src, o.unchanged(), size)
-	if k := eggs.KindOf(err); k == eggs.NotExist || k == eggs.Permission { // its bytes may all be in memory
-		err = nil
-	}
-	return src, plan, err
-}
-
-// sendVersion writes all bytes to an empty writer, which shares what has not changed.
-func (o *overlay) sendVersion(w Writer, size int64) error {
-	src, plan, err := o.plan(w, size)
+// sendVersion writes all size bytes to an empty writer, which shares what the cluster has already.
+func (s *sender) sendVersion(size int64) error {
+	plan, err := share.PlanPieces(s.w, s.o.pieces(s.w.ID()), size)
 	if err != nil {
 		return err
 	}
-	out := &sender{o: o, w: w, cuts: plan.Cuts}
+	s.cuts = plan.Cuts
 	off := int64(0)
 	for _, x := range plan.Extents {
-		if err := out.send(off, x.Offset); err != nil {
+		if err := s.send(off, x.Offset); err != nil {
 			return err
 		}
-		if err := w.Share(src, x); err != nil {
+		if err := s.w.Share(plan.InSource(x)); err != nil {
 			return err
 		}
 		off = x.End()
 	}
-	return out.send(off, size)
+	return s.send(off, size)
 }
 
 // SharesAt reports whether Share can put extents at an offset: the file is a stream that ends before, or has no bytes.

@@ -12,6 +12,7 @@ import (
 // durable. io is held.
 func (f *file) writeBody(p []byte, off int64) error {
 	old := f.writer
+	f.body.SeparateHoles(scratchFiles{f})
 	err := f.body.Write(p, off, func() (spool.Writer, error) {
 		if old != nil && f.writerFor.dir == f.info().at.dir && !f.body.WriterStale() {
 			return old, nil
@@ -51,6 +52,7 @@ func (f *file) newWriterBeside(source eggs.InodeID) (Writer, error) {
 	if err == nil {
 		f.writer, f.writerFor = w, s.at
 		f.body.SetWriterStale(false)
+		f.body.SeparateHoles(scratchFiles{f})
 	}
 	return w, err
 }
