@@ -106,6 +106,9 @@ func (g *Collector) Run(ctx context.Context) {
 		g.limit.SetBurst(runRate)
 		g.limit.SetLimit(runRate)
 	}
+	var early sync.WaitGroup
+	defer early.Wait()
+	early.Go(func() { g.runEarlyThinning(ctx) })
 	for backoff.Sleep(ctx, g.cfg.Interval) {
 		r := g.round(ctx, g.cfg.Leads, g.refresh(ctx))
 		if r.Any() || r.Left > 0 || r.Failed > 0 {

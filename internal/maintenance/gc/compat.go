@@ -9,3 +9,7 @@ func postponesVisits(f *wire.Facts) bool { return f.GetProtocol() >= wire.IdleCo
 // placesLinks reports whether anchors follow the directories of their links. In a cluster with an older protocol they
 // have the policies of their first link.
 func placesLinks(f *wire.Facts) bool { return f.GetProtocol() >= wire.LinkPlacesVersion }
+
+// retainsVersions reports whether a mount can retain a version without copying it. In a cluster with an older protocol
+// nothing is thinned early.
+func retainsVersions(r *wire.Routes) bool { return r.GetProtocol() >= wire.SharingVersion }

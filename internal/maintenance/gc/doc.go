@@ -48,6 +48,13 @@
 // In a cluster with hard disks, up to 1,000 files of any shards take these steps in lockstep. Each disk then gets its
 // erases in groups, which share a sync of its journal.
 //
+// # Early thinning
+//
+// Ten minutes of one file's versions can exceed the disks. While space is short (shortage.go), Run thins a name after
+// 15 seconds if its recent thin versions take more than 64 MiB (thin_early.go). The same versions go as would later.
+// By then a mount has retained the version that it has open. Other readers retain nothing, which is why the budget
+// applies only in a shortage.
+//
 // # Hard links
 //
 // A shard lists the links whose names have ended. Each round sends DropLink for them to the shards of their stubs,

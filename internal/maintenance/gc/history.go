@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"iter"
 	"math"
 	"time"
 
@@ -183,17 +184,28 @@ func (h *history) leave(ctx context.Context, until, due eggs.Time) error {
 
 // edges collects the edges of whole names, name by name.
 func (h *history) edges(ctx context.Context, edges []*wire.SnapshotEdge) error {
-	for len(edges) > 0 {
-		n := 1
-		for n < len(edges) && edges[n].Name == edges[0].Name {
-			n++
-		}
-		if err := h.name(ctx, edges[:n]); err != nil {
+	for name := range byName(edges) {
+		if err := h.name(ctx, name); err != nil {
 			return err
 		}
-		edges = edges[n:]
 	}
 	return nil
+}
+
+// byName yields the edges of each name in a listing.
+func byName(edges []*wire.SnapshotEdge) iter.Seq[[]*wire.SnapshotEdge] {
+	return func(yield func([]*wire.SnapshotEdge) bool) {
+		for rest := edges; len(rest) > 0; {
+			n := 1
+			for n < len(rest) && rest[n].Name == rest[0].Name {
+				n++
+			}
+			if !yield(rest[:n]) {
+				return
+			}
+			rest = rest[n:]
+		}
+	}
 }
 
 // keepName notes an edge that stays. If a directory was removed under it, that may still keep less.

@@ -54,6 +54,22 @@ func (s *sweep) directories(ctx context.Context, shard eggs.ShardID, all bool) e
 
 // listed collects the directories that a shard lists.
 func (s *sweep) listed(ctx context.Context, shard eggs.ShardID, list *wire.ListDirs) error {
+	return s.eachListed(ctx, shard, list, func(dir eggs.InodeID, empty *wire.Attr) error {
+		switch {
+		case empty != nil: // the answer says all there is to know
+			return s.emptyDir(ctx, empty)
+		case s.g.left.Pauses(dir):
+			return nil
+		}
+		return s.visit(ctx, dir, list.LeftBefore != 0)
+	})
+}
+
+// eachListed calls f for each directory that a shard lists, and tallies its errors. empty is nil unless the directory
+// is removed and retains nothing.
+func (s *sweep) eachListed(
+	ctx context.Context, shard eggs.ShardID, list *wire.ListDirs, f func(dir eggs.InodeID, empty *wire.Attr) error,
+) error {
 	for {
 		ans, err := s.g.c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(shard),
@@ -69,15 +85,11 @@ func (s *sweep) listed(ctx context.Context, shard eggs.ShardID, list *wire.ListD
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			var err error
-			switch {
-			case len(empty) > 0 && empty[0].Id == id: // the answer says all there is to know
-				err = s.emptyDir(ctx, empty[0])
-				empty = empty[1:]
-			case !s.g.left.Pauses(dir):
-				err = s.visit(ctx, dir, list.LeftBefore != 0)
+			var attr *wire.Attr
+			if len(empty) > 0 && empty[0].Id == id {
+				attr, empty = empty[0], empty[1:]
 			}
-			s.tally.check(err)
+			s.tally.check(f(dir, attr))
 		}
 		if dirs.GetEnd() || len(dirs.GetIds()) == 0 {
 			return nil

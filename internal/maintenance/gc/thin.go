@@ -42,6 +42,8 @@ func (t *thinned) set(n nameOf, to eggs.Time) {
 // thinning goes through the edges of one name, from the oldest.
 type thinning struct {
 	*history
+	replacedBy eggs.Time // versions that were replaced later are not due
+
 	minute eggs.Time // in which the last thin version that stays was replaced; -1: the last edge was not thin
 	to     eggs.Time // there is nothing left to do before this minute
 	done   bool      // none of the later edges is due
@@ -50,7 +52,7 @@ type thinning struct {
 
 // thin removes thin versions of a name, see the package's comment, and returns the edges that stay.
 func (h *history) thin(ctx context.Context, edges []*wire.SnapshotEdge) ([]*wire.SnapshotEdge, error) {
-	t := &thinning{history: h, minute: -1}
+	t := &thinning{history: h, minute: -1, replacedBy: h.now - eggs.Time(eggs.ThinAfter)}
 	switch {
 	case h.g.only != nil || len(edges) == 0 || edges[0].Current:
 		return edges, nil
@@ -107,8 +109,8 @@ func (t *thinning) remove(ctx context.Context, edges []*wire.SnapshotEdge) (stay
 			stay = append(stay, e)
 			continue
 		}
-		if due := ended + eggs.Time(eggs.ThinAfter); due > t.now {
-			t.mayGoAt(due)
+		if ended > t.replacedBy {
+			t.mayGoAt(ended + eggs.Time(eggs.ThinAfter))
 			t.done = true
 			return append(stay, edges[i:]...), nil
 		}
