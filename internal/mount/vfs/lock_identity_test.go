@@ -178,3 +178,23 @@ func TestReaderWaitsForUpgradedLock(t *testing.T) {
 		}
 	})
 }
+
+// TestReaderBesidePIDLock: a reader of LMDB also holds a write lock on the byte at its pid. It then counted as a writer,
+// and a reader on another mount waited until it exited.
+func TestReaderBesidePIDLock(t *testing.T) {
+	for end, want := range map[uint64]error{4711: syscall.ENOLCK, 4712: nil} { // a longer range is a writer's
+		runMounts(t, true, func(a, b *lockMount) {
+			a.put("lock.mdb", "x")
+			x, y := a.open("lock.mdb", unix.O_RDWR), b.open("lock.mdb", unix.O_RDWR)
+			read := byteLock(1, 0, 0, false)
+			a.processes.mapped = x.node
+			a.tryLock(x, read, nil)
+			a.tryLock(x, byteLock(1, 4711, end, true), nil)
+			exit := time.AfterFunc(time.Minute, func() { _ = x.Unlock(byteLock(1, 0, lastByte, false)) })
+			defer exit.Stop()
+			if err := y.Lock(nil, read, true); err != want {
+				t.Errorf("beside a write lock of 4711-%d: %v, want %v", end, err, want)
+			}
+		})
+	}
+}

@@ -141,7 +141,18 @@ func (u lockUnion) against(other client.LockRange) client.LockRange {
 	return wholeFile
 }
 
-// hasWrite reports whether one of the locks is for writing.
-func (r lockRanges) hasWrite() bool {
-	return slices.ContainsFunc(r, func(x fileLock) bool { return x.Write })
+// areReaders reports whether the locks are those of readers, for which another reader would not wait on a local disk.
+// Beside its read lock on the first byte, a reader of LMDB has a write lock on the byte at its pid, to show that it is
+// alive. Any single byte counts as that, since the pid may be of another namespace.
+func (r lockRanges) areReaders() bool {
+	readsFirstByte := map[uint64]bool{} // by owner
+	for _, x := range r {
+		if !x.Write && x.End == 0 {
+			readsFirstByte[x.Owner] = true
+		}
+	}
+	return !slices.ContainsFunc(r, func(x fileLock) bool {
+		marksPID := x.Start == x.End && readsFirstByte[x.Owner]
+		return x.Write && !marksPID
+	})
 }

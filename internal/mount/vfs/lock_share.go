@@ -30,7 +30,7 @@ type lockClaim struct {
 	names   []dentry       // each has all of the rest; a file keeps its old names until it has no locks
 	files   []eggs.InodeID // by which other mounts know it, also under a name that they have given it
 	ranges  [2]lockUnion   // by kind
-	widened [2]bool        // that kind is whole, although all its locks are for reading
+	widened [2]bool        // that kind is whole, although its locks are those of readers
 }
 
 func (c lockClaim) part(kind int) client.FileLocks {
@@ -92,7 +92,7 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 		}
 		next := lockClaim{names, withIDs(s.files, w.by.fileIDs()), s.ranges, s.widened}
 		next.ranges[w.kind] = next.ranges[w.kind].plus(wanted)
-		next.widened[w.kind] = whole && !w.Write && !file.locks[w.kind].hasWrite()
+		next.widened[w.kind] = whole && file.locks[w.kind].with(w.fileLock).areReaders()
 		if len(names) == len(s.names) && len(next.files) == len(s.files) && s.ranges[w.kind].covers(wanted) && !stale {
 			t.setShare(file, func(s *lockShare) { s.whole[w.kind], s.widened = whole, next.widened })
 			return nil, nil
@@ -205,7 +205,7 @@ func (t *locks) settle(by *Handle, file *openName, pid uint32) error {
 	next, whole, ends := s.lockClaim, s.whole, false
 	for kind, list := range file.locks {
 		if whole[kind] = whole[kind] && len(list) > 0; whole[kind] {
-			next.ranges[kind], next.widened[kind] = lockUnion{wholeFile}, !list.hasWrite()
+			next.ranges[kind], next.widened[kind] = lockUnion{wholeFile}, list.areReaders()
 		} else {
 			next.ranges[kind], next.widened[kind] = list.union(), false
 		}
