@@ -394,6 +394,17 @@ func (t *locks) conflict(w *lockWait) (fileLock, bool) {
 	return slices.MinFunc(list, func(a, b fileLock) int { return cmp.Compare(a.Start, b.Start) }), true
 }
 
+// lastingConflict is conflict, but first waits for the RELEASE of files that are being closed: see closeTime.
+func (t *locks) lastingConflict(ctx context.Context, w *lockWait) (fileLock, bool) {
+	for start := time.Now(); time.Since(start) < closeTime; {
+		in, _ := t.enqueue(w, false) // before the check, so that no change is missed; only a waiter can deadlock
+		if _, found := t.conflict(w); !found || t.awaitLocal(ctx.Done(), w, in.changed, false) != nil {
+			break
+		}
+	}
+	return t.conflict(w)
+}
+
 func (h *Handle) lockWait(l Lock) *lockWait {
 	kind := client.Fcntl
 	if l.End = min(l.End, lastByte); l.Flock {
@@ -429,7 +440,7 @@ func (h *Handle) TestLock(signal <-chan struct{}, l Lock) (conflict Lock, found 
 	if err := t.findOtherFiles(ctx, w); err != nil {
 		return Lock{}, false, err
 	}
-	if x, found := t.conflict(w); found {
+	if x, found := t.lastingConflict(ctx, w); found {
 		return x.Lock, true, nil
 	}
 	if conflict, found, err = t.remoteConflict(ctx, w); found || err != nil {
@@ -438,6 +449,6 @@ func (h *Handle) TestLock(signal <-chan struct{}, l Lock) (conflict Lock, found 
 	if w.file = h.fs.inodes.twinOf(w.file); w.file == nil {
 		return Lock{}, false, nil
 	}
-	x, found := t.conflict(w)
+	x, found := t.lastingConflict(ctx, w)
 	return x.Lock, found, nil
 }

@@ -105,3 +105,22 @@ func TestLocks(t *testing.T) {
 		})
 	}
 }
+
+// TestTestLockAfterLastClose: F_OFD_GETLK reported a lock whose file was closed, because the kernel sends RELEASE after
+// close(2) has returned.
+func TestTestLockAfterLastClose(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		holder, tester := m.open("L", unix.O_RDWR), m.open("L", unix.O_RDWR)
+		defer tester.Release()
+		m.tryLock(holder, byteLock(1, 0, 9, true), nil)
+		for _, isLast := range []bool{false, true} {
+			m.ok(holder.Flush(Caller{}, 7)) // the lock's owner is the open file description, not this process
+			if isLast {
+				time.AfterFunc(closeTick, holder.Release)
+			}
+			if _, found, err := tester.TestLock(nil, byteLock(2, 0, 9, true)); found == isLast || err != nil {
+				t.Errorf("last close: %t, but a lock is found: %t, %v", isLast, found, err)
+			}
+		}
+	})
+}
