@@ -20,10 +20,20 @@ func Clear(mode uint32) uint32 {
 	return mode
 }
 
+// ClearBy is Clear for a change by a known user, of a file whose group is gid. A user outside that group clears the
+// set-group-id bit even if the group may not execute the file.
+func ClearBy(c Creator, mode, gid uint32) uint32 {
+	mode = Clear(mode)
+	if mode&Group != 0 && !c.mayUse(gid) {
+		mode &^= Group
+	}
+	return mode
+}
+
 // Parent is the directory in which an inode is created. The zero value passes on nothing.
 type Parent struct{ Mode, GID uint32 }
 
-// Creator is the user who creates an inode.
+// Creator is the user who creates an inode, or changes it.
 type Creator struct {
 	UID, GID uint32
 	Groups   interface{ Contains(gid uint32) bool } // the supplementary ones; nil: none

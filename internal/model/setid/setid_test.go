@@ -45,3 +45,21 @@ func TestClear(t *testing.T) {
 		}
 	}
 }
+
+// TestClearBy: the rule is that of setattr_should_drop_sgid in Linux. The file's group is 7.
+func TestClearBy(t *testing.T) {
+	for _, c := range []struct {
+		by         Creator
+		mode, want uint32
+	}{
+		{Creator{UID: 5, GID: 8}, 0o6666, 0o666},
+		{Creator{UID: 5, GID: 7}, 0o6666, 0o2666},
+		{Creator{UID: 5, GID: 7}, 0o6676, 0o676},
+		{Creator{UID: 5, GID: 8, Groups: groups{7}}, 0o2666, 0o2666},
+		{Creator{}, 0o2666, 0o2666},
+	} {
+		if got := ClearBy(c.by, c.mode, 7); got != c.want {
+			t.Errorf("%+v leaves %o of %o, want %o", c.by, got, c.mode, c.want)
+		}
+	}
+}
