@@ -150,6 +150,7 @@ type VersionsPolicy struct {
 const (
 	// ThinAfter is how long each of them stays at least. Mounts rely on it: a program continues reading the version
 	// that it opened, or began to change, and the mount sees within this time that there is a newer one.
+	// While disk space is short, the versions of a file that changes rapidly stay only 15 seconds.
 	ThinAfter = 10 * time.Minute
 	// ThinTo is the interval per which one is kept after that. A database may commit a hundred times a second.
 	ThinTo = time.Minute

@@ -45,7 +45,7 @@ func (fs *FS) attr(a *client.Attr, timeout time.Duration) Attr {
 func (fs *FS) statAttr(a *client.Attr) Attr {
 	out := fs.attr(a, fs.timeout(a.ID))
 	if out.Unlinked = a.Links == 0; a.Anchor == 0 {
-		out.Unlinked = fs.inodes.isUnlinked(a.ID)
+		out.Unlinked = a.Removed || fs.inodes.isUnlinked(a.ID)
 	}
 	return out
 }
@@ -290,7 +290,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		}
 	}
 	if (s.UID != nil || s.GID != nil || c.ClearSetID) && s.Mode == nil && !node.IsDir() {
-		if err := fs.dropSetID(&s, node, f); err != nil {
+		if err := fs.dropSetID(c, &s, node, f); err != nil {
 			return Attr{}, staleIfCollected(node, err)
 		}
 	}
@@ -376,7 +376,7 @@ func setAccess(a *client.Attr, s client.SetAttr) {
 
 // dropSetID clears the set-id bits, as a change of owner or content does on any system. The kernel leaves that to the
 // file system (HANDLE_KILLPRIV_V2), which saves it a request with every write.
-func (fs *FS) dropSetID(s *client.SetAttr, id eggs.InodeID, f *file) error {
+func (fs *FS) dropSetID(c Caller, s *client.SetAttr, id eggs.InodeID, f *file) error {
 	if f != nil {
 		id = f.node
 	}
@@ -384,7 +384,7 @@ func (fs *FS) dropSetID(s *client.SetAttr, id eggs.InodeID, f *file) error {
 	if err != nil {
 		return err
 	}
-	if mode := withoutSetID(a.Mode); mode != a.Mode {
+	if mode := c.modeAfterChange(&a); mode != a.Mode {
 		s.Mode = &mode
 	}
 	return nil

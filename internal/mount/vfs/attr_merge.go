@@ -21,7 +21,7 @@ func (f *file) mergeAttr(theirs *client.Attr) {
 	defer f.meta.Unlock()
 	base, mine := &f.base, &f.attr
 	isEarlier := f.accessDeferred // this mount's change precedes theirs, although base lacks it
-	if (isEarlier || withoutSetID(mine.Mode) == withoutSetID(base.Mode)) && theirs.Mode != base.Mode {
+	if (isEarlier || lostOnlySetID(base.Mode, mine.Mode)) && theirs.Mode != base.Mode {
 		mine.Mode = withoutSetID(theirs.Mode) // these bits were meant for other content
 	}
 	if (isEarlier || mine.UID == base.UID) && theirs.UID != base.UID {

@@ -220,7 +220,7 @@ func (f *file) beginChange(by origin, e event) error {
 	f.idle = false
 	if by.ClearSetID {
 		f.meta.Lock()
-		f.attr.Mode = withoutSetID(f.attr.Mode)
+		f.attr.Mode = by.modeAfterChange(&f.attr)
 		f.meta.Unlock()
 	}
 	return nil

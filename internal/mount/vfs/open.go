@@ -273,7 +273,7 @@ func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error
 // openEmpty opens an empty file to be truncated, which changes only its time.
 func (fs *FS) openEmpty(ctx context.Context, by origin, at dentry, a *client.Attr) error {
 	s := client.SetAttr{MtimeNow: true}
-	if mode := withoutSetID(a.Mode); mode != a.Mode {
+	if mode := by.modeAfterChange(a); mode != a.Mode {
 		s.Mode = &mode
 	}
 	now, err := fs.client.SetAttr(ctx, a.ID, s)

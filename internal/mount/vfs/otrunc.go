@@ -159,7 +159,7 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 
 // startReplacement is startFile for a file that keeps the mode, owner and extended attributes of the one it replaces.
 func (fs *FS) startReplacement(ctx context.Context, c Caller, b binding, old *client.Attr) (*file, error) {
-	mode, o := withoutSetID(old.Mode), versionOptions(old)
+	mode, o := c.modeAfterChange(old), versionOptions(old)
 	o.Mode, b.replaces = o.Mode&mode, true
 	f, err := fs.startFile(ctx, origin{Caller: c}, b, o)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // pollInterval is how often open changeable files are compared with what other mounts have published. The collector
-// leaves a version that was replaced alone for 10 minutes.
+// leaves a version that was replaced alone for 10 minutes, but only for three such intervals while space is short.
 const pollInterval = 5 * time.Second
 
 // pollPatience is how long a round polls one file after the other. It then starts the remaining polls at once.
