@@ -354,6 +354,9 @@ func (f *changeable) notePublished() {
 // turn waits for no other mount.
 func (f *changeable) takeTurn() (end func()) {
 	at := f.info().at
+	if err := f.uploadAhead(); err != nil { // the publish sends these bytes itself then
+		f.fs.log.Debug("the changes are not uploaded before the turn", "name", at.name, "err", err)
+	}
 	target := registration.LeaseTarget{Kind: writelease.Turn, Dir: at.dir, Name: at.name, File: f.first}
 	turn := f.fs.writeLeases().NewLease(target, nil)
 	_ = turn.Acquire(f.fs.ctx, writelease.Whole(writelease.Write)) // the link's condition keeps the publish correct
