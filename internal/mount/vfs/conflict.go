@@ -103,7 +103,7 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case newest == nil && f.id != 0:
+	case newest == nil && f.identity() != 0:
 		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
 		return nil, nil
 	case !f.info().linked:
@@ -149,8 +149,11 @@ func isRegular(a *client.Attr) bool {
 // newest returns the version that the next one will replace, or nil. For a new file that is whatever another mount has
 // created under its name, unless the file is exclusive or was renamed there. io is held.
 func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
+	if err := f.findRivalsFile(ctx); err != nil {
+		return nil, err
+	}
 	switch at := f.info().at; {
-	case f.id != 0:
+	case f.identity() != 0:
 		a, err = f.locate(ctx)
 	case !f.displaces && !f.isExclusive():
 		var e client.Entry
@@ -168,7 +171,7 @@ func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
 		return nil, err
 	case committed:
 		return f.newest(ctx)
-	case a == nil || f.id != 0:
+	case a == nil || f.identity() != 0:
 		return a, nil
 	}
 	if continues, err := f.continuesName(ctx, a); !continues || err != nil {

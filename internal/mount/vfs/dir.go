@@ -277,7 +277,7 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 		return err
 	}
 	f.releaseLease()
-	f.renamed = true
+	f.renamed, f.joins = true, 0
 	t := fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -35,6 +35,7 @@ type leasing struct {
 	unlocated bool         // and the file may have left the lease's directory
 	recalls   int          // of ranges to write, since the last publish
 	outranks  eggs.InodeID // a version of another replacement, which has not ended this one
+	joins     eggs.InodeID // the first version of a new file, if a rival has published that
 	naming    naming
 }
 

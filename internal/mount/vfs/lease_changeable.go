@@ -27,11 +27,7 @@ func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Requ
 		}
 		l := f.lease.Load()
 		if l == nil {
-			if f.id == 0 {
-				l = f.newLease(f.node, true, true)
-			} else {
-				l = f.newLease(f.first, false, false)
-			}
+			l = f.nextLease()
 			f.setLease(l)
 		}
 		s, q := f.leaseState(), f.requestFor(a)
@@ -59,6 +55,14 @@ func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Requ
 	return nil, nil
 }
 
+// nextLease returns a new lease without rights. io is held.
+func (f *changeable) nextLease() *registration.Lease {
+	if f.identity() == 0 {
+		return f.newLease(f.node, true, true)
+	}
+	return f.newLease(f.identity(), false, false)
+}
+
 // leaseState returns the state of the lease, which must exist, and notes its new grants. io is held.
 func (f *changeable) leaseState() registration.LeaseState {
 	s := f.lease.Load().State()
@@ -74,12 +78,13 @@ func (f *changeable) leaseState() registration.LeaseState {
 func (f *changeable) requestFor(a access) writelease.Request {
 	stage := f.stageFor(a.by.h)
 	beginsCopy := a.empties() && a.by.h != nil && !a.by.h.appends() && !a.by.h.byName
+	preallocates := a.kind == accessExtend || a.resizes() && !a.empties() && !f.hasRivals()
 	switch {
-	case f.isPlaceholder():
+	case f.isPlaceholder() && !beginsCopy:
 		return writelease.Whole(writelease.Write)
 	case a.kind == accessOpen:
 		return writelease.Whole(writelease.None)
-	case beginsCopy, stage == replacing, stage == undecided && !a.empties() && (a.writesHead() || a.resizes()):
+	case beginsCopy, stage == replacing, stage == undecided && (a.writesHead() || preallocates):
 		return writelease.Whole(writelease.Replace)
 	case a.kind == accessAppend:
 		return writelease.Whole(writelease.Append)
@@ -210,12 +215,12 @@ func (f *changeable) renewLease(ctx context.Context, locked byteRange) error {
 	case s.Dir == f.info().at.dir && isOnFile:
 		return nil
 	case f.stage != inPlace:
-		if f.checkRank(ctx) != nil || !f.info().linked {
-			return f.secureLease(ctx)
+		if err := f.checkRank(ctx); err != nil || f.lease.Load() == nil {
+			return err
 		}
-		return f.transferLease(ctx, f.newLease(f.first, false, false), writelease.Replace)
+		return f.transferLease(ctx, f.nextLease(), writelease.Replace)
 	case f.state.unpublished() && s.Rights.IsAll():
-		return f.transferLease(ctx, f.newLease(f.first, false, false), writelease.Write)
+		return f.transferLease(ctx, f.nextLease(), writelease.Write)
 	}
 	return f.surrender(locked)
 }
@@ -267,11 +272,7 @@ func (f *changeable) retakeLease(ctx context.Context) error {
 	if err := f.checkUnchanged(ctx); err != nil || !f.info().linked { // first, so that it recalls nobody in vain
 		return err
 	}
-	id := f.first
-	if f.id == 0 {
-		id = f.node
-	}
-	if err := f.transferLease(ctx, f.newLease(id, f.id == 0, f.id == 0), mode); err != nil {
+	if err := f.transferLease(ctx, f.nextLease(), mode); err != nil {
 		return err
 	}
 	f.retaken = true

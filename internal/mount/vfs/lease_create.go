@@ -144,6 +144,31 @@ func (list lockedFiles) publishAnnounced(from dentry) error {
 	return nil
 }
 
+// findRivalsFile finds out whether another mount that was creating the same name has published it. The new file is then
+// a version of that one, and follows its renames. io is held.
+func (f *changeable) findRivalsFile(ctx context.Context) error {
+	l := f.lease.Load()
+	if f.identity() != 0 || l == nil {
+		return nil
+	}
+	if f.hasRivals() {
+		if err := l.Refresh(ctx); err != nil {
+			return err
+		}
+	}
+	s := l.State()
+	if s.File == f.node || s.Unleased || s.Lost || f.isPlaceholder() {
+		return nil
+	}
+	if f.isExclusive() {
+		if err := f.retarget(ctx, f.info().at, false); err != nil {
+			return err
+		}
+	}
+	f.joins = s.File
+	return nil
+}
+
 // continuesName reports whether a new file may become a version of what has its name: another mount has created that at
 // the same time. Otherwise a rename or a put has displaced the new file, which becomes an orphan. io is held.
 func (f *changeable) continuesName(ctx context.Context, theirs *client.Attr) (bool, error) {

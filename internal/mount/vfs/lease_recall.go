@@ -165,13 +165,10 @@ func (f *file) followMove(to dentry) error {
 }
 
 func (f *changeable) followLease(ctx context.Context, to dentry) error {
-	if f.id == 0 { // another mount has created the same file, and its name is free again
-		if err := f.checkRank(ctx); err != nil || !f.info().linked {
-			return err
-		}
-		return f.transferLease(ctx, f.newLease(f.node, true, true), writelease.Replace)
+	if err := f.findRivalsFile(ctx); err != nil || f.identity() == 0 {
+		return err
 	}
-	a, err := f.fs.lookupVersion(ctx, to, f.first)
+	a, err := f.fs.lookupVersion(ctx, to, f.identity())
 	if a != nil {
 		f.link(homeOf(a, to))
 	} else if err == nil {

@@ -47,17 +47,17 @@ func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 	if f.orphan == superseded {
 		return nil, nil
 	}
-	at := f.info().at
-	a, err := f.fs.lookupVersion(ctx, at, f.first)
+	at, first := f.info().at, f.identity()
+	a, err := f.fs.lookupVersion(ctx, at, first)
 	if a == nil && err == nil && !at.inAnchor() {
-		a, err = f.fs.findLinked(ctx, at, f.id, f.first)
+		a, err = f.fs.findLinked(ctx, at, cmp.Or(f.id, first), first)
 	}
 	moved := false
 	if a == nil && err == nil && !at.inAnchor() {
-		moved, err = f.fs.client.Moved(ctx, at.dir, at.name, f.first)
+		moved, err = f.fs.client.Moved(ctx, at.dir, at.name, first)
 	}
 	if a == nil && err == nil && moved {
-		at, a, err = f.fs.searchVersion(ctx, at.dir, f.first)
+		at, a, err = f.fs.searchVersion(ctx, at.dir, first)
 	}
 	if err != nil {
 		return nil, err
@@ -71,6 +71,9 @@ func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 	}
 	return a, nil
 }
+
+// identity returns the first version of the file, or 0 if none is published. io is held.
+func (f *changeable) identity() eggs.InodeID { return cmp.Or(f.first, f.joins) }
 
 // becomeOrphan records that another mount has taken the file's name. io is held.
 func (f *file) becomeOrphan(how orphan) {
