@@ -134,6 +134,9 @@
 // before it has a name, so no edge points to one that the collector may destroy (7). Until step 3 it says so, since a
 // writer that has lost the answer must not take it for published.
 //
+// Since version 20 a link may inherit attributes. A step before 1 then seals the replaced version and reads them, and a
+// step before 3 unseals it and records its successor. Mounts wait with changes of a sealed version's attributes.
+//
 //	anchor file     1 MakeStub at the file's shard: an anchor that points to the file, and a pending stub
 //	(since          2 Retarget at the directory's shard: the name points to the stub
 //	version 14)     3 SettleStub at the file's shard; if 2 was refused, it deletes what 1 created

@@ -108,6 +108,9 @@ func (a *apply) startEdge(p *dirEntry, e, old *EdgeRecord) {
 	if old != nil {
 		a.removeEdgeUsage(p, old)
 	}
+	if e.Restored {
+		a.forgetSuccessor(eggs.InodeID(e.Target))
+	}
 	e.Time = int64(a.now)
 	a.putEdge(p, e, old)
 	a.addEdgeUsage(p, e)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/verbs"
 	"eggsfs/wire"
 )
@@ -115,6 +116,9 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	res, err := a.linkEdge(v, &EdgeRecord{Target: uint64(id), Size: t.File.Size})
 	if err == nil {
 		err = joinVolume(id, t.File, a.dirs.get(a.tx, eggs.InodeID(v.Dir)).Volume)
+	}
+	if err == nil {
+		err = a.succeed(v, id, t.File, eggs.InodeID(res.GetLinked().Replaced))
 	}
 	if err == nil {
 		if t.File.Ctime = a.ctimeOf(v.Ctime); eggs.InodeID(v.Dir).IsAnchor() {
@@ -338,6 +342,13 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 	if err != nil || v.Set == 0 {
 		return nil, err
 	}
+	counted := v.Set
+	if v.Ctime != 0 { // write-behind has shown the result, with the old counts, before any other client knew the file
+		counted = 0
+	}
+	if err := a.admitChange(eggs.InodeID(v.Id), v.IfCurrent, counted); err != nil {
+		return nil, err
+	}
 	if v.Set&setMode != 0 {
 		if a.knowsVolumes() {
 			at.chmod(v.Mode & 0o7777)
@@ -384,6 +395,13 @@ func (a *apply) setXattr(v *wire.SetXattr) (*wire.Result, error) {
 	}
 	at, err := a.attributes(v.Id)
 	if err != nil {
+		return nil, err
+	}
+	var counted uint32
+	if v.Name == acl.Access && len(v.Value) > 0 {
+		counted = setMode
+	}
+	if err := a.admitChange(id, v.IfCurrent, counted); err != nil {
 		return nil, err
 	}
 	if a.isACL(v) {

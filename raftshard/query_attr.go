@@ -143,6 +143,9 @@ func fillFile(at *wire.Attr, id eggs.InodeID, f *FileRecord) {
 			Source: eggs.InodeID(s.Source), Since: eggs.Time(s.Since), Rewritten: s.Rewritten,
 		})
 	}
+	if s := f.Succession; s != nil {
+		at.History, at.Successor, at.Sealed = s.history(), s.Successor, s.SealedFor != 0
+	}
 }
 
 func dirAttr(r statestore.Reader, id eggs.InodeID, d *DirectoryRecord) *wire.Attr {

@@ -522,9 +522,10 @@ type FileRecord struct {
 	Epoch uint64 `protobuf:"varint,22,opt,name=epoch,proto3" json:"epoch,omitempty"` // it has had these attributes at the start of every later epoch that is pinned
 	Saved bool   `protobuf:"varint,23,opt,name=saved,proto3" json:"saved,omitempty"` // earlier records of it may be saved
 	// It has taken over spans of a file that a snapshot may retain, so its construction ends by this time; 0: it has not.
-	LastDeadline  int64  `protobuf:"fixed64,24,opt,name=last_deadline,json=lastDeadline,proto3" json:"last_deadline,omitempty"`
-	FirstDir      uint64 `protobuf:"fixed64,25,opt,name=first_dir,json=firstDir,proto3" json:"first_dir,omitempty"`                // as in wire.InodeChanges. Since protocol version 17
-	AccessChanged int64  `protobuf:"fixed64,26,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"` // as in wire.Attr. Since protocol version 19
+	LastDeadline  int64             `protobuf:"fixed64,24,opt,name=last_deadline,json=lastDeadline,proto3" json:"last_deadline,omitempty"`
+	FirstDir      uint64            `protobuf:"fixed64,25,opt,name=first_dir,json=firstDir,proto3" json:"first_dir,omitempty"`                // as in wire.InodeChanges. Since protocol version 17
+	AccessChanged int64             `protobuf:"fixed64,26,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"` // as in wire.Attr. Since protocol version 19
+	Succession    *SuccessionRecord `protobuf:"bytes,27,opt,name=succession,proto3" json:"succession,omitempty"`                              // since protocol version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -741,6 +742,107 @@ func (x *FileRecord) GetAccessChanged() int64 {
 	return 0
 }
 
+func (x *FileRecord) GetSuccession() *SuccessionRecord {
+	if x != nil {
+		return x.Succession
+	}
+	return nil
+}
+
+// SuccessionRecord relates the attributes of a file's versions.
+type SuccessionRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in wire.AttrHistory.
+	Origin        uint64 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"`
+	Mode          uint64 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid           uint64 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint64 `protobuf:"varint,4,opt,name=gid,proto3" json:"gid,omitempty"`
+	Successor     uint64 `protobuf:"fixed64,5,opt,name=successor,proto3" json:"successor,omitempty"`                  // as in wire.Attr
+	SealedFor     uint64 `protobuf:"fixed64,6,opt,name=sealed_for,json=sealedFor,proto3" json:"sealed_for,omitempty"` // the version that the coordinator is linking
+	SealedUntil   int64  `protobuf:"fixed64,7,opt,name=sealed_until,json=sealedUntil,proto3" json:"sealed_until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SuccessionRecord) Reset() {
+	*x = SuccessionRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SuccessionRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SuccessionRecord) ProtoMessage() {}
+
+func (x *SuccessionRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SuccessionRecord.ProtoReflect.Descriptor instead.
+func (*SuccessionRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SuccessionRecord) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *SuccessionRecord) GetMode() uint64 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *SuccessionRecord) GetUid() uint64 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *SuccessionRecord) GetGid() uint64 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *SuccessionRecord) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
+	}
+	return 0
+}
+
+func (x *SuccessionRecord) GetSealedFor() uint64 {
+	if x != nil {
+		return x.SealedFor
+	}
+	return 0
+}
+
+func (x *SuccessionRecord) GetSealedUntil() int64 {
+	if x != nil {
+		return x.SealedUntil
+	}
+	return 0
+}
+
 // StubRecord is the part of a FileRecord that refers to an anchor. The file has no content and no attributes until it is
 // frozen. Since protocol version 14.
 type StubRecord struct {
@@ -758,7 +860,7 @@ type StubRecord struct {
 
 func (x *StubRecord) Reset() {
 	*x = StubRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[3]
+	mi := &file_raftshard_records_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +872,7 @@ func (x *StubRecord) String() string {
 func (*StubRecord) ProtoMessage() {}
 
 func (x *StubRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[3]
+	mi := &file_raftshard_records_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -783,7 +885,7 @@ func (x *StubRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StubRecord.ProtoReflect.Descriptor instead.
 func (*StubRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{3}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StubRecord) GetAnchor() uint64 {
@@ -841,7 +943,7 @@ type EndedLinkRecord struct {
 
 func (x *EndedLinkRecord) Reset() {
 	*x = EndedLinkRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[4]
+	mi := &file_raftshard_records_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +955,7 @@ func (x *EndedLinkRecord) String() string {
 func (*EndedLinkRecord) ProtoMessage() {}
 
 func (x *EndedLinkRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[4]
+	mi := &file_raftshard_records_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +968,7 @@ func (x *EndedLinkRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedLinkRecord.ProtoReflect.Descriptor instead.
 func (*EndedLinkRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{4}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EndedLinkRecord) GetAnchor() uint64 {
@@ -909,7 +1011,7 @@ type PlaceRecord struct {
 
 func (x *PlaceRecord) Reset() {
 	*x = PlaceRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[5]
+	mi := &file_raftshard_records_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +1023,7 @@ func (x *PlaceRecord) String() string {
 func (*PlaceRecord) ProtoMessage() {}
 
 func (x *PlaceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[5]
+	mi := &file_raftshard_records_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -934,7 +1036,7 @@ func (x *PlaceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceRecord.ProtoReflect.Descriptor instead.
 func (*PlaceRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{5}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PlaceRecord) GetDir() uint64 {
@@ -974,7 +1076,7 @@ type UnreportedLinkRecord struct {
 
 func (x *UnreportedLinkRecord) Reset() {
 	*x = UnreportedLinkRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[6]
+	mi := &file_raftshard_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1088,7 @@ func (x *UnreportedLinkRecord) String() string {
 func (*UnreportedLinkRecord) ProtoMessage() {}
 
 func (x *UnreportedLinkRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[6]
+	mi := &file_raftshard_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1101,7 @@ func (x *UnreportedLinkRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreportedLinkRecord.ProtoReflect.Descriptor instead.
 func (*UnreportedLinkRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{6}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UnreportedLinkRecord) GetAnchor() uint64 {
@@ -1056,7 +1158,7 @@ type ExtentRecord struct {
 
 func (x *ExtentRecord) Reset() {
 	*x = ExtentRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[7]
+	mi := &file_raftshard_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1170,7 @@ func (x *ExtentRecord) String() string {
 func (*ExtentRecord) ProtoMessage() {}
 
 func (x *ExtentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[7]
+	mi := &file_raftshard_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1183,7 @@ func (x *ExtentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtentRecord.ProtoReflect.Descriptor instead.
 func (*ExtentRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{7}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ExtentRecord) GetHolder() uint64 {
@@ -1116,7 +1218,7 @@ type Xattr struct {
 
 func (x *Xattr) Reset() {
 	*x = Xattr{}
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1230,7 @@ func (x *Xattr) String() string {
 func (*Xattr) ProtoMessage() {}
 
 func (x *Xattr) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1243,7 @@ func (x *Xattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Xattr.ProtoReflect.Descriptor instead.
 func (*Xattr) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Xattr) GetName() string {
@@ -1175,7 +1277,7 @@ type TransientRecord struct {
 
 func (x *TransientRecord) Reset() {
 	*x = TransientRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[9]
+	mi := &file_raftshard_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1289,7 @@ func (x *TransientRecord) String() string {
 func (*TransientRecord) ProtoMessage() {}
 
 func (x *TransientRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[9]
+	mi := &file_raftshard_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1302,7 @@ func (x *TransientRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientRecord.ProtoReflect.Descriptor instead.
 func (*TransientRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TransientRecord) GetFile() *FileRecord {
@@ -1282,7 +1384,7 @@ type SpanRecord struct {
 
 func (x *SpanRecord) Reset() {
 	*x = SpanRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[10]
+	mi := &file_raftshard_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1294,7 +1396,7 @@ func (x *SpanRecord) String() string {
 func (*SpanRecord) ProtoMessage() {}
 
 func (x *SpanRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[10]
+	mi := &file_raftshard_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1307,7 +1409,7 @@ func (x *SpanRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanRecord.ProtoReflect.Descriptor instead.
 func (*SpanRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SpanRecord) GetSize() uint64 {
@@ -1405,7 +1507,7 @@ type RiskRecord struct {
 
 func (x *RiskRecord) Reset() {
 	*x = RiskRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[11]
+	mi := &file_raftshard_records_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1519,7 @@ func (x *RiskRecord) String() string {
 func (*RiskRecord) ProtoMessage() {}
 
 func (x *RiskRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[11]
+	mi := &file_raftshard_records_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,7 +1532,7 @@ func (x *RiskRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RiskRecord.ProtoReflect.Descriptor instead.
 func (*RiskRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RiskRecord) GetSpans() []uint64 {
@@ -1466,7 +1568,7 @@ type EdgeRecord struct {
 
 func (x *EdgeRecord) Reset() {
 	*x = EdgeRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[12]
+	mi := &file_raftshard_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1580,7 @@ func (x *EdgeRecord) String() string {
 func (*EdgeRecord) ProtoMessage() {}
 
 func (x *EdgeRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[12]
+	mi := &file_raftshard_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1593,7 @@ func (x *EdgeRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRecord.ProtoReflect.Descriptor instead.
 func (*EdgeRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{12}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EdgeRecord) GetTarget() uint64 {
@@ -1576,7 +1678,7 @@ type PresenceRecord struct {
 
 func (x *PresenceRecord) Reset() {
 	*x = PresenceRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[13]
+	mi := &file_raftshard_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1690,7 @@ func (x *PresenceRecord) String() string {
 func (*PresenceRecord) ProtoMessage() {}
 
 func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[13]
+	mi := &file_raftshard_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1703,7 @@ func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRecord.ProtoReflect.Descriptor instead.
 func (*PresenceRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{13}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PresenceRecord) GetDir() uint64 {
@@ -1639,7 +1741,7 @@ type EpochsRecord struct {
 
 func (x *EpochsRecord) Reset() {
 	*x = EpochsRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[14]
+	mi := &file_raftshard_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1753,7 @@ func (x *EpochsRecord) String() string {
 func (*EpochsRecord) ProtoMessage() {}
 
 func (x *EpochsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[14]
+	mi := &file_raftshard_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1766,7 @@ func (x *EpochsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochsRecord.ProtoReflect.Descriptor instead.
 func (*EpochsRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{14}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EpochsRecord) GetCurrent() uint64 {
@@ -1714,7 +1816,7 @@ type ObjectLockRecord struct {
 
 func (x *ObjectLockRecord) Reset() {
 	*x = ObjectLockRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[15]
+	mi := &file_raftshard_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1828,7 @@ func (x *ObjectLockRecord) String() string {
 func (*ObjectLockRecord) ProtoMessage() {}
 
 func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[15]
+	mi := &file_raftshard_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1841,7 @@ func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLockRecord.ProtoReflect.Descriptor instead.
 func (*ObjectLockRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{15}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ObjectLockRecord) GetUntil() int64 {
@@ -1783,7 +1885,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[16]
+	mi := &file_raftshard_records_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1795,7 +1897,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[16]
+	mi := &file_raftshard_records_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1808,7 +1910,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{16}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SnapshotRecord) GetTarget() uint64 {
@@ -1892,7 +1994,7 @@ type ReservationRecord struct {
 
 func (x *ReservationRecord) Reset() {
 	*x = ReservationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[17]
+	mi := &file_raftshard_records_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1904,7 +2006,7 @@ func (x *ReservationRecord) String() string {
 func (*ReservationRecord) ProtoMessage() {}
 
 func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[17]
+	mi := &file_raftshard_records_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1917,7 +2019,7 @@ func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservationRecord.ProtoReflect.Descriptor instead.
 func (*ReservationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{17}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReservationRecord) GetSession() uint64 {
@@ -1951,7 +2053,7 @@ type RegistrationRecord struct {
 
 func (x *RegistrationRecord) Reset() {
 	*x = RegistrationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[18]
+	mi := &file_raftshard_records_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1963,7 +2065,7 @@ func (x *RegistrationRecord) String() string {
 func (*RegistrationRecord) ProtoMessage() {}
 
 func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[18]
+	mi := &file_raftshard_records_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1976,7 +2078,7 @@ func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationRecord.ProtoReflect.Descriptor instead.
 func (*RegistrationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{18}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RegistrationRecord) GetNumber() uint64 {
@@ -2088,7 +2190,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\xd3\x05\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\x95\x06\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -2119,7 +2221,19 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05saved\x18\x17 \x01(\bR\x05saved\x12#\n" +
 	"\rlast_deadline\x18\x18 \x01(\x10R\flastDeadline\x12\x1b\n" +
 	"\tfirst_dir\x18\x19 \x01(\x06R\bfirstDir\x12%\n" +
-	"\x0eaccess_changed\x18\x1a \x01(\x10R\raccessChanged\"\xa6\x01\n" +
+	"\x0eaccess_changed\x18\x1a \x01(\x10R\raccessChanged\x12@\n" +
+	"\n" +
+	"succession\x18\x1b \x01(\v2 .eggs.raftshard.SuccessionRecordR\n" +
+	"succession\"\xc2\x01\n" +
+	"\x10SuccessionRecord\x12\x16\n" +
+	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\x04R\x04mode\x12\x10\n" +
+	"\x03uid\x18\x03 \x01(\x04R\x03uid\x12\x10\n" +
+	"\x03gid\x18\x04 \x01(\x04R\x03gid\x12\x1c\n" +
+	"\tsuccessor\x18\x05 \x01(\x06R\tsuccessor\x12\x1d\n" +
+	"\n" +
+	"sealed_for\x18\x06 \x01(\x06R\tsealedFor\x12!\n" +
+	"\fsealed_until\x18\a \x01(\x10R\vsealedUntil\"\xa6\x01\n" +
 	"\n" +
 	"StubRecord\x12\x16\n" +
 	"\x06anchor\x18\x01 \x01(\x06R\x06anchor\x12\x18\n" +
@@ -2251,42 +2365,44 @@ func file_raftshard_records_proto_rawDescGZIP() []byte {
 	return file_raftshard_records_proto_rawDescData
 }
 
-var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_raftshard_records_proto_goTypes = []any{
 	(*DirectoryRecord)(nil),      // 0: eggs.raftshard.DirectoryRecord
 	(*SubtreeRecord)(nil),        // 1: eggs.raftshard.SubtreeRecord
 	(*FileRecord)(nil),           // 2: eggs.raftshard.FileRecord
-	(*StubRecord)(nil),           // 3: eggs.raftshard.StubRecord
-	(*EndedLinkRecord)(nil),      // 4: eggs.raftshard.EndedLinkRecord
-	(*PlaceRecord)(nil),          // 5: eggs.raftshard.PlaceRecord
-	(*UnreportedLinkRecord)(nil), // 6: eggs.raftshard.UnreportedLinkRecord
-	(*ExtentRecord)(nil),         // 7: eggs.raftshard.ExtentRecord
-	(*Xattr)(nil),                // 8: eggs.raftshard.Xattr
-	(*TransientRecord)(nil),      // 9: eggs.raftshard.TransientRecord
-	(*SpanRecord)(nil),           // 10: eggs.raftshard.SpanRecord
-	(*RiskRecord)(nil),           // 11: eggs.raftshard.RiskRecord
-	(*EdgeRecord)(nil),           // 12: eggs.raftshard.EdgeRecord
-	(*PresenceRecord)(nil),       // 13: eggs.raftshard.PresenceRecord
-	(*EpochsRecord)(nil),         // 14: eggs.raftshard.EpochsRecord
-	(*ObjectLockRecord)(nil),     // 15: eggs.raftshard.ObjectLockRecord
-	(*SnapshotRecord)(nil),       // 16: eggs.raftshard.SnapshotRecord
-	(*ReservationRecord)(nil),    // 17: eggs.raftshard.ReservationRecord
-	(*RegistrationRecord)(nil),   // 18: eggs.raftshard.RegistrationRecord
+	(*SuccessionRecord)(nil),     // 3: eggs.raftshard.SuccessionRecord
+	(*StubRecord)(nil),           // 4: eggs.raftshard.StubRecord
+	(*EndedLinkRecord)(nil),      // 5: eggs.raftshard.EndedLinkRecord
+	(*PlaceRecord)(nil),          // 6: eggs.raftshard.PlaceRecord
+	(*UnreportedLinkRecord)(nil), // 7: eggs.raftshard.UnreportedLinkRecord
+	(*ExtentRecord)(nil),         // 8: eggs.raftshard.ExtentRecord
+	(*Xattr)(nil),                // 9: eggs.raftshard.Xattr
+	(*TransientRecord)(nil),      // 10: eggs.raftshard.TransientRecord
+	(*SpanRecord)(nil),           // 11: eggs.raftshard.SpanRecord
+	(*RiskRecord)(nil),           // 12: eggs.raftshard.RiskRecord
+	(*EdgeRecord)(nil),           // 13: eggs.raftshard.EdgeRecord
+	(*PresenceRecord)(nil),       // 14: eggs.raftshard.PresenceRecord
+	(*EpochsRecord)(nil),         // 15: eggs.raftshard.EpochsRecord
+	(*ObjectLockRecord)(nil),     // 16: eggs.raftshard.ObjectLockRecord
+	(*SnapshotRecord)(nil),       // 17: eggs.raftshard.SnapshotRecord
+	(*ReservationRecord)(nil),    // 18: eggs.raftshard.ReservationRecord
+	(*RegistrationRecord)(nil),   // 19: eggs.raftshard.RegistrationRecord
 }
 var file_raftshard_records_proto_depIdxs = []int32{
-	8,  // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
-	8,  // 1: eggs.raftshard.FileRecord.xattrs:type_name -> eggs.raftshard.Xattr
-	3,  // 2: eggs.raftshard.FileRecord.stub:type_name -> eggs.raftshard.StubRecord
-	2,  // 3: eggs.raftshard.TransientRecord.file:type_name -> eggs.raftshard.FileRecord
-	15, // 4: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
-	13, // 5: eggs.raftshard.EdgeRecord.presences:type_name -> eggs.raftshard.PresenceRecord
-	15, // 6: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
-	13, // 7: eggs.raftshard.SnapshotRecord.presences:type_name -> eggs.raftshard.PresenceRecord
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	9,  // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
+	9,  // 1: eggs.raftshard.FileRecord.xattrs:type_name -> eggs.raftshard.Xattr
+	4,  // 2: eggs.raftshard.FileRecord.stub:type_name -> eggs.raftshard.StubRecord
+	3,  // 3: eggs.raftshard.FileRecord.succession:type_name -> eggs.raftshard.SuccessionRecord
+	2,  // 4: eggs.raftshard.TransientRecord.file:type_name -> eggs.raftshard.FileRecord
+	16, // 5: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	14, // 6: eggs.raftshard.EdgeRecord.presences:type_name -> eggs.raftshard.PresenceRecord
+	16, // 7: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	14, // 8: eggs.raftshard.SnapshotRecord.presences:type_name -> eggs.raftshard.PresenceRecord
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_raftshard_records_proto_init() }
@@ -2300,7 +2416,7 @@ func file_raftshard_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftshard_records_proto_rawDesc), len(file_raftshard_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

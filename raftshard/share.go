@@ -185,6 +185,9 @@ func (a *apply) completeFile(v *wire.CompleteFile) (*wire.Result, error) {
 
 // beginLink ends the construction of a file before it gets a name in another shard.
 func (a *apply) beginLink(v *wire.BeginLink) (*wire.Result, error) {
+	if v.Successor != 0 && a.inherits() {
+		return a.sealReplaced(v)
+	}
 	id := eggs.InodeID(v.File)
 	t, err := a.unfinished(id)
 	switch {
@@ -202,7 +205,7 @@ func (a *apply) beginLink(v *wire.BeginLink) (*wire.Result, error) {
 	}
 	t.File.Ctime, t.File.Linking = int64(a.now), true
 	a.finishFile(id, t)
-	return nil, nil
+	return a.beginInheritance(v, t.File)
 }
 
 // linkForeign gives a name to a file of another shard, after beginLink.
@@ -215,12 +218,16 @@ func (a *apply) linkForeign(v *wire.LinkFile) (*wire.Result, error) {
 
 // endLink follows beginLink. The file may have been linked, deleted and collected in between.
 func (a *apply) endLink(v *wire.EndLink) (*wire.Result, error) {
+	if v.Successor != 0 && a.inherits() {
+		return a.unsealReplaced(v), nil
+	}
 	id := eggs.InodeID(v.File)
 	f := a.files.get(a.tx, id)
 	if !f.GetLinking() {
 		return nil, nil
 	}
 	f.Linking = false
+	f.endInheritance(v)
 	if a.files.touch(a.tx, id); v.Refused {
 		a.files.put(a.tx, id, nil)
 		a.recountRisks(id)

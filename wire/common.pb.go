@@ -285,6 +285,10 @@ type Attr struct {
 	// The last change that may have let more users read or search the inode: of its mode, owner, group or access ACL, or
 	// of a directory's parent. 0: none is later than ctime. Since version 19.
 	AccessChanged int64 `protobuf:"varint,28,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"`
+	// Of a file, since version 20. Leases don't cover successor and sealed.
+	History       *AttrHistory `protobuf:"bytes,29,opt,name=history,proto3" json:"history,omitempty"`
+	Successor     uint64       `protobuf:"fixed64,30,opt,name=successor,proto3" json:"successor,omitempty"` // the version that has inherited its attributes
+	Sealed        bool         `protobuf:"varint,31,opt,name=sealed,proto3" json:"sealed,omitempty"`        // the coordinator is passing its attributes on, or to it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -515,6 +519,96 @@ func (x *Attr) GetAccessChanged() int64 {
 	return 0
 }
 
+func (x *Attr) GetHistory() *AttrHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+func (x *Attr) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
+	}
+	return 0
+}
+
+func (x *Attr) GetSealed() bool {
+	if x != nil {
+		return x.Sealed
+	}
+	return false
+}
+
+// AttrHistory counts how often a file's mode, owner and group were set, also to the values that they had.
+type AttrHistory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Origin        uint64                 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"` // the oldest version from which the file has inherited; 0: itself
+	Mode          uint64                 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid           uint64                 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint64                 `protobuf:"varint,4,opt,name=gid,proto3" json:"gid,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AttrHistory) Reset() {
+	*x = AttrHistory{}
+	mi := &file_wire_common_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AttrHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AttrHistory) ProtoMessage() {}
+
+func (x *AttrHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AttrHistory.ProtoReflect.Descriptor instead.
+func (*AttrHistory) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *AttrHistory) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *AttrHistory) GetMode() uint64 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *AttrHistory) GetUid() uint64 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *AttrHistory) GetGid() uint64 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
 // Presence says that an inode or a deletion marker was in a directory at the start of the pinned epochs from first to
 // last. A dir of 0 stands for any directory. Since version 16.
 type Presence struct {
@@ -528,7 +622,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_wire_common_proto_msgTypes[3]
+	mi := &file_wire_common_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -540,7 +634,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[3]
+	mi := &file_wire_common_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -553,7 +647,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{3}
+	return file_wire_common_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Presence) GetDir() uint64 {
@@ -592,7 +686,7 @@ type Confinement struct {
 
 func (x *Confinement) Reset() {
 	*x = Confinement{}
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +698,7 @@ func (x *Confinement) String() string {
 func (*Confinement) ProtoMessage() {}
 
 func (x *Confinement) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +711,7 @@ func (x *Confinement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confinement.ProtoReflect.Descriptor instead.
 func (*Confinement) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{4}
+	return file_wire_common_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Confinement) GetVolume() uint64 {
@@ -666,7 +760,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +772,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +785,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{5}
+	return file_wire_common_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VolumeStatus) GetId() uint64 {
@@ -770,7 +864,7 @@ type VolumeList struct {
 
 func (x *VolumeList) Reset() {
 	*x = VolumeList{}
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +876,7 @@ func (x *VolumeList) String() string {
 func (*VolumeList) ProtoMessage() {}
 
 func (x *VolumeList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +889,7 @@ func (x *VolumeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeList.ProtoReflect.Descriptor instead.
 func (*VolumeList) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{6}
+	return file_wire_common_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *VolumeList) GetVolumes() []*VolumeStatus {
@@ -833,7 +927,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +939,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +952,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{7}
+	return file_wire_common_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Usage) GetFiles() uint64 {
@@ -906,7 +1000,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -918,7 +1012,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -931,7 +1025,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{8}
+	return file_wire_common_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Policies) GetSnapshot() *SnapshotPolicy {
@@ -1000,7 +1094,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1106,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1119,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{9}
+	return file_wire_common_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StoredPolicy) GetMaxBytes() uint64 {
@@ -1045,7 +1139,7 @@ type SnapshotPolicy struct {
 
 func (x *SnapshotPolicy) Reset() {
 	*x = SnapshotPolicy{}
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1151,7 @@ func (x *SnapshotPolicy) String() string {
 func (*SnapshotPolicy) ProtoMessage() {}
 
 func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1164,7 @@ func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPolicy.ProtoReflect.Descriptor instead.
 func (*SnapshotPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{10}
+	return file_wire_common_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SnapshotPolicy) GetKeepForNs() int64 {
@@ -1096,7 +1190,7 @@ type SpanPolicy struct {
 
 func (x *SpanPolicy) Reset() {
 	*x = SpanPolicy{}
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1108,7 +1202,7 @@ func (x *SpanPolicy) String() string {
 func (*SpanPolicy) ProtoMessage() {}
 
 func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1121,7 +1215,7 @@ func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanPolicy.ProtoReflect.Descriptor instead.
 func (*SpanPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{11}
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SpanPolicy) GetClasses() []*SpanClass {
@@ -1143,7 +1237,7 @@ type SpanClass struct {
 
 func (x *SpanClass) Reset() {
 	*x = SpanClass{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1249,7 @@ func (x *SpanClass) String() string {
 func (*SpanClass) ProtoMessage() {}
 
 func (x *SpanClass) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1262,7 @@ func (x *SpanClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanClass.ProtoReflect.Descriptor instead.
 func (*SpanClass) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SpanClass) GetMaxSize() uint64 {
@@ -1208,7 +1302,7 @@ type StripePolicy struct {
 
 func (x *StripePolicy) Reset() {
 	*x = StripePolicy{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1314,7 @@ func (x *StripePolicy) String() string {
 func (*StripePolicy) ProtoMessage() {}
 
 func (x *StripePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1327,7 @@ func (x *StripePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripePolicy.ProtoReflect.Descriptor instead.
 func (*StripePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StripePolicy) GetCellSize() uint32 {
@@ -1252,7 +1346,7 @@ type InlinePolicy struct {
 
 func (x *InlinePolicy) Reset() {
 	*x = InlinePolicy{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1264,7 +1358,7 @@ func (x *InlinePolicy) String() string {
 func (*InlinePolicy) ProtoMessage() {}
 
 func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1277,7 +1371,7 @@ func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinePolicy.ProtoReflect.Descriptor instead.
 func (*InlinePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *InlinePolicy) GetMaxSize() uint32 {
@@ -1297,7 +1391,7 @@ type FilesPolicy struct {
 
 func (x *FilesPolicy) Reset() {
 	*x = FilesPolicy{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1403,7 @@ func (x *FilesPolicy) String() string {
 func (*FilesPolicy) ProtoMessage() {}
 
 func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1416,7 @@ func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesPolicy.ProtoReflect.Descriptor instead.
 func (*FilesPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FilesPolicy) GetChangeable() bool {
@@ -1343,7 +1437,7 @@ type VersionsPolicy struct {
 
 func (x *VersionsPolicy) Reset() {
 	*x = VersionsPolicy{}
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1355,7 +1449,7 @@ func (x *VersionsPolicy) String() string {
 func (*VersionsPolicy) ProtoMessage() {}
 
 func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1368,7 +1462,7 @@ func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsPolicy.ProtoReflect.Descriptor instead.
 func (*VersionsPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{16}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *VersionsPolicy) GetDeletable() bool {
@@ -1390,7 +1484,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1496,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1509,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{17}
+	return file_wire_common_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ObjectLock) GetUntil() int64 {
@@ -1450,7 +1544,7 @@ type QuotaPolicy struct {
 
 func (x *QuotaPolicy) Reset() {
 	*x = QuotaPolicy{}
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1556,7 @@ func (x *QuotaPolicy) String() string {
 func (*QuotaPolicy) ProtoMessage() {}
 
 func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1569,7 @@ func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaPolicy.ProtoReflect.Descriptor instead.
 func (*QuotaPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{18}
+	return file_wire_common_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *QuotaPolicy) GetMaxBytes() uint64 {
@@ -1503,7 +1597,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1515,7 +1609,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1528,7 +1622,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{19}
+	return file_wire_common_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1565,7 +1659,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1577,7 +1671,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1590,7 +1684,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{20}
+	return file_wire_common_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -1686,7 +1780,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1792,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1805,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{21}
+	return file_wire_common_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -1812,7 +1906,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1824,7 +1918,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1837,7 +1931,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{22}
+	return file_wire_common_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Location) GetD() uint32 {
@@ -1893,7 +1987,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +1999,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +2012,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{23}
+	return file_wire_common_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -1960,7 +2054,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2066,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2079,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{24}
+	return file_wire_common_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -2056,7 +2150,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +2162,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +2175,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{25}
+	return file_wire_common_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -2124,7 +2218,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
 	"\vmount_point\x18\x05 \x01(\fR\n" +
-	"mountPoint\"\xcc\x06\n" +
+	"mountPoint\"\xb4\a\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2155,10 +2249,18 @@ const file_wire_common_proto_rawDesc = "" +
 	"\tpresences\x18\x19 \x03(\v2\x13.eggs.wire.PresenceR\tpresences\x12\x18\n" +
 	"\areplica\x18\x1a \x01(\bR\areplica\x12\x1b\n" +
 	"\tlink_dirs\x18\x1b \x03(\x06R\blinkDirs\x12%\n" +
-	"\x0eaccess_changed\x18\x1c \x01(\x03R\raccessChanged\x1a9\n" +
+	"\x0eaccess_changed\x18\x1c \x01(\x03R\raccessChanged\x120\n" +
+	"\ahistory\x18\x1d \x01(\v2\x16.eggs.wire.AttrHistoryR\ahistory\x12\x1c\n" +
+	"\tsuccessor\x18\x1e \x01(\x06R\tsuccessor\x12\x16\n" +
+	"\x06sealed\x18\x1f \x01(\bR\x06sealed\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"F\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"]\n" +
+	"\vAttrHistory\x12\x16\n" +
+	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\x04R\x04mode\x12\x10\n" +
+	"\x03uid\x18\x03 \x01(\x04R\x03uid\x12\x10\n" +
+	"\x03gid\x18\x04 \x01(\x04R\x03gid\"F\n" +
 	"\bPresence\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
@@ -2310,67 +2412,69 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
 	(*Process)(nil),        // 2: eggs.wire.Process
 	(*Attr)(nil),           // 3: eggs.wire.Attr
-	(*Presence)(nil),       // 4: eggs.wire.Presence
-	(*Confinement)(nil),    // 5: eggs.wire.Confinement
-	(*VolumeStatus)(nil),   // 6: eggs.wire.VolumeStatus
-	(*VolumeList)(nil),     // 7: eggs.wire.VolumeList
-	(*Usage)(nil),          // 8: eggs.wire.Usage
-	(*Policies)(nil),       // 9: eggs.wire.Policies
-	(*StoredPolicy)(nil),   // 10: eggs.wire.StoredPolicy
-	(*SnapshotPolicy)(nil), // 11: eggs.wire.SnapshotPolicy
-	(*SpanPolicy)(nil),     // 12: eggs.wire.SpanPolicy
-	(*SpanClass)(nil),      // 13: eggs.wire.SpanClass
-	(*StripePolicy)(nil),   // 14: eggs.wire.StripePolicy
-	(*InlinePolicy)(nil),   // 15: eggs.wire.InlinePolicy
-	(*FilesPolicy)(nil),    // 16: eggs.wire.FilesPolicy
-	(*VersionsPolicy)(nil), // 17: eggs.wire.VersionsPolicy
-	(*ObjectLock)(nil),     // 18: eggs.wire.ObjectLock
-	(*QuotaPolicy)(nil),    // 19: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 20: eggs.wire.Tally
-	(*Safety)(nil),         // 21: eggs.wire.Safety
-	(*Span)(nil),           // 22: eggs.wire.Span
-	(*Location)(nil),       // 23: eggs.wire.Location
-	(*Block)(nil),          // 24: eggs.wire.Block
-	(*Certificate)(nil),    // 25: eggs.wire.Certificate
-	(*Proof)(nil),          // 26: eggs.wire.Proof
-	nil,                    // 27: eggs.wire.Attr.XattrsEntry
+	(*AttrHistory)(nil),    // 4: eggs.wire.AttrHistory
+	(*Presence)(nil),       // 5: eggs.wire.Presence
+	(*Confinement)(nil),    // 6: eggs.wire.Confinement
+	(*VolumeStatus)(nil),   // 7: eggs.wire.VolumeStatus
+	(*VolumeList)(nil),     // 8: eggs.wire.VolumeList
+	(*Usage)(nil),          // 9: eggs.wire.Usage
+	(*Policies)(nil),       // 10: eggs.wire.Policies
+	(*StoredPolicy)(nil),   // 11: eggs.wire.StoredPolicy
+	(*SnapshotPolicy)(nil), // 12: eggs.wire.SnapshotPolicy
+	(*SpanPolicy)(nil),     // 13: eggs.wire.SpanPolicy
+	(*SpanClass)(nil),      // 14: eggs.wire.SpanClass
+	(*StripePolicy)(nil),   // 15: eggs.wire.StripePolicy
+	(*InlinePolicy)(nil),   // 16: eggs.wire.InlinePolicy
+	(*FilesPolicy)(nil),    // 17: eggs.wire.FilesPolicy
+	(*VersionsPolicy)(nil), // 18: eggs.wire.VersionsPolicy
+	(*ObjectLock)(nil),     // 19: eggs.wire.ObjectLock
+	(*QuotaPolicy)(nil),    // 20: eggs.wire.QuotaPolicy
+	(*Tally)(nil),          // 21: eggs.wire.Tally
+	(*Safety)(nil),         // 22: eggs.wire.Safety
+	(*Span)(nil),           // 23: eggs.wire.Span
+	(*Location)(nil),       // 24: eggs.wire.Location
+	(*Block)(nil),          // 25: eggs.wire.Block
+	(*Certificate)(nil),    // 26: eggs.wire.Certificate
+	(*Proof)(nil),          // 27: eggs.wire.Proof
+	nil,                    // 28: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
-	9,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	27, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
-	8,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
-	4,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
-	6,  // 4: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
-	11, // 5: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	12, // 6: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
-	14, // 7: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
-	15, // 8: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
-	19, // 9: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
-	16, // 10: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
-	17, // 11: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
-	10, // 12: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
-	13, // 13: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	20, // 14: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	20, // 15: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	20, // 16: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	20, // 17: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	20, // 18: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	20, // 19: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	20, // 20: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	23, // 21: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 22: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	24, // 23: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	10, // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
+	28, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	9,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
+	5,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
+	4,  // 4: eggs.wire.Attr.history:type_name -> eggs.wire.AttrHistory
+	7,  // 5: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
+	12, // 6: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	13, // 7: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
+	15, // 8: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
+	16, // 9: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
+	20, // 10: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
+	17, // 11: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
+	18, // 12: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
+	11, // 13: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
+	14, // 14: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
+	21, // 15: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	21, // 16: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	21, // 17: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	21, // 18: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	21, // 19: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	21, // 20: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	21, // 21: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	24, // 22: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 23: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	25, // 24: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -2384,7 +2488,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -74,7 +74,7 @@ func (x RecordSearch_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordSearch_Step.Descriptor instead.
 func (RecordSearch_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84, 0}
 }
 
 type ListUnsafe_Class int32
@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -1861,6 +1861,7 @@ type Result struct {
 	//	*Result_Empty
 	//	*Result_Stub
 	//	*Result_Renamed
+	//	*Result_FileAttrs
 	Result        isResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2065,6 +2066,15 @@ func (x *Result) GetRenamed() *Renamed {
 	return nil
 }
 
+func (x *Result) GetFileAttrs() *FileAttrs {
+	if x != nil {
+		if x, ok := x.Result.(*Result_FileAttrs); ok {
+			return x.FileAttrs
+		}
+	}
+	return nil
+}
+
 type isResult_Result interface {
 	isResult_Result()
 }
@@ -2141,6 +2151,10 @@ type Result_Renamed struct {
 	Renamed *Renamed `protobuf:"bytes,65,opt,name=renamed,proto3,oneof"` // since version 19
 }
 
+type Result_FileAttrs struct {
+	FileAttrs *FileAttrs `protobuf:"bytes,66,opt,name=file_attrs,json=fileAttrs,proto3,oneof"` // since version 20
+}
+
 func (*Result_SessionOpened) isResult_Result() {}
 
 func (*Result_IdsLeased) isResult_Result() {}
@@ -2176,6 +2190,8 @@ func (*Result_Empty) isResult_Result() {}
 func (*Result_Stub) isResult_Result() {}
 
 func (*Result_Renamed) isResult_Result() {}
+
+func (*Result_FileAttrs) isResult_Result() {}
 
 type Empty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3521,8 +3537,12 @@ type LinkFile struct {
 	Size uint64 `protobuf:"varint,15,opt,name=size,proto3" json:"size,omitempty"`
 	// The directory's mtime and ctime as write-behind has already reported them; 0: the group time. The leader clears it
 	// if another client may have read the directory since. Since version 13, and not with archive.
-	DirTime       int64      `protobuf:"varint,16,opt,name=dir_time,json=dirTime,proto3" json:"dir_time,omitempty"`
-	Lease         *LinkLease `protobuf:"bytes,17,opt,name=lease,proto3" json:"lease,omitempty"` // since version 20, and not with archive
+	DirTime int64      `protobuf:"varint,16,opt,name=dir_time,json=dirTime,proto3" json:"dir_time,omitempty"`
+	Lease   *LinkLease `protobuf:"bytes,17,opt,name=lease,proto3" json:"lease,omitempty"` // since version 20, and not with archive
+	// The attributes of the replaced version as the writer has last seen them. The file inherits what has changed since,
+	// and becomes that version's successor. If the version is in another shard, it takes the CDC and replaces. Since
+	// version 20, and not with archive.
+	Base          *FileAttrs `protobuf:"bytes,18,opt,name=base,proto3" json:"base,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3676,6 +3696,189 @@ func (x *LinkFile) GetLease() *LinkLease {
 	return nil
 }
 
+func (x *LinkFile) GetBase() *FileAttrs {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
+// FileAttrs are the attributes that a version passes on, as shards store them.
+type FileAttrs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mode          uint32                 `protobuf:"varint,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid           uint32                 `protobuf:"varint,2,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint32                 `protobuf:"varint,3,opt,name=gid,proto3" json:"gid,omitempty"`
+	Xattrs        []*NamedValue          `protobuf:"bytes,4,rep,name=xattrs,proto3" json:"xattrs,omitempty"` // sorted by name
+	History       *AttrHistory           `protobuf:"bytes,5,opt,name=history,proto3" json:"history,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileAttrs) Reset() {
+	*x = FileAttrs{}
+	mi := &file_wire_shard_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileAttrs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileAttrs) ProtoMessage() {}
+
+func (x *FileAttrs) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileAttrs.ProtoReflect.Descriptor instead.
+func (*FileAttrs) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *FileAttrs) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *FileAttrs) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *FileAttrs) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *FileAttrs) GetXattrs() []*NamedValue {
+	if x != nil {
+		return x.Xattrs
+	}
+	return nil
+}
+
+func (x *FileAttrs) GetHistory() *AttrHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// Inheritance gives a file the changes from base to replaced.
+type Inheritance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Base          *FileAttrs             `protobuf:"bytes,1,opt,name=base,proto3" json:"base,omitempty"`
+	Replaced      *FileAttrs             `protobuf:"bytes,2,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inheritance) Reset() {
+	*x = Inheritance{}
+	mi := &file_wire_shard_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inheritance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inheritance) ProtoMessage() {}
+
+func (x *Inheritance) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inheritance.ProtoReflect.Descriptor instead.
+func (*Inheritance) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Inheritance) GetBase() *FileAttrs {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
+func (x *Inheritance) GetReplaced() *FileAttrs {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+// IfCurrent makes a change of attributes fail with Conflict if the file is sealed or has a successor. A restored
+// version may still name its former successor.
+type IfCurrent struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	FormerSuccessor uint64                 `protobuf:"fixed64,1,opt,name=former_successor,json=formerSuccessor,proto3" json:"former_successor,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *IfCurrent) Reset() {
+	*x = IfCurrent{}
+	mi := &file_wire_shard_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IfCurrent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IfCurrent) ProtoMessage() {}
+
+func (x *IfCurrent) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IfCurrent.ProtoReflect.Descriptor instead.
+func (*IfCurrent) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *IfCurrent) GetFormerSuccessor() uint64 {
+	if x != nil {
+		return x.FormerSuccessor
+	}
+	return 0
+}
+
 // ShareSpans appends a range of another file of the shard to a file under construction, by reference. The range must
 // begin and end at borders of spans. A source under construction needs its cookie.
 type ShareSpans struct {
@@ -3693,7 +3896,7 @@ type ShareSpans struct {
 
 func (x *ShareSpans) Reset() {
 	*x = ShareSpans{}
-	mi := &file_wire_shard_proto_msgTypes[26]
+	mi := &file_wire_shard_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3705,7 +3908,7 @@ func (x *ShareSpans) String() string {
 func (*ShareSpans) ProtoMessage() {}
 
 func (x *ShareSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[26]
+	mi := &file_wire_shard_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3718,7 +3921,7 @@ func (x *ShareSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSpans.ProtoReflect.Descriptor instead.
 func (*ShareSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{26}
+	return file_wire_shard_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ShareSpans) GetFile() uint64 {
@@ -3781,7 +3984,7 @@ type CompleteFile struct {
 
 func (x *CompleteFile) Reset() {
 	*x = CompleteFile{}
-	mi := &file_wire_shard_proto_msgTypes[27]
+	mi := &file_wire_shard_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3793,7 +3996,7 @@ func (x *CompleteFile) String() string {
 func (*CompleteFile) ProtoMessage() {}
 
 func (x *CompleteFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[27]
+	mi := &file_wire_shard_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3806,7 +4009,7 @@ func (x *CompleteFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteFile.ProtoReflect.Descriptor instead.
 func (*CompleteFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{27}
+	return file_wire_shard_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CompleteFile) GetFile() uint64 {
@@ -3826,17 +4029,20 @@ func (x *CompleteFile) GetCookie() []byte {
 // BeginLink ends the construction of a complete file of this size. It has Attr.linking until EndLink.
 // The file joins the directory's volume, and fails with CrossDir if it is in another one.
 type BeginLink struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
-	Size          uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
-	Volume        uint64                 `protobuf:"fixed64,3,opt,name=volume,proto3" json:"volume,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	File   uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Size   uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Volume uint64                 `protobuf:"fixed64,3,opt,name=volume,proto3" json:"volume,omitempty"`
+	// Since version 20. Each seals the file until EndLink, and returns the FileAttrs that it had.
+	Inherit       *Inheritance `protobuf:"bytes,4,opt,name=inherit,proto3" json:"inherit,omitempty"`
+	Successor     uint64       `protobuf:"fixed64,5,opt,name=successor,proto3" json:"successor,omitempty"` // file is instead the version that this one will replace
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BeginLink) Reset() {
 	*x = BeginLink{}
-	mi := &file_wire_shard_proto_msgTypes[28]
+	mi := &file_wire_shard_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3848,7 +4054,7 @@ func (x *BeginLink) String() string {
 func (*BeginLink) ProtoMessage() {}
 
 func (x *BeginLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[28]
+	mi := &file_wire_shard_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3861,7 +4067,7 @@ func (x *BeginLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLink.ProtoReflect.Descriptor instead.
 func (*BeginLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{28}
+	return file_wire_shard_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *BeginLink) GetFile() uint64 {
@@ -3885,21 +4091,39 @@ func (x *BeginLink) GetVolume() uint64 {
 	return 0
 }
 
+func (x *BeginLink) GetInherit() *Inheritance {
+	if x != nil {
+		return x.Inherit
+	}
+	return nil
+}
+
+func (x *BeginLink) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
+	}
+	return 0
+}
+
 // EndLink follows BeginLink. With refused, the file is under construction again, for this name in dir.
 // Since version 17 dir is always set, and a file that was linked records it as its first directory.
 type EndLink struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
-	Refused       bool                   `protobuf:"varint,2,opt,name=refused,proto3" json:"refused,omitempty"`
-	Dir           uint64                 `protobuf:"fixed64,3,opt,name=dir,proto3" json:"dir,omitempty"`
-	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	File    uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Refused bool                   `protobuf:"varint,2,opt,name=refused,proto3" json:"refused,omitempty"`
+	Dir     uint64                 `protobuf:"fixed64,3,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name    string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// Since version 20.
+	Inherit       *Inheritance `protobuf:"bytes,5,opt,name=inherit,proto3" json:"inherit,omitempty"`       // what has changed in spite of the seal
+	Restore       *FileAttrs   `protobuf:"bytes,6,opt,name=restore,proto3" json:"restore,omitempty"`       // with refused: the result of BeginLink
+	Successor     uint64       `protobuf:"fixed64,7,opt,name=successor,proto3" json:"successor,omitempty"` // as in BeginLink
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EndLink) Reset() {
 	*x = EndLink{}
-	mi := &file_wire_shard_proto_msgTypes[29]
+	mi := &file_wire_shard_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3911,7 +4135,7 @@ func (x *EndLink) String() string {
 func (*EndLink) ProtoMessage() {}
 
 func (x *EndLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[29]
+	mi := &file_wire_shard_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3924,7 +4148,7 @@ func (x *EndLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndLink.ProtoReflect.Descriptor instead.
 func (*EndLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{29}
+	return file_wire_shard_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *EndLink) GetFile() uint64 {
@@ -3955,6 +4179,27 @@ func (x *EndLink) GetName() string {
 	return ""
 }
 
+func (x *EndLink) GetInherit() *Inheritance {
+	if x != nil {
+		return x.Inherit
+	}
+	return nil
+}
+
+func (x *EndLink) GetRestore() *FileAttrs {
+	if x != nil {
+		return x.Restore
+	}
+	return nil
+}
+
+func (x *EndLink) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
+	}
+	return 0
+}
+
 type Linked struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
@@ -3965,7 +4210,7 @@ type Linked struct {
 
 func (x *Linked) Reset() {
 	*x = Linked{}
-	mi := &file_wire_shard_proto_msgTypes[30]
+	mi := &file_wire_shard_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3977,7 +4222,7 @@ func (x *Linked) String() string {
 func (*Linked) ProtoMessage() {}
 
 func (x *Linked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[30]
+	mi := &file_wire_shard_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3990,7 +4235,7 @@ func (x *Linked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Linked.ProtoReflect.Descriptor instead.
 func (*Linked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{30}
+	return file_wire_shard_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Linked) GetTime() int64 {
@@ -4023,7 +4268,7 @@ type AnchorFile struct {
 
 func (x *AnchorFile) Reset() {
 	*x = AnchorFile{}
-	mi := &file_wire_shard_proto_msgTypes[31]
+	mi := &file_wire_shard_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +4280,7 @@ func (x *AnchorFile) String() string {
 func (*AnchorFile) ProtoMessage() {}
 
 func (x *AnchorFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[31]
+	mi := &file_wire_shard_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4048,7 +4293,7 @@ func (x *AnchorFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnchorFile.ProtoReflect.Descriptor instead.
 func (*AnchorFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{31}
+	return file_wire_shard_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AnchorFile) GetDir() uint64 {
@@ -4099,7 +4344,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_wire_shard_proto_msgTypes[32]
+	mi := &file_wire_shard_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4111,7 +4356,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[32]
+	mi := &file_wire_shard_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4124,7 +4369,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{32}
+	return file_wire_shard_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AddLink) GetDir() uint64 {
@@ -4160,7 +4405,7 @@ type Stub struct {
 
 func (x *Stub) Reset() {
 	*x = Stub{}
-	mi := &file_wire_shard_proto_msgTypes[33]
+	mi := &file_wire_shard_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4172,7 +4417,7 @@ func (x *Stub) String() string {
 func (*Stub) ProtoMessage() {}
 
 func (x *Stub) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[33]
+	mi := &file_wire_shard_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4185,7 +4430,7 @@ func (x *Stub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stub.ProtoReflect.Descriptor instead.
 func (*Stub) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{33}
+	return file_wire_shard_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Stub) GetId() uint64 {
@@ -4220,7 +4465,7 @@ type EndedLink struct {
 
 func (x *EndedLink) Reset() {
 	*x = EndedLink{}
-	mi := &file_wire_shard_proto_msgTypes[34]
+	mi := &file_wire_shard_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4232,7 +4477,7 @@ func (x *EndedLink) String() string {
 func (*EndedLink) ProtoMessage() {}
 
 func (x *EndedLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[34]
+	mi := &file_wire_shard_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4245,7 +4490,7 @@ func (x *EndedLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedLink.ProtoReflect.Descriptor instead.
 func (*EndedLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{34}
+	return file_wire_shard_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *EndedLink) GetStub() uint64 {
@@ -4274,7 +4519,7 @@ type DropLink struct {
 
 func (x *DropLink) Reset() {
 	*x = DropLink{}
-	mi := &file_wire_shard_proto_msgTypes[35]
+	mi := &file_wire_shard_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4286,7 +4531,7 @@ func (x *DropLink) String() string {
 func (*DropLink) ProtoMessage() {}
 
 func (x *DropLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[35]
+	mi := &file_wire_shard_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4299,7 +4544,7 @@ func (x *DropLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropLink.ProtoReflect.Descriptor instead.
 func (*DropLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{35}
+	return file_wire_shard_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DropLink) GetStub() uint64 {
@@ -4328,7 +4573,7 @@ type ForgetLink struct {
 
 func (x *ForgetLink) Reset() {
 	*x = ForgetLink{}
-	mi := &file_wire_shard_proto_msgTypes[36]
+	mi := &file_wire_shard_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4340,7 +4585,7 @@ func (x *ForgetLink) String() string {
 func (*ForgetLink) ProtoMessage() {}
 
 func (x *ForgetLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[36]
+	mi := &file_wire_shard_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4353,7 +4598,7 @@ func (x *ForgetLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetLink.ProtoReflect.Descriptor instead.
 func (*ForgetLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{36}
+	return file_wire_shard_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ForgetLink) GetStub() uint64 {
@@ -4385,7 +4630,7 @@ type ResizeLink struct {
 
 func (x *ResizeLink) Reset() {
 	*x = ResizeLink{}
-	mi := &file_wire_shard_proto_msgTypes[37]
+	mi := &file_wire_shard_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4642,7 @@ func (x *ResizeLink) String() string {
 func (*ResizeLink) ProtoMessage() {}
 
 func (x *ResizeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[37]
+	mi := &file_wire_shard_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4655,7 @@ func (x *ResizeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeLink.ProtoReflect.Descriptor instead.
 func (*ResizeLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{37}
+	return file_wire_shard_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ResizeLink) GetDir() uint64 {
@@ -4466,7 +4711,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4478,7 +4723,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4491,7 +4736,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{38}
+	return file_wire_shard_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Link) GetStub() uint64 {
@@ -4560,7 +4805,7 @@ type PlaceLink struct {
 
 func (x *PlaceLink) Reset() {
 	*x = PlaceLink{}
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4572,7 +4817,7 @@ func (x *PlaceLink) String() string {
 func (*PlaceLink) ProtoMessage() {}
 
 func (x *PlaceLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4585,7 +4830,7 @@ func (x *PlaceLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLink.ProtoReflect.Descriptor instead.
 func (*PlaceLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{39}
+	return file_wire_shard_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PlaceLink) GetLink() *Link {
@@ -4606,7 +4851,7 @@ type CountLink struct {
 
 func (x *CountLink) Reset() {
 	*x = CountLink{}
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4618,7 +4863,7 @@ func (x *CountLink) String() string {
 func (*CountLink) ProtoMessage() {}
 
 func (x *CountLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4631,7 +4876,7 @@ func (x *CountLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountLink.ProtoReflect.Descriptor instead.
 func (*CountLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{40}
+	return file_wire_shard_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CountLink) GetLink() *Link {
@@ -4651,7 +4896,7 @@ type RecheckLink struct {
 
 func (x *RecheckLink) Reset() {
 	*x = RecheckLink{}
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4663,7 +4908,7 @@ func (x *RecheckLink) String() string {
 func (*RecheckLink) ProtoMessage() {}
 
 func (x *RecheckLink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4676,7 +4921,7 @@ func (x *RecheckLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecheckLink.ProtoReflect.Descriptor instead.
 func (*RecheckLink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{41}
+	return file_wire_shard_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RecheckLink) GetLink() *Link {
@@ -4695,7 +4940,7 @@ type ScanLinks struct {
 
 func (x *ScanLinks) Reset() {
 	*x = ScanLinks{}
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4707,7 +4952,7 @@ func (x *ScanLinks) String() string {
 func (*ScanLinks) ProtoMessage() {}
 
 func (x *ScanLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4720,7 +4965,7 @@ func (x *ScanLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanLinks.ProtoReflect.Descriptor instead.
 func (*ScanLinks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{42}
+	return file_wire_shard_proto_rawDescGZIP(), []int{45}
 }
 
 // ListLinks returns the known places of an anchor's links, by stub.
@@ -4735,7 +4980,7 @@ type ListLinks struct {
 
 func (x *ListLinks) Reset() {
 	*x = ListLinks{}
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4747,7 +4992,7 @@ func (x *ListLinks) String() string {
 func (*ListLinks) ProtoMessage() {}
 
 func (x *ListLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4760,7 +5005,7 @@ func (x *ListLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinks.ProtoReflect.Descriptor instead.
 func (*ListLinks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{43}
+	return file_wire_shard_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListLinks) GetAnchor() uint64 {
@@ -4795,7 +5040,7 @@ type StatLinks struct {
 
 func (x *StatLinks) Reset() {
 	*x = StatLinks{}
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +5052,7 @@ func (x *StatLinks) String() string {
 func (*StatLinks) ProtoMessage() {}
 
 func (x *StatLinks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +5065,7 @@ func (x *StatLinks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatLinks.ProtoReflect.Descriptor instead.
 func (*StatLinks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{44}
+	return file_wire_shard_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StatLinks) GetStubs() []uint64 {
@@ -4843,7 +5088,7 @@ type Links struct {
 
 func (x *Links) Reset() {
 	*x = Links{}
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4855,7 +5100,7 @@ func (x *Links) String() string {
 func (*Links) ProtoMessage() {}
 
 func (x *Links) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4868,7 +5113,7 @@ func (x *Links) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Links.ProtoReflect.Descriptor instead.
 func (*Links) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+	return file_wire_shard_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Links) GetLinks() []*Link {
@@ -4912,7 +5157,7 @@ type FormerPolicy struct {
 
 func (x *FormerPolicy) Reset() {
 	*x = FormerPolicy{}
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4924,7 +5169,7 @@ func (x *FormerPolicy) String() string {
 func (*FormerPolicy) ProtoMessage() {}
 
 func (x *FormerPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4937,7 +5182,7 @@ func (x *FormerPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerPolicy.ProtoReflect.Descriptor instead.
 func (*FormerPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+	return file_wire_shard_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FormerPolicy) GetUntil() int64 {
@@ -4975,7 +5220,7 @@ type MakeStub struct {
 
 func (x *MakeStub) Reset() {
 	*x = MakeStub{}
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4987,7 +5232,7 @@ func (x *MakeStub) String() string {
 func (*MakeStub) ProtoMessage() {}
 
 func (x *MakeStub) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5000,7 +5245,7 @@ func (x *MakeStub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeStub.ProtoReflect.Descriptor instead.
 func (*MakeStub) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{47}
+	return file_wire_shard_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MakeStub) GetAnchor() uint64 {
@@ -5042,7 +5287,7 @@ type Retarget struct {
 
 func (x *Retarget) Reset() {
 	*x = Retarget{}
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5054,7 +5299,7 @@ func (x *Retarget) String() string {
 func (*Retarget) ProtoMessage() {}
 
 func (x *Retarget) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5067,7 +5312,7 @@ func (x *Retarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retarget.ProtoReflect.Descriptor instead.
 func (*Retarget) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{48}
+	return file_wire_shard_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Retarget) GetFile() *AnchorFile {
@@ -5097,7 +5342,7 @@ type SettleStub struct {
 
 func (x *SettleStub) Reset() {
 	*x = SettleStub{}
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5109,7 +5354,7 @@ func (x *SettleStub) String() string {
 func (*SettleStub) ProtoMessage() {}
 
 func (x *SettleStub) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5122,7 +5367,7 @@ func (x *SettleStub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleStub.ProtoReflect.Descriptor instead.
 func (*SettleStub) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{49}
+	return file_wire_shard_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SettleStub) GetStub() uint64 {
@@ -5167,7 +5412,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5179,7 +5424,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5192,7 +5437,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{50}
+	return file_wire_shard_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Reserve) GetDir() uint64 {
@@ -5226,7 +5471,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5238,7 +5483,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5251,7 +5496,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{51}
+	return file_wire_shard_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Release) GetDir() uint64 {
@@ -5279,7 +5524,7 @@ type Scrap struct {
 
 func (x *Scrap) Reset() {
 	*x = Scrap{}
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5291,7 +5536,7 @@ func (x *Scrap) String() string {
 func (*Scrap) ProtoMessage() {}
 
 func (x *Scrap) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5304,7 +5549,7 @@ func (x *Scrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scrap.ProtoReflect.Descriptor instead.
 func (*Scrap) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{52}
+	return file_wire_shard_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Scrap) GetFile() uint64 {
@@ -5329,20 +5574,21 @@ type SetAttr struct {
 	Cookie []byte                 `protobuf:"bytes,2,opt,name=cookie,proto3" json:"cookie,omitempty"`
 	// Bits: 1 mode, 2 uid, 4 gid, 8 mtime, 16 atime, 32 mtime now, 64 atime now. Each also sets the ctime. Since version
 	// 19, 128 sets only that.
-	Set           uint32 `protobuf:"varint,3,opt,name=set,proto3" json:"set,omitempty"`
-	Mode          uint32 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
-	Uid           uint32 `protobuf:"varint,5,opt,name=uid,proto3" json:"uid,omitempty"`
-	Gid           uint32 `protobuf:"varint,6,opt,name=gid,proto3" json:"gid,omitempty"`
-	Mtime         int64  `protobuf:"varint,7,opt,name=mtime,proto3" json:"mtime,omitempty"`
-	Atime         int64  `protobuf:"varint,8,opt,name=atime,proto3" json:"atime,omitempty"`
-	Ctime         int64  `protobuf:"varint,9,opt,name=ctime,proto3" json:"ctime,omitempty"` // of a file, as in LinkFile; since version 13 also of a directory, as LinkFile.dir_time
+	Set           uint32     `protobuf:"varint,3,opt,name=set,proto3" json:"set,omitempty"`
+	Mode          uint32     `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid           uint32     `protobuf:"varint,5,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid           uint32     `protobuf:"varint,6,opt,name=gid,proto3" json:"gid,omitempty"`
+	Mtime         int64      `protobuf:"varint,7,opt,name=mtime,proto3" json:"mtime,omitempty"`
+	Atime         int64      `protobuf:"varint,8,opt,name=atime,proto3" json:"atime,omitempty"`
+	Ctime         int64      `protobuf:"varint,9,opt,name=ctime,proto3" json:"ctime,omitempty"`                          // of a file, as in LinkFile; since version 13 also of a directory, as LinkFile.dir_time
+	IfCurrent     *IfCurrent `protobuf:"bytes,10,opt,name=if_current,json=ifCurrent,proto3" json:"if_current,omitempty"` // since version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetAttr) Reset() {
 	*x = SetAttr{}
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5354,7 +5600,7 @@ func (x *SetAttr) String() string {
 func (*SetAttr) ProtoMessage() {}
 
 func (x *SetAttr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5367,7 +5613,7 @@ func (x *SetAttr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttr.ProtoReflect.Descriptor instead.
 func (*SetAttr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{53}
+	return file_wire_shard_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SetAttr) GetId() uint64 {
@@ -5433,6 +5679,13 @@ func (x *SetAttr) GetCtime() int64 {
 	return 0
 }
 
+func (x *SetAttr) GetIfCurrent() *IfCurrent {
+	if x != nil {
+		return x.IfCurrent
+	}
+	return nil
+}
+
 type SetXattr struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -5442,13 +5695,14 @@ type SetXattr struct {
 	Create        bool                   `protobuf:"varint,5,opt,name=create,proto3" json:"create,omitempty"`   // Exist if present
 	Replace       bool                   `protobuf:"varint,6,opt,name=replace,proto3" json:"replace,omitempty"` // NotExist if absent
 	Cookie        []byte                 `protobuf:"bytes,7,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	IfCurrent     *IfCurrent             `protobuf:"bytes,8,opt,name=if_current,json=ifCurrent,proto3" json:"if_current,omitempty"` // since version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetXattr) Reset() {
 	*x = SetXattr{}
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5460,7 +5714,7 @@ func (x *SetXattr) String() string {
 func (*SetXattr) ProtoMessage() {}
 
 func (x *SetXattr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5473,7 +5727,7 @@ func (x *SetXattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetXattr.ProtoReflect.Descriptor instead.
 func (*SetXattr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{54}
+	return file_wire_shard_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetXattr) GetId() uint64 {
@@ -5525,6 +5779,13 @@ func (x *SetXattr) GetCookie() []byte {
 	return nil
 }
 
+func (x *SetXattr) GetIfCurrent() *IfCurrent {
+	if x != nil {
+		return x.IfCurrent
+	}
+	return nil
+}
+
 // SetPolicy sets the tags that are present on the directory. clear selects tags to be inherited again (bits: 1
 // snapshot, 2 span, 4 stripe, 8 inline, 16 files, 32 versions).
 type SetPolicy struct {
@@ -5538,7 +5799,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5550,7 +5811,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5563,7 +5824,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{55}
+	return file_wire_shard_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetPolicy) GetDir() uint64 {
@@ -5602,7 +5863,7 @@ type Symlink struct {
 
 func (x *Symlink) Reset() {
 	*x = Symlink{}
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5614,7 +5875,7 @@ func (x *Symlink) String() string {
 func (*Symlink) ProtoMessage() {}
 
 func (x *Symlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5627,7 +5888,7 @@ func (x *Symlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Symlink.ProtoReflect.Descriptor instead.
 func (*Symlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{56}
+	return file_wire_shard_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Symlink) GetDir() uint64 {
@@ -5682,7 +5943,7 @@ type SymlinkMade struct {
 
 func (x *SymlinkMade) Reset() {
 	*x = SymlinkMade{}
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5694,7 +5955,7 @@ func (x *SymlinkMade) String() string {
 func (*SymlinkMade) ProtoMessage() {}
 
 func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5707,7 +5968,7 @@ func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SymlinkMade.ProtoReflect.Descriptor instead.
 func (*SymlinkMade) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SymlinkMade) GetId() uint64 {
@@ -5738,7 +5999,7 @@ type Unlink struct {
 
 func (x *Unlink) Reset() {
 	*x = Unlink{}
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5750,7 +6011,7 @@ func (x *Unlink) String() string {
 func (*Unlink) ProtoMessage() {}
 
 func (x *Unlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5763,7 +6024,7 @@ func (x *Unlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlink.ProtoReflect.Descriptor instead.
 func (*Unlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Unlink) GetDir() uint64 {
@@ -5804,7 +6065,7 @@ type Unlinked struct {
 
 func (x *Unlinked) Reset() {
 	*x = Unlinked{}
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5816,7 +6077,7 @@ func (x *Unlinked) String() string {
 func (*Unlinked) ProtoMessage() {}
 
 func (x *Unlinked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5829,7 +6090,7 @@ func (x *Unlinked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlinked.ProtoReflect.Descriptor instead.
 func (*Unlinked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{59}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Unlinked) GetTarget() uint64 {
@@ -5866,7 +6127,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5878,7 +6139,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5891,7 +6152,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Rename) GetDir() uint64 {
@@ -5974,7 +6235,7 @@ type Renamed struct {
 
 func (x *Renamed) Reset() {
 	*x = Renamed{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5986,7 +6247,7 @@ func (x *Renamed) String() string {
 func (*Renamed) ProtoMessage() {}
 
 func (x *Renamed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5999,7 +6260,7 @@ func (x *Renamed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renamed.ProtoReflect.Descriptor instead.
 func (*Renamed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Renamed) GetUntouched() []uint64 {
@@ -6027,7 +6288,7 @@ type Undelete struct {
 
 func (x *Undelete) Reset() {
 	*x = Undelete{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6039,7 +6300,7 @@ func (x *Undelete) String() string {
 func (*Undelete) ProtoMessage() {}
 
 func (x *Undelete) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6052,7 +6313,7 @@ func (x *Undelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelete.ProtoReflect.Descriptor instead.
 func (*Undelete) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Undelete) GetDir() uint64 {
@@ -6109,7 +6370,7 @@ type AddDeleteMarker struct {
 
 func (x *AddDeleteMarker) Reset() {
 	*x = AddDeleteMarker{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6121,7 +6382,7 @@ func (x *AddDeleteMarker) String() string {
 func (*AddDeleteMarker) ProtoMessage() {}
 
 func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6134,7 +6395,7 @@ func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDeleteMarker.ProtoReflect.Descriptor instead.
 func (*AddDeleteMarker) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AddDeleteMarker) GetDir() uint64 {
@@ -6163,7 +6424,7 @@ type EdgeRef struct {
 
 func (x *EdgeRef) Reset() {
 	*x = EdgeRef{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6175,7 +6436,7 @@ func (x *EdgeRef) String() string {
 func (*EdgeRef) ProtoMessage() {}
 
 func (x *EdgeRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6188,7 +6449,7 @@ func (x *EdgeRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRef.ProtoReflect.Descriptor instead.
 func (*EdgeRef) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *EdgeRef) GetTime() int64 {
@@ -6232,7 +6493,7 @@ type DeleteVersion struct {
 
 func (x *DeleteVersion) Reset() {
 	*x = DeleteVersion{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6244,7 +6505,7 @@ func (x *DeleteVersion) String() string {
 func (*DeleteVersion) ProtoMessage() {}
 
 func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6257,7 +6518,7 @@ func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVersion.ProtoReflect.Descriptor instead.
 func (*DeleteVersion) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeleteVersion) GetDir() uint64 {
@@ -6332,7 +6593,7 @@ type SetObjectLock struct {
 
 func (x *SetObjectLock) Reset() {
 	*x = SetObjectLock{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6344,7 +6605,7 @@ func (x *SetObjectLock) String() string {
 func (*SetObjectLock) ProtoMessage() {}
 
 func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6357,7 +6618,7 @@ func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetObjectLock.ProtoReflect.Descriptor instead.
 func (*SetObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SetObjectLock) GetDir() uint64 {
@@ -6422,7 +6683,7 @@ type RemoveSnapshotEdge struct {
 
 func (x *RemoveSnapshotEdge) Reset() {
 	*x = RemoveSnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6434,7 +6695,7 @@ func (x *RemoveSnapshotEdge) String() string {
 func (*RemoveSnapshotEdge) ProtoMessage() {}
 
 func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6447,7 +6708,7 @@ func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSnapshotEdge.ProtoReflect.Descriptor instead.
 func (*RemoveSnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RemoveSnapshotEdge) GetDir() uint64 {
@@ -6510,7 +6771,7 @@ type CondemnSpan struct {
 
 func (x *CondemnSpan) Reset() {
 	*x = CondemnSpan{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6522,7 +6783,7 @@ func (x *CondemnSpan) String() string {
 func (*CondemnSpan) ProtoMessage() {}
 
 func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6535,7 +6796,7 @@ func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CondemnSpan.ProtoReflect.Descriptor instead.
 func (*CondemnSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CondemnSpan) GetFile() uint64 {
@@ -6556,7 +6817,7 @@ type SpanCondemned struct {
 
 func (x *SpanCondemned) Reset() {
 	*x = SpanCondemned{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6568,7 +6829,7 @@ func (x *SpanCondemned) String() string {
 func (*SpanCondemned) ProtoMessage() {}
 
 func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6581,7 +6842,7 @@ func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanCondemned.ProtoReflect.Descriptor instead.
 func (*SpanCondemned) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SpanCondemned) GetNone() bool {
@@ -6618,7 +6879,7 @@ type RemoveSpan struct {
 
 func (x *RemoveSpan) Reset() {
 	*x = RemoveSpan{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6630,7 +6891,7 @@ func (x *RemoveSpan) String() string {
 func (*RemoveSpan) ProtoMessage() {}
 
 func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6643,7 +6904,7 @@ func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSpan.ProtoReflect.Descriptor instead.
 func (*RemoveSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RemoveSpan) GetFile() uint64 {
@@ -6677,7 +6938,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6689,7 +6950,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6702,7 +6963,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -6723,7 +6984,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6735,7 +6996,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6748,7 +7009,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -6779,7 +7040,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6791,7 +7052,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6804,7 +7065,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -6845,7 +7106,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6857,7 +7118,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6870,7 +7131,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -6925,7 +7186,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6937,7 +7198,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6950,7 +7211,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -7011,7 +7272,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7023,7 +7284,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7036,7 +7297,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -7100,7 +7361,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7112,7 +7373,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7125,7 +7386,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -7191,7 +7452,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7203,7 +7464,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7216,7 +7477,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -7258,7 +7519,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7270,7 +7531,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7283,7 +7544,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -7308,7 +7569,7 @@ type BlockSearch struct {
 
 func (x *BlockSearch) Reset() {
 	*x = BlockSearch{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7320,7 +7581,7 @@ func (x *BlockSearch) String() string {
 func (*BlockSearch) ProtoMessage() {}
 
 func (x *BlockSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7333,7 +7594,7 @@ func (x *BlockSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockSearch.ProtoReflect.Descriptor instead.
 func (*BlockSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *BlockSearch) GetFirstBlock() uint64 {
@@ -7391,7 +7652,7 @@ type RecordSearch struct {
 
 func (x *RecordSearch) Reset() {
 	*x = RecordSearch{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7403,7 +7664,7 @@ func (x *RecordSearch) String() string {
 func (*RecordSearch) ProtoMessage() {}
 
 func (x *RecordSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7416,7 +7677,7 @@ func (x *RecordSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordSearch.ProtoReflect.Descriptor instead.
 func (*RecordSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RecordSearch) GetStep() RecordSearch_Step {
@@ -7462,7 +7723,7 @@ type RelocateSpan struct {
 
 func (x *RelocateSpan) Reset() {
 	*x = RelocateSpan{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7474,7 +7735,7 @@ func (x *RelocateSpan) String() string {
 func (*RelocateSpan) ProtoMessage() {}
 
 func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7487,7 +7748,7 @@ func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateSpan.ProtoReflect.Descriptor instead.
 func (*RelocateSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RelocateSpan) GetFile() uint64 {
@@ -7538,7 +7799,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7550,7 +7811,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7563,7 +7824,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -7599,7 +7860,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7611,7 +7872,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7624,7 +7885,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -7651,7 +7912,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7663,7 +7924,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7676,7 +7937,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -7697,7 +7958,7 @@ type ReportStored struct {
 
 func (x *ReportStored) Reset() {
 	*x = ReportStored{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7709,7 +7970,7 @@ func (x *ReportStored) String() string {
 func (*ReportStored) ProtoMessage() {}
 
 func (x *ReportStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7722,7 +7983,7 @@ func (x *ReportStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
 func (*ReportStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReportStored) GetVolume() uint64 {
@@ -7758,7 +8019,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +8031,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +8044,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -7860,7 +8121,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7872,7 +8133,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7885,7 +8146,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *NamedValue) GetName() string {
@@ -7912,7 +8173,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7924,7 +8185,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7937,7 +8198,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -7975,7 +8236,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7987,7 +8248,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8000,7 +8261,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -8109,7 +8370,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8121,7 +8382,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8134,7 +8395,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -8201,7 +8462,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8213,7 +8474,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8226,7 +8487,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -8270,7 +8531,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8282,7 +8543,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8295,7 +8556,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -8344,7 +8605,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8356,7 +8617,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8369,7 +8630,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -8409,7 +8670,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8421,7 +8682,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8434,7 +8695,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -8455,7 +8716,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8467,7 +8728,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8480,7 +8741,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -8509,7 +8770,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8521,7 +8782,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8534,7 +8795,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -8570,7 +8831,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8582,7 +8843,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8595,7 +8856,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -8622,7 +8883,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8634,7 +8895,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8647,7 +8908,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -8672,7 +8933,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8684,7 +8945,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8697,7 +8958,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -8755,7 +9016,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8767,7 +9028,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8780,7 +9041,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -8847,7 +9108,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8859,7 +9120,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8872,7 +9133,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -9360,7 +9621,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9372,7 +9633,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9385,7 +9646,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -9820,7 +10081,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9832,7 +10093,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9845,7 +10106,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -9899,7 +10160,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9911,7 +10172,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9924,7 +10185,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Entry) GetName() string {
@@ -10026,7 +10287,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10038,7 +10299,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10051,7 +10312,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -10091,7 +10352,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10103,7 +10364,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10116,7 +10377,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -10148,7 +10409,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10160,7 +10421,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10173,7 +10434,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -10252,7 +10513,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10264,7 +10525,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10277,7 +10538,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -10333,7 +10594,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10345,7 +10606,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10358,7 +10619,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -10430,7 +10691,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10442,7 +10703,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10455,7 +10716,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -10515,7 +10776,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10527,7 +10788,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10540,7 +10801,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -10614,7 +10875,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10626,7 +10887,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10639,7 +10900,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -10698,7 +10959,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10710,7 +10971,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10723,7 +10984,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -10800,7 +11061,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10812,7 +11073,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10825,7 +11086,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -10863,7 +11124,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10875,7 +11136,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10888,7 +11149,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -10946,7 +11207,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10958,7 +11219,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10971,7 +11232,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -11016,7 +11277,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11028,7 +11289,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11041,7 +11302,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -11099,7 +11360,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11111,7 +11372,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11124,7 +11385,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -11183,7 +11444,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11195,7 +11456,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11208,7 +11469,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -11289,7 +11550,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11301,7 +11562,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11314,7 +11575,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -11417,7 +11678,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11429,7 +11690,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11442,7 +11703,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -11516,7 +11777,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11528,7 +11789,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11541,7 +11802,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -11586,7 +11847,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11598,7 +11859,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11611,7 +11872,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -11653,7 +11914,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11665,7 +11926,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11678,7 +11939,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -11713,7 +11974,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11725,7 +11986,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11738,7 +11999,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -11776,7 +12037,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11788,7 +12049,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11801,7 +12062,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -11848,7 +12109,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11860,7 +12121,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11873,7 +12134,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -11943,7 +12204,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11955,7 +12216,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11968,7 +12229,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -11995,7 +12256,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12007,7 +12268,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12020,7 +12281,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -12050,7 +12311,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12062,7 +12323,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12075,7 +12336,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -12117,7 +12378,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12129,7 +12390,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12142,7 +12403,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -12164,7 +12425,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12176,7 +12437,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12189,7 +12450,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -12224,7 +12485,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12236,7 +12497,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12249,7 +12510,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -12286,7 +12547,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12298,7 +12559,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12311,7 +12572,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -12351,7 +12612,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12363,7 +12624,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12376,7 +12637,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -12391,7 +12652,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12403,7 +12664,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12416,7 +12677,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -12444,7 +12705,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12456,7 +12717,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12469,7 +12730,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -12492,7 +12753,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12504,7 +12765,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12517,7 +12778,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -12552,7 +12813,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12564,7 +12825,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12577,7 +12838,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -12615,7 +12876,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12627,7 +12888,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12640,7 +12901,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -12683,7 +12944,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12695,7 +12956,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12708,7 +12969,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -12753,7 +13014,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12765,7 +13026,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12778,7 +13039,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -12822,7 +13083,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12834,7 +13095,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12847,7 +13108,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -12897,7 +13158,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12909,7 +13170,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12922,7 +13183,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -12955,7 +13216,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12967,7 +13228,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12980,7 +13241,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -13010,7 +13271,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13022,7 +13283,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13035,7 +13296,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -13131,7 +13392,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13143,7 +13404,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13156,7 +13417,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 type Fault struct {
@@ -13170,7 +13431,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13182,7 +13443,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13195,7 +13456,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -13228,7 +13489,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13240,7 +13501,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13253,7 +13514,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -13296,7 +13557,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13308,7 +13569,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13321,7 +13582,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -13441,7 +13702,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13453,7 +13714,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13466,7 +13727,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -13639,7 +13900,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\frecheck_link\x18V \x01(\v2\x16.eggs.wire.RecheckLinkH\x00R\vrecheckLink\x125\n" +
 	"\n" +
 	"scan_links\x18W \x01(\v2\x14.eggs.wire.ScanLinksH\x00R\tscanLinksB\x06\n" +
-	"\x04verb\"\xfd\a\n" +
+	"\x04verb\"\xb4\b\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
 	"\n" +
@@ -13661,7 +13922,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rowner_removed\x184 \x01(\v2\x17.eggs.wire.OwnerRemovedH\x00R\fownerRemoved\x12(\n" +
 	"\x05empty\x18? \x01(\v2\x10.eggs.wire.EmptyH\x00R\x05empty\x12%\n" +
 	"\x04stub\x18@ \x01(\v2\x0f.eggs.wire.StubH\x00R\x04stub\x12.\n" +
-	"\arenamed\x18A \x01(\v2\x12.eggs.wire.RenamedH\x00R\arenamedB\b\n" +
+	"\arenamed\x18A \x01(\v2\x12.eggs.wire.RenamedH\x00R\arenamed\x125\n" +
+	"\n" +
+	"file_attrs\x18B \x01(\v2\x14.eggs.wire.FileAttrsH\x00R\tfileAttrsB\b\n" +
 	"\x06result\"\a\n" +
 	"\x05Empty\"%\n" +
 	"\vOpenSession\x12\x16\n" +
@@ -13763,7 +14026,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\" \n" +
 	"\fNamesOrdered\x12\x10\n" +
-	"\x03end\x18\x01 \x01(\bR\x03end\"\xf1\x03\n" +
+	"\x03end\x18\x01 \x01(\bR\x03end\"\x9b\x04\n" +
 	"\bLinkFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -13784,7 +14047,19 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06origin\x18\x0e \x01(\x03R\x06origin\x12\x12\n" +
 	"\x04size\x18\x0f \x01(\x04R\x04size\x12\x19\n" +
 	"\bdir_time\x18\x10 \x01(\x03R\adirTime\x12*\n" +
-	"\x05lease\x18\x11 \x01(\v2\x14.eggs.wire.LinkLeaseR\x05lease\"\xc6\x01\n" +
+	"\x05lease\x18\x11 \x01(\v2\x14.eggs.wire.LinkLeaseR\x05lease\x12(\n" +
+	"\x04base\x18\x12 \x01(\v2\x14.eggs.wire.FileAttrsR\x04base\"\xa4\x01\n" +
+	"\tFileAttrs\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x10\n" +
+	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x03 \x01(\rR\x03gid\x12-\n" +
+	"\x06xattrs\x18\x04 \x03(\v2\x15.eggs.wire.NamedValueR\x06xattrs\x120\n" +
+	"\ahistory\x18\x05 \x01(\v2\x16.eggs.wire.AttrHistoryR\ahistory\"i\n" +
+	"\vInheritance\x12(\n" +
+	"\x04base\x18\x01 \x01(\v2\x14.eggs.wire.FileAttrsR\x04base\x120\n" +
+	"\breplaced\x18\x02 \x01(\v2\x14.eggs.wire.FileAttrsR\breplaced\"6\n" +
+	"\tIfCurrent\x12)\n" +
+	"\x10former_successor\x18\x01 \x01(\x06R\x0fformerSuccessor\"\xc6\x01\n" +
 	"\n" +
 	"ShareSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
@@ -13796,16 +14071,21 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04size\x18\a \x01(\x04R\x04size\":\n" +
 	"\fCompleteFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
-	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"K\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\x9b\x01\n" +
 	"\tBeginLink\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
-	"\x06volume\x18\x03 \x01(\x06R\x06volume\"]\n" +
+	"\x06volume\x18\x03 \x01(\x06R\x06volume\x120\n" +
+	"\ainherit\x18\x04 \x01(\v2\x16.eggs.wire.InheritanceR\ainherit\x12\x1c\n" +
+	"\tsuccessor\x18\x05 \x01(\x06R\tsuccessor\"\xdd\x01\n" +
 	"\aEndLink\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x18\n" +
 	"\arefused\x18\x02 \x01(\bR\arefused\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x04 \x01(\tR\x04name\"8\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x120\n" +
+	"\ainherit\x18\x05 \x01(\v2\x16.eggs.wire.InheritanceR\ainherit\x12.\n" +
+	"\arestore\x18\x06 \x01(\v2\x14.eggs.wire.FileAttrsR\arestore\x12\x1c\n" +
+	"\tsuccessor\x18\a \x01(\x06R\tsuccessor\"8\n" +
 	"\x06Linked\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\x06R\breplaced\"\x91\x01\n" +
@@ -13898,7 +14178,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"3\n" +
 	"\x05Scrap\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
-	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\xbd\x01\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\xf2\x01\n" +
 	"\aSetAttr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -13908,7 +14188,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03gid\x18\x06 \x01(\rR\x03gid\x12\x14\n" +
 	"\x05mtime\x18\a \x01(\x03R\x05mtime\x12\x14\n" +
 	"\x05atime\x18\b \x01(\x03R\x05atime\x12\x14\n" +
-	"\x05ctime\x18\t \x01(\x03R\x05ctime\"\xa6\x01\n" +
+	"\x05ctime\x18\t \x01(\x03R\x05ctime\x123\n" +
+	"\n" +
+	"if_current\x18\n" +
+	" \x01(\v2\x14.eggs.wire.IfCurrentR\tifCurrent\"\xdb\x01\n" +
 	"\bSetXattr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -13916,7 +14199,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06remove\x18\x04 \x01(\bR\x06remove\x12\x16\n" +
 	"\x06create\x18\x05 \x01(\bR\x06create\x12\x18\n" +
 	"\areplace\x18\x06 \x01(\bR\areplace\x12\x16\n" +
-	"\x06cookie\x18\a \x01(\fR\x06cookie\"d\n" +
+	"\x06cookie\x18\a \x01(\fR\x06cookie\x123\n" +
+	"\n" +
+	"if_current\x18\b \x01(\v2\x14.eggs.wire.IfCurrentR\tifCurrent\"d\n" +
 	"\tSetPolicy\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12/\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x13.eggs.wire.PoliciesR\bpolicies\x12\x14\n" +
@@ -14591,7 +14876,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 153)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 156)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -14621,184 +14906,188 @@ var file_wire_shard_proto_goTypes = []any{
 	(*OrderNames)(nil),         // 25: eggs.wire.OrderNames
 	(*NamesOrdered)(nil),       // 26: eggs.wire.NamesOrdered
 	(*LinkFile)(nil),           // 27: eggs.wire.LinkFile
-	(*ShareSpans)(nil),         // 28: eggs.wire.ShareSpans
-	(*CompleteFile)(nil),       // 29: eggs.wire.CompleteFile
-	(*BeginLink)(nil),          // 30: eggs.wire.BeginLink
-	(*EndLink)(nil),            // 31: eggs.wire.EndLink
-	(*Linked)(nil),             // 32: eggs.wire.Linked
-	(*AnchorFile)(nil),         // 33: eggs.wire.AnchorFile
-	(*AddLink)(nil),            // 34: eggs.wire.AddLink
-	(*Stub)(nil),               // 35: eggs.wire.Stub
-	(*EndedLink)(nil),          // 36: eggs.wire.EndedLink
-	(*DropLink)(nil),           // 37: eggs.wire.DropLink
-	(*ForgetLink)(nil),         // 38: eggs.wire.ForgetLink
-	(*ResizeLink)(nil),         // 39: eggs.wire.ResizeLink
-	(*Link)(nil),               // 40: eggs.wire.Link
-	(*PlaceLink)(nil),          // 41: eggs.wire.PlaceLink
-	(*CountLink)(nil),          // 42: eggs.wire.CountLink
-	(*RecheckLink)(nil),        // 43: eggs.wire.RecheckLink
-	(*ScanLinks)(nil),          // 44: eggs.wire.ScanLinks
-	(*ListLinks)(nil),          // 45: eggs.wire.ListLinks
-	(*StatLinks)(nil),          // 46: eggs.wire.StatLinks
-	(*Links)(nil),              // 47: eggs.wire.Links
-	(*FormerPolicy)(nil),       // 48: eggs.wire.FormerPolicy
-	(*MakeStub)(nil),           // 49: eggs.wire.MakeStub
-	(*Retarget)(nil),           // 50: eggs.wire.Retarget
-	(*SettleStub)(nil),         // 51: eggs.wire.SettleStub
-	(*Reserve)(nil),            // 52: eggs.wire.Reserve
-	(*Release)(nil),            // 53: eggs.wire.Release
-	(*Scrap)(nil),              // 54: eggs.wire.Scrap
-	(*SetAttr)(nil),            // 55: eggs.wire.SetAttr
-	(*SetXattr)(nil),           // 56: eggs.wire.SetXattr
-	(*SetPolicy)(nil),          // 57: eggs.wire.SetPolicy
-	(*Symlink)(nil),            // 58: eggs.wire.Symlink
-	(*SymlinkMade)(nil),        // 59: eggs.wire.SymlinkMade
-	(*Unlink)(nil),             // 60: eggs.wire.Unlink
-	(*Unlinked)(nil),           // 61: eggs.wire.Unlinked
-	(*Rename)(nil),             // 62: eggs.wire.Rename
-	(*Renamed)(nil),            // 63: eggs.wire.Renamed
-	(*Undelete)(nil),           // 64: eggs.wire.Undelete
-	(*AddDeleteMarker)(nil),    // 65: eggs.wire.AddDeleteMarker
-	(*EdgeRef)(nil),            // 66: eggs.wire.EdgeRef
-	(*DeleteVersion)(nil),      // 67: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 68: eggs.wire.SetObjectLock
-	(*RemoveSnapshotEdge)(nil), // 69: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 70: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 71: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 72: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 73: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 74: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 75: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 76: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 77: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 78: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 79: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 80: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 81: eggs.wire.AssessSpans
-	(*BlockSearch)(nil),        // 82: eggs.wire.BlockSearch
-	(*RecordSearch)(nil),       // 83: eggs.wire.RecordSearch
-	(*RelocateSpan)(nil),       // 84: eggs.wire.RelocateSpan
-	(*ReportUsage)(nil),        // 85: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 86: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 87: eggs.wire.RecountUsage
-	(*ReportStored)(nil),       // 88: eggs.wire.ReportStored
-	(*CreateDirectory)(nil),    // 89: eggs.wire.CreateDirectory
-	(*NamedValue)(nil),         // 90: eggs.wire.NamedValue
-	(*UncreateDirectory)(nil),  // 91: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 92: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 93: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 94: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 95: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 96: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 97: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 98: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 99: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 100: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 101: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 102: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 103: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 104: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 105: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 106: eggs.wire.Lookup
-	(*Entry)(nil),              // 107: eggs.wire.Entry
-	(*Stat)(nil),               // 108: eggs.wire.Stat
-	(*Attrs)(nil),              // 109: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 110: eggs.wire.ReadDir
-	(*Entries)(nil),            // 111: eggs.wire.Entries
-	(*Browse)(nil),             // 112: eggs.wire.Browse
-	(*Browsed)(nil),            // 113: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 114: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 115: eggs.wire.GetExtents
-	(*Extent)(nil),             // 116: eggs.wire.Extent
-	(*Extents)(nil),            // 117: eggs.wire.Extents
-	(*Spans)(nil),              // 118: eggs.wire.Spans
-	(*ListTransient)(nil),      // 119: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 120: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 121: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 122: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 123: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 124: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 125: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 126: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 127: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 128: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 129: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 130: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 131: eggs.wire.ListFiles
-	(*Files)(nil),              // 132: eggs.wire.Files
-	(*BadBlock)(nil),           // 133: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 134: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 135: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 136: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 137: eggs.wire.ChangedDirs
-	(*ListStored)(nil),         // 138: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 139: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 140: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 141: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 142: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 143: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 144: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 145: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 146: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 147: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 148: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 149: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 150: eggs.wire.CheckShard
-	(*Fault)(nil),              // 151: eggs.wire.Fault
-	(*Faults)(nil),             // 152: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 153: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 154: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 155: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 156: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 157: eggs.wire.EpochStep
-	(*Error)(nil),              // 158: eggs.wire.Error
-	(*Process)(nil),            // 159: eggs.wire.Process
-	(*Attr)(nil),               // 160: eggs.wire.Attr
-	(*Register)(nil),           // 161: eggs.wire.Register
-	(*Unregister)(nil),         // 162: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 163: eggs.wire.SetLocks
-	(*Evict)(nil),              // 164: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 165: eggs.wire.GuardVolume
-	(*Registered)(nil),         // 166: eggs.wire.Registered
-	(*LocksSet)(nil),           // 167: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 168: eggs.wire.Evicted
-	(*Certificate)(nil),        // 169: eggs.wire.Certificate
-	(*Proof)(nil),              // 170: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 171: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 172: eggs.wire.LinkLease
-	(*Policies)(nil),           // 173: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 174: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 175: eggs.wire.Clearance
-	(*Location)(nil),           // 176: eggs.wire.Location
-	(*Usage)(nil),              // 177: eggs.wire.Usage
-	(*Delegate)(nil),           // 178: eggs.wire.Delegate
-	(*Presence)(nil),           // 179: eggs.wire.Presence
-	(*TestLock)(nil),           // 180: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 181: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 182: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 183: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 184: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 185: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 186: eggs.wire.SpanClass
-	(*Span)(nil),               // 187: eggs.wire.Span
-	(*Safety)(nil),             // 188: eggs.wire.Safety
+	(*FileAttrs)(nil),          // 28: eggs.wire.FileAttrs
+	(*Inheritance)(nil),        // 29: eggs.wire.Inheritance
+	(*IfCurrent)(nil),          // 30: eggs.wire.IfCurrent
+	(*ShareSpans)(nil),         // 31: eggs.wire.ShareSpans
+	(*CompleteFile)(nil),       // 32: eggs.wire.CompleteFile
+	(*BeginLink)(nil),          // 33: eggs.wire.BeginLink
+	(*EndLink)(nil),            // 34: eggs.wire.EndLink
+	(*Linked)(nil),             // 35: eggs.wire.Linked
+	(*AnchorFile)(nil),         // 36: eggs.wire.AnchorFile
+	(*AddLink)(nil),            // 37: eggs.wire.AddLink
+	(*Stub)(nil),               // 38: eggs.wire.Stub
+	(*EndedLink)(nil),          // 39: eggs.wire.EndedLink
+	(*DropLink)(nil),           // 40: eggs.wire.DropLink
+	(*ForgetLink)(nil),         // 41: eggs.wire.ForgetLink
+	(*ResizeLink)(nil),         // 42: eggs.wire.ResizeLink
+	(*Link)(nil),               // 43: eggs.wire.Link
+	(*PlaceLink)(nil),          // 44: eggs.wire.PlaceLink
+	(*CountLink)(nil),          // 45: eggs.wire.CountLink
+	(*RecheckLink)(nil),        // 46: eggs.wire.RecheckLink
+	(*ScanLinks)(nil),          // 47: eggs.wire.ScanLinks
+	(*ListLinks)(nil),          // 48: eggs.wire.ListLinks
+	(*StatLinks)(nil),          // 49: eggs.wire.StatLinks
+	(*Links)(nil),              // 50: eggs.wire.Links
+	(*FormerPolicy)(nil),       // 51: eggs.wire.FormerPolicy
+	(*MakeStub)(nil),           // 52: eggs.wire.MakeStub
+	(*Retarget)(nil),           // 53: eggs.wire.Retarget
+	(*SettleStub)(nil),         // 54: eggs.wire.SettleStub
+	(*Reserve)(nil),            // 55: eggs.wire.Reserve
+	(*Release)(nil),            // 56: eggs.wire.Release
+	(*Scrap)(nil),              // 57: eggs.wire.Scrap
+	(*SetAttr)(nil),            // 58: eggs.wire.SetAttr
+	(*SetXattr)(nil),           // 59: eggs.wire.SetXattr
+	(*SetPolicy)(nil),          // 60: eggs.wire.SetPolicy
+	(*Symlink)(nil),            // 61: eggs.wire.Symlink
+	(*SymlinkMade)(nil),        // 62: eggs.wire.SymlinkMade
+	(*Unlink)(nil),             // 63: eggs.wire.Unlink
+	(*Unlinked)(nil),           // 64: eggs.wire.Unlinked
+	(*Rename)(nil),             // 65: eggs.wire.Rename
+	(*Renamed)(nil),            // 66: eggs.wire.Renamed
+	(*Undelete)(nil),           // 67: eggs.wire.Undelete
+	(*AddDeleteMarker)(nil),    // 68: eggs.wire.AddDeleteMarker
+	(*EdgeRef)(nil),            // 69: eggs.wire.EdgeRef
+	(*DeleteVersion)(nil),      // 70: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 71: eggs.wire.SetObjectLock
+	(*RemoveSnapshotEdge)(nil), // 72: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 73: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 74: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 75: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 76: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 77: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 78: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 79: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 80: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 81: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 82: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 83: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 84: eggs.wire.AssessSpans
+	(*BlockSearch)(nil),        // 85: eggs.wire.BlockSearch
+	(*RecordSearch)(nil),       // 86: eggs.wire.RecordSearch
+	(*RelocateSpan)(nil),       // 87: eggs.wire.RelocateSpan
+	(*ReportUsage)(nil),        // 88: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 89: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 90: eggs.wire.RecountUsage
+	(*ReportStored)(nil),       // 91: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 92: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 93: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 94: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 95: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 96: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 97: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 98: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 99: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 100: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 101: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 102: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 103: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 104: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 105: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 106: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 107: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 108: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 109: eggs.wire.Lookup
+	(*Entry)(nil),              // 110: eggs.wire.Entry
+	(*Stat)(nil),               // 111: eggs.wire.Stat
+	(*Attrs)(nil),              // 112: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 113: eggs.wire.ReadDir
+	(*Entries)(nil),            // 114: eggs.wire.Entries
+	(*Browse)(nil),             // 115: eggs.wire.Browse
+	(*Browsed)(nil),            // 116: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 117: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 118: eggs.wire.GetExtents
+	(*Extent)(nil),             // 119: eggs.wire.Extent
+	(*Extents)(nil),            // 120: eggs.wire.Extents
+	(*Spans)(nil),              // 121: eggs.wire.Spans
+	(*ListTransient)(nil),      // 122: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 123: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 124: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 125: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 126: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 127: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 128: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 129: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 130: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 131: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 132: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 133: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 134: eggs.wire.ListFiles
+	(*Files)(nil),              // 135: eggs.wire.Files
+	(*BadBlock)(nil),           // 136: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 137: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 138: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 139: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 140: eggs.wire.ChangedDirs
+	(*ListStored)(nil),         // 141: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 142: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 143: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 144: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 145: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 146: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 147: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 148: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 149: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 150: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 151: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 152: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 153: eggs.wire.CheckShard
+	(*Fault)(nil),              // 154: eggs.wire.Fault
+	(*Faults)(nil),             // 155: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 156: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 157: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 158: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 159: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 160: eggs.wire.EpochStep
+	(*Error)(nil),              // 161: eggs.wire.Error
+	(*Process)(nil),            // 162: eggs.wire.Process
+	(*Attr)(nil),               // 163: eggs.wire.Attr
+	(*Register)(nil),           // 164: eggs.wire.Register
+	(*Unregister)(nil),         // 165: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 166: eggs.wire.SetLocks
+	(*Evict)(nil),              // 167: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 168: eggs.wire.GuardVolume
+	(*Registered)(nil),         // 169: eggs.wire.Registered
+	(*LocksSet)(nil),           // 170: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 171: eggs.wire.Evicted
+	(*Certificate)(nil),        // 172: eggs.wire.Certificate
+	(*Proof)(nil),              // 173: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 174: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 175: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 176: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 177: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 178: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 179: eggs.wire.Clearance
+	(*Location)(nil),           // 180: eggs.wire.Location
+	(*Usage)(nil),              // 181: eggs.wire.Usage
+	(*Delegate)(nil),           // 182: eggs.wire.Delegate
+	(*Presence)(nil),           // 183: eggs.wire.Presence
+	(*TestLock)(nil),           // 184: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 185: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 186: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 187: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 188: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 189: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 190: eggs.wire.SpanClass
+	(*Span)(nil),               // 191: eggs.wire.Span
+	(*Safety)(nil),             // 192: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	155, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	156, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	157, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	158, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	158, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	159, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	160, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	161, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	36,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	159, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
-	40,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	160, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	107, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	39,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
+	162, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	43,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
+	163, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	110, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -14806,231 +15095,242 @@ var file_wire_shard_proto_depIdxs = []int32{
 	16,  // 19: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
 	18,  // 20: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
 	27,  // 21: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	52,  // 22: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	53,  // 23: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	54,  // 24: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	55,  // 25: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	58,  // 26: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	60,  // 27: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	62,  // 28: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	57,  // 29: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	56,  // 30: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	64,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	55,  // 22: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	56,  // 23: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	57,  // 24: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	58,  // 25: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	61,  // 26: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	63,  // 27: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	65,  // 28: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	60,  // 29: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	59,  // 30: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	67,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	161, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	162, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	163, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	164, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	164, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	165, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	166, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	167, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	65,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
-	28,  // 43: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
-	29,  // 44: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
-	33,  // 45: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
-	34,  // 46: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
-	37,  // 47: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
-	38,  // 48: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
-	39,  // 49: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
-	69,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	70,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	72,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	73,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	74,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	77,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	75,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	76,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	85,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	86,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	87,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	78,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	79,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	80,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	81,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	89,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	92,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	94,  // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	95,  // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	96,  // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	98,  // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	102, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	103, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	91,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	99,  // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	100, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	101, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	67,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	68,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	30,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
-	31,  // 80: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
-	49,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
-	50,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
-	51,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	83,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	84,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	88,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	165, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
-	41,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
-	42,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
-	43,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
-	44,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
+	68,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	31,  // 43: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
+	32,  // 44: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
+	36,  // 45: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
+	37,  // 46: eggs.wire.Verb.add_link:type_name -> eggs.wire.AddLink
+	40,  // 47: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
+	41,  // 48: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
+	42,  // 49: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
+	72,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	73,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	75,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	76,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	77,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	80,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	78,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	79,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	88,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	89,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	90,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	81,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	82,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	83,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	84,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	92,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	95,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	97,  // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	98,  // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	99,  // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	101, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	105, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	106, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	94,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	102, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	103, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	104, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	70,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	71,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	33,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
+	34,  // 80: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
+	52,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
+	53,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
+	54,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
+	86,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	87,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	91,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	168, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	44,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
+	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
+	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
+	47,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
 	10,  // 92: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
 	12,  // 93: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
 	14,  // 94: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
 	17,  // 95: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	32,  // 96: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	61,  // 97: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	59,  // 98: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	35,  // 96: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	64,  // 97: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	62,  // 98: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
 	26,  // 99: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	166, // 100: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	167, // 101: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	168, // 102: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	169, // 100: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	170, // 101: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	171, // 102: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
 	21,  // 103: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	71,  // 104: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	93,  // 105: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	97,  // 106: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	74,  // 104: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	96,  // 105: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	100, // 106: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
 	8,   // 107: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	35,  // 108: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	63,  // 109: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
-	169, // 110: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	170, // 111: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	169, // 112: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 113: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	170, // 114: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	171, // 115: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	172, // 116: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	173, // 117: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	40,  // 118: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	40,  // 119: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	40,  // 120: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	40,  // 121: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	48,  // 122: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	174, // 123: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	173, // 124: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	33,  // 125: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	35,  // 126: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	173, // 127: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	171, // 128: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	66,  // 129: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	66,  // 130: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	175, // 131: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	66,  // 132: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	171, // 133: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	171, // 134: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	175, // 135: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	169, // 136: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	170, // 137: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	175, // 138: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 139: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	176, // 140: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	177, // 141: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	178, // 142: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	173, // 143: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	90,  // 144: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	177, // 145: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	171, // 146: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	179, // 147: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	177, // 148: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	179, // 149: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	177, // 150: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	175, // 151: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	106, // 152: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	108, // 153: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	110, // 154: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	114, // 155: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	119, // 156: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	122, // 157: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	125, // 158: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	127, // 159: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	148, // 160: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	150, // 161: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	131, // 162: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	134, // 163: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	135, // 164: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	141, // 165: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	112, // 166: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	145, // 167: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	147, // 168: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	180, // 169: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	181, // 170: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	143, // 171: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	129, // 172: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	115, // 173: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	138, // 174: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	140, // 175: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	182, // 176: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	45,  // 177: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	46,  // 178: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	156, // 179: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	158, // 180: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	107, // 181: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	109, // 182: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	111, // 183: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	118, // 184: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	121, // 185: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	124, // 186: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	126, // 187: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	128, // 188: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	149, // 189: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	152, // 190: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	132, // 191: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	137, // 192: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	142, // 193: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	113, // 194: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	146, // 195: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	132, // 196: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	167, // 197: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	183, // 198: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	144, // 199: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	130, // 200: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	117, // 201: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	139, // 202: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	184, // 203: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	185, // 204: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	47,  // 205: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	47,  // 206: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	160, // 207: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	118, // 208: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	171, // 209: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	160, // 210: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	107, // 211: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	160, // 212: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	107, // 213: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 214: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	186, // 215: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	116, // 216: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	160, // 217: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	187, // 218: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	169, // 219: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	118, // 220: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	120, // 221: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	36,  // 222: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	171, // 223: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	179, // 224: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	123, // 225: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	160, // 226: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	160, // 227: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	133, // 228: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	133, // 229: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	177, // 230: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	136, // 231: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	40,  // 232: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	142, // 233: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	188, // 234: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 235: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	82,  // 236: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	151, // 237: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 238: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	154, // 239: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	155, // 240: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	158, // 241: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	242, // [242:242] is the sub-list for method output_type
-	242, // [242:242] is the sub-list for method input_type
-	242, // [242:242] is the sub-list for extension type_name
-	242, // [242:242] is the sub-list for extension extendee
-	0,   // [0:242] is the sub-list for field type_name
+	38,  // 108: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	66,  // 109: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	28,  // 110: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
+	172, // 111: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	173, // 112: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	172, // 113: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 114: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	173, // 115: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	174, // 116: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	175, // 117: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 118: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	93,  // 119: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	176, // 120: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 121: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 122: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 123: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 124: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 125: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	177, // 126: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	43,  // 127: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	43,  // 128: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	43,  // 129: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	43,  // 130: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	51,  // 131: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	178, // 132: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	177, // 133: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 134: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 135: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	30,  // 136: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 137: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	177, // 138: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	174, // 139: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	69,  // 140: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	69,  // 141: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	179, // 142: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	69,  // 143: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	174, // 144: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	174, // 145: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	179, // 146: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	172, // 147: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	173, // 148: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	179, // 149: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 150: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	180, // 151: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	181, // 152: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	182, // 153: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	177, // 154: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	93,  // 155: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	181, // 156: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	174, // 157: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	183, // 158: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	181, // 159: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	183, // 160: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	181, // 161: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	179, // 162: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	109, // 163: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	111, // 164: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	113, // 165: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	117, // 166: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	122, // 167: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	125, // 168: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	128, // 169: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	130, // 170: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	151, // 171: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	153, // 172: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	134, // 173: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	137, // 174: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	138, // 175: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	144, // 176: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	115, // 177: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	148, // 178: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	150, // 179: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	184, // 180: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	185, // 181: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	146, // 182: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	132, // 183: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	118, // 184: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	141, // 185: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	143, // 186: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	186, // 187: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	48,  // 188: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	49,  // 189: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	159, // 190: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	161, // 191: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	110, // 192: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	112, // 193: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	114, // 194: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	121, // 195: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	124, // 196: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	127, // 197: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	129, // 198: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	131, // 199: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	152, // 200: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	155, // 201: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	135, // 202: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	140, // 203: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	145, // 204: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	116, // 205: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	149, // 206: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	135, // 207: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	170, // 208: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	187, // 209: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	147, // 210: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	133, // 211: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	120, // 212: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	142, // 213: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	188, // 214: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	189, // 215: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	50,  // 216: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	50,  // 217: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	163, // 218: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	121, // 219: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	174, // 220: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	163, // 221: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	110, // 222: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	163, // 223: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	110, // 224: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 225: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	190, // 226: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	119, // 227: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	163, // 228: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	191, // 229: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	172, // 230: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	121, // 231: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	123, // 232: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 233: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	174, // 234: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	183, // 235: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	126, // 236: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	163, // 237: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	163, // 238: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	136, // 239: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	136, // 240: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	181, // 241: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	139, // 242: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 243: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	145, // 244: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	192, // 245: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 246: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	85,  // 247: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	154, // 248: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 249: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	157, // 250: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	158, // 251: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	161, // 252: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	253, // [253:253] is the sub-list for method output_type
+	253, // [253:253] is the sub-list for method input_type
+	253, // [253:253] is the sub-list for extension type_name
+	253, // [253:253] is the sub-list for extension extendee
+	0,   // [0:253] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -15141,8 +15441,9 @@ func file_wire_shard_proto_init() {
 		(*Result_Empty)(nil),
 		(*Result_Stub)(nil),
 		(*Result_Renamed)(nil),
+		(*Result_FileAttrs)(nil),
 	}
-	file_wire_shard_proto_msgTypes[102].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[105].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -15171,7 +15472,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListLinks)(nil),
 		(*ShardQuery_StatLinks)(nil),
 	}
-	file_wire_shard_proto_msgTypes[103].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[106].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -15205,7 +15506,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   153,
+			NumMessages:   156,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

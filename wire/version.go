@@ -69,7 +69,8 @@ import (
 //	               access, and a snapshot edge the name to which it was renamed: see packages raftshard and past.
 //	               A rename advances the file's ctime
 //	20 2026-12-31  write leases (since fb0765c0). A registration has leases on the files that its mount writes, and a
-//	               link names its lease: see packages writelease, raftshard and vfs
+//	               link names its lease: see packages writelease, raftshard and vfs.
+//	               A link inherits the attributes of the version that it replaces: see packages inherit and cdc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -136,6 +137,7 @@ const (
 	RenameCtimeVersion  = 19 // a rename advances the file's ctime
 
 	WriteLeaseVersion = 20 // mounts have leases on the files that they write
+	InheritVersion    = 20 // a link inherits the attributes of the version that it replaces
 )
 
 // oldest is the oldest supported version, that of the first release.

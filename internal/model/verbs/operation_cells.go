@@ -17,6 +17,10 @@ func mkdirFields(r request) protocols {
 
 func rmdirFields(r request) protocols { return needs(wire.VolumesVersion, r.GetRmdir().GetVolume()) }
 
+func linkOpFields(r request) protocols {
+	return needs(wire.InheritVersion, r.GetLinkFile().GetBase() != nil)
+}
+
 func moveFields(r request) protocols {
 	return needs(wire.ObjectLockVersion, r.GetRenameFile().GetObjectLock() != nil)
 }

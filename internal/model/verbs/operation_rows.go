@@ -26,7 +26,7 @@ var operationRows = []Operation{
 	},
 	// Only the directory's shard knows what LinkFile adds to a volume, and checks the limits.
 	{
-		&wire.CdcRequest_LinkFile{}, Transaction, byLeader(wire.SharingVersion), noOpFields,
+		&wire.CdcRequest_LinkFile{}, Transaction, byLeader(wire.SharingVersion), linkOpFields,
 		newName(request.GetLinkFile), noOpSpace, noLimit, mirrorOnly,
 	},
 	// The anchor is not known yet.

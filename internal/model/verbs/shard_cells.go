@@ -18,8 +18,14 @@ func noFields(verb) protocols { return 0 }
 
 func linkFields(v verb) protocols {
 	m := v.GetLinkFile()
-	return needs(wire.RegistrationVersion, m.GetArchive()) |
+	return needs(wire.RegistrationVersion, m.GetArchive()) | needs(wire.InheritVersion, m.GetBase() != nil) |
 		needs(wire.ObjectLockVersion, m.GetObjectLock() != nil || m.GetOrigin() != 0)
+}
+
+func beginLinkFields(v verb) protocols {
+	m := v.GetBeginLink()
+	return needs(wire.VolumesVersion, m.GetVolume() != 0) |
+		needs(wire.InheritVersion, m.GetInherit() != nil || m.GetSuccessor() != 0)
 }
 
 func renameFields(v verb) protocols {
@@ -79,6 +85,14 @@ func dir[M interface{ GetDir() uint64 }](get func(verb) M) func(verb, touches) t
 
 func inode[M interface{ GetId() uint64 }](get func(verb) M) func(verb, touches) touches {
 	return func(v verb, t touches) touches { return t.inode(get(v).GetId()) }
+}
+
+// lateHeir touches a file whose attributes EndLink changes after it has got its name.
+func lateHeir(v verb, t touches) touches {
+	if m := v.GetEndLink(); m.GetInherit() != nil {
+		return t.inode(m.File)
+	}
+	return t
 }
 
 // linkCount touches the entry of an anchor, whose attributes have the count.

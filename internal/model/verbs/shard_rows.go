@@ -106,10 +106,10 @@ var shardRows = []Verb{
 		name(verb.GetSetObjectLock), noSpace, exempt, refused,
 	},
 	{
-		&wire.Verb_BeginLink{}, never, since(wire.SharingVersion), volumeField(verb.GetBeginLink),
+		&wire.Verb_BeginLink{}, never, since(wire.SharingVersion), beginLinkFields,
 		nothing, noSpace, exempt, allowed,
 	},
-	{&wire.Verb_EndLink{}, never, since(wire.SharingVersion), noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_EndLink{}, never, since(wire.SharingVersion), noFields, lateHeir, noSpace, exempt, allowed},
 	{
 		&wire.Verb_MakeStub{}, never, since(wire.LinksVersion), volumeField(verb.GetMakeStub),
 		nothing, noSpace, exempt, allowed,
