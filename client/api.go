@@ -82,6 +82,7 @@ type Attr struct {
 
 // privateAttr is the part of Attr that only this package reads.
 type privateAttr struct {
+	attrHistory
 	committedCtime eggs.Time // of a directory whose Ctime includes a pending change; otherwise 0
 	linkDirs       []uint64  // of an anchor: the directories from which its policies and quotas follow
 }

@@ -5,8 +5,10 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/fileattr"
+	"eggsfs/internal/model/inherit"
 	"eggsfs/wire"
 )
 
@@ -46,7 +48,7 @@ func attrOf(a *wire.Attr) Attr {
 		LastOwner: eggs.InodeID(a.LastOwner), LastTime: eggs.Time(a.LastTime), Released: a.Released,
 		Unfinished:  fileattr.Read[uint64](a, fileattr.Unfinished),
 		VolumeAttr:  VolumeAttr{Volume: eggs.InodeID(a.Volume), Stored: int64(a.Stored), Replica: a.Replica},
-		privateAttr: privateAttr{linkDirs: a.LinkDirs},
+		privateAttr: privateAttr{linkDirs: a.LinkDirs, attrHistory: private.NewAttr(inherit.HistoryOf(a.History))},
 	}
 }
 
@@ -162,7 +164,7 @@ func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, val
 
 func (c *Client) setXattr(ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool) error {
 	set := xattrVerb(&wire.SetXattr{Id: uint64(id), Name: name, Value: value, Create: create, Replace: replace})
-	err := c.apply(ctx, id, set)
+	err := c.apply(ctx, id, ifCurrent(ctx, set))
 	if eggs.KindOf(err) == eggs.TooLarge && id.Kind() == eggs.KindFile {
 		// The user's attributes take priority over holes and lineage. The shard applies all verbs or none.
 		holes, lineage := removeXattrVerb(id, fileattr.Holes), removeXattrVerb(id, fileattr.Lineage)
@@ -186,6 +188,6 @@ func (c *Client) RemoveXattr(ctx context.Context, id eggs.InodeID, name string) 
 		return fail("RemoveXattr", id, name, err)
 	}
 	return fail("RemoveXattr", id, name, c.onVersion(ctx, id, func(id eggs.InodeID) error {
-		return c.apply(ctx, id, removeXattrVerb(id, name))
+		return c.apply(ctx, id, ifCurrent(ctx, removeXattrVerb(id, name)))
 	}))
 }

@@ -157,7 +157,7 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 }
 
 func (d *direct) setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr, error) {
-	reply, err := d.c.Shard(ctx, id.Shard(), setAttrVerb(setAttrOf(id, s)))
+	reply, err := d.c.Shard(ctx, id.Shard(), ifCurrent(ctx, setAttrVerb(setAttrOf(id, s))))
 	if err != nil {
 		return Attr{}, err
 	}

@@ -5,8 +5,10 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/erasure"
+	"eggsfs/internal/model/inherit"
 	"eggsfs/wire"
 )
 
@@ -29,6 +31,7 @@ type pendingFile struct {
 func (p *pendingFile) attr() Attr {
 	a := p.attrs.Attr
 	a.Size, a.Holes, a.Lineage = p.content.size(), p.content.holes, p.succession.Lineage(p.id)
+	a.attrHistory = private.NewAttr(inherit.HistoryOf(p.attrs.base.GetHistory()))
 	return a
 }
 

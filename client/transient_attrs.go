@@ -18,6 +18,7 @@ type pendingAttrs struct {
 	changed              uint32            // which of setMode, setUID and setGID have changed since Construct
 	sent                 map[string][]byte // the extended attributes that the shard has: see requestLink
 	inherited            acl.ACL           // the access ACL with which it was created
+	base                 *wire.FileAttrs   // see wire.LinkFile
 	aclErr               error             // why the ACL that it was given is refused
 }
 

@@ -50,7 +50,7 @@ func (f *transientFile) newLink() *wire.LinkFile {
 		File: f.fileRef(), Cookie: f.cookie, Dir: uint64(f.dir), Name: f.name,
 		Replaces: uint64(cmp.Or(s.Replaces, f.mustReplace)), Follows: uint64(s.Follows), IfAbsent: s.New,
 		ObjectLock: wire.ObjectLockOf(f.version.lock), Origin: int64(f.version.origin), FreeSince: int64(f.freeSince),
-		Lease: f.lease,
+		Lease: f.lease, Base: f.attrs.base,
 	}
 }
 
@@ -99,7 +99,7 @@ func (f *transientFile) isForeign() bool { return f.shard != f.dir.Shard() }
 
 // requestLink is request for verbs that end with the file's LinkFile. The caller owns the file.
 func (f *transientFile) requestLink(ctx context.Context, verbs func() []*wire.Verb) (*wire.Linked, error) {
-	if f.isForeign() {
+	if f.needsCoordinator() {
 		return f.requestForeignLink(ctx, verbs)
 	}
 	reply, err := f.request(ctx, verbs)

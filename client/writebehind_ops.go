@@ -100,8 +100,9 @@ func sizeOrAny(a *Attr) int64 {
 type linkOffer struct {
 	dir       eggs.InodeID
 	name      string
-	exclusive bool         // the name must be free
-	replaces  eggs.InodeID // the file that must have the name; 0: any
+	exclusive bool            // the name must be free
+	replaces  eggs.InodeID    // the file that must have the name; 0: any
+	base      *wire.FileAttrs // see wire.LinkFile
 	upload    deferredUpload
 }
 
@@ -121,7 +122,7 @@ func (b *writeBehind) tryLink(ctx context.Context, o linkOffer, handOver func() 
 			replaced := eggs.InodeID(now[0].Target)
 			taken := replaced.IsDir() || replaced.Kind() == eggs.KindSymlink
 			taken = taken || replaced != 0 && o.exclusive || o.replaces != 0 && replaced != o.replaces
-			if dir.Removed || taken || !b.mayDisplace(o.dir, &now[0], 0, &barrier) {
+			if dir.Removed || taken || o.mayInherit(now[0].Attr) || !b.mayDisplace(o.dir, &now[0], 0, &barrier) {
 				return nil
 			}
 			after := touchTimes(dir)
@@ -153,7 +154,11 @@ func (b *writeBehind) queueLink(p *pendingFile, upload deferredUpload, local *lo
 		}
 		op.link = b.links.Queue(op.group(), inline)
 	}
-	b.add(op, lease.Touch{Inode: uint64(p.dir), Name: p.name}, lease.Touch{Inode: uint64(p.id)})
+	touched := []lease.Touch{{Inode: uint64(p.dir), Name: p.name}, {Inode: uint64(p.id)}}
+	if p.attrs.base != nil { // a later change of the replaced version must find its successor
+		touched = append(touched, lease.Touch{Inode: uint64(p.replaces)})
+	}
+	b.add(op, touched...)
 }
 
 // unlink does not cancel a pending link of the same file, since a program may have the file open.
@@ -303,7 +308,7 @@ func (b *writeBehind) amend(id eggs.InodeID, s SetAttr, change func(Attr) *Attr,
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	op := b.last[lease.Touch{Inode: uint64(id)}]
-	open := op != nil && !op.sent && !op.followed && (op.created != nil || op.set != nil)
+	open := op != nil && op.file == id && !op.sent && !op.followed && (op.created != nil || op.set != nil)
 	if !open || !op.local.holder.cache.Amend(uint64(id), change) {
 		return false
 	}

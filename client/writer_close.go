@@ -111,7 +111,7 @@ func (w *writer) chooseUpload() (uploadPath, erasure.Layout) {
 // mayLeaseBlocks reports whether the buffer fits leased blocks. A span of zeros needs none: it becomes a hole.
 func (w *writer) mayLeaseBlocks(l erasure.Layout) bool {
 	data := w.content.buffered()
-	return !w.isForeign() && len(data) <= wire.MaxOpenBlock && l.BlockSize() <= wire.MaxOpenBlock &&
+	return !w.needsCoordinator() && len(data) <= wire.MaxOpenBlock && l.BlockSize() <= wire.MaxOpenBlock &&
 		!blockio.OnlyZeros(nil, [][]byte{data})
 }
 

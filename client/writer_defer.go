@@ -36,8 +36,8 @@ func (w *writer) mayDeferLink() bool {
 	xattrs := w.storedXattrs()
 	onlyACL := len(xattrs) == 1 && xattrs[AccessACL] != nil // checkACL has accepted it
 	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(xattrs) > 0 && !onlyACL || w.conditional()
-	mayBeRejected = mayBeRejected || w.version != (versionOptions{}) || w.isForeign() || w.content.queue.Len() > 0
-	mayBeRejected = mayBeRejected || w.dir.IsAnchor()
+	mayBeRejected = mayBeRejected || w.version != (versionOptions{}) || w.content.queue.Len() > 0
+	mayBeRejected = mayBeRejected || w.dir.IsAnchor() || w.needsCoordinator()
 	mayBeRejected = mayBeRejected || w.hasReservedName() && w.c.registrations.Acknowledge(w.dir, w.claim) == nil
 	return !mayBeRejected && (!w.ifAbsent || w.hasReservedName())
 }
@@ -69,7 +69,7 @@ func (w *writer) deferLink(ctx context.Context, upload deferredUpload) (
 ) {
 	w.mu.Lock()
 	offer := linkOffer{dir: w.dir, name: w.name, exclusive: w.hasReservedName() || w.succession.New, upload: upload}
-	offer.replaces = w.succession.Replaces
+	offer.replaces, offer.base = w.succession.Replaces, w.attrs.base
 	w.mu.Unlock()
 	p, err := w.c.writeBehind.tryLink(ctx, offer, func() *pendingFile { return w.handOver(offer.name) })
 	if p == nil {

@@ -14,6 +14,9 @@ import (
 type Methods interface {
 	// AnticipateOpen is Client.Anticipate with the context that Open will get. Canceling it does not end the fetch.
 	AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func())
+	// Successor returns the version that has inherited a file's attributes, or 0. sealed: the coordinator is linking
+	// the file or its next version. It bypasses the cache.
+	Successor(ctx context.Context, id eggs.InodeID) (next eggs.InodeID, sealed bool, err error)
 	// UploadIdle returns for how long none of the client's uploads has made progress.
 	UploadIdle() time.Duration
 	// WritesToHardDisks reports whether large files in a directory go to hard disks. They then share

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"context"
 	"slices"
 
 	"eggsfs/client"
@@ -30,7 +31,7 @@ func (fs *FS) SetACL(c Caller, node eggs.InodeID, name string, value []byte) err
 		mode &^= setid.Group
 	}
 	switch {
-	case a.Xattrs[name] != nil || fs.mayMissChanges(node):
+	case a.Xattrs[name] != nil:
 	case l == nil:
 		return nil
 	case name == acl.Access && l.Extended() == nil:
@@ -51,23 +52,12 @@ func (fs *FS) SetACL(c Caller, node eggs.InodeID, name string, value []byte) err
 	return fs.SetXattr(node, name, value, false, false)
 }
 
-// mayMissChanges reports whether Stat lacks the attributes that other mounts have given the published version of a
-// node.
-func (fs *FS) mayMissChanges(node eggs.InodeID) bool {
-	f := fs.inodes.file(node)
-	if f == nil {
-		return false
-	}
-	s := f.info()
-	return s.unpublished && s.id != 0
-}
-
 // storeXattr is the client's SetXattr. It removes an ACL without a value in the way that works on any cluster.
-func (fs *FS) storeXattr(id eggs.InodeID, name string, value []byte, create, replace bool) error {
+func (fs *FS) storeXattr(ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool) error {
 	if acl.IsName(name) && len(value) == 0 {
-		return fs.client.RemoveXattr(fs.ctx, id, name)
+		return fs.client.RemoveXattr(ctx, id, name)
 	}
-	return fs.client.SetXattr(fs.ctx, id, name, value, create, replace)
+	return fs.client.SetXattr(ctx, id, name, value, create, replace)
 }
 
 // versionOptions are those of a writer for another version of a file, or for the same version again. It inherits

@@ -66,8 +66,16 @@ func (fs *FS) timeout(id eggs.InodeID) time.Duration {
 func (fs *FS) openEntry(f *file) Entry {
 	fs.inodes.countLookup(f)
 	f.refreshLinks(fs.ctx)
-	a := f.currentAttr()
+	a := f.shownAttr()
 	return Entry{Attr: fs.attr(&a, tick)}
+}
+
+// lookupOpen is openEntry with the permissions that the published version has now.
+func (fs *FS) lookupOpen(ctx context.Context, f *file) (Entry, error) {
+	if _, err := f.observe(ctx); err != nil {
+		return Entry{}, err
+	}
+	return fs.openEntry(f), nil
 }
 
 // Lookup finds a name.
@@ -83,11 +91,11 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 		return Entry{}, err
 	}
 	if f := fs.unpublishedAt(ctx, at, c.PID); f != nil {
-		return fs.openEntry(f), nil
+		return fs.lookupOpen(ctx, f)
 	}
 	e, f, err := fs.refusals.lookup(ctx, c, at)
 	if f != nil {
-		return fs.openEntry(f), nil
+		return fs.lookupOpen(ctx, f)
 	}
 	if err == nil && e.Attr == nil {
 		var a client.Attr
@@ -142,7 +150,7 @@ func (fs *FS) tryLookupFile(ctx context.Context, at dentry, a client.Attr) (Entr
 		case err != nil:
 			return Entry{}, err
 		case useOpenFile: // the kernel has one size for an inode, and appends at that
-			return fs.openEntry(f), nil
+			return fs.lookupOpen(ctx, f)
 		}
 	}
 	if a.ID = fs.showVersion(&a, at); a.ID == 0 {
@@ -172,8 +180,19 @@ func (fs *FS) NameOf(node eggs.InodeID) (dir eggs.InodeID, name string, version 
 
 // Stat returns the attributes of the newest version of a node.
 func (fs *FS) Stat(ctx context.Context, node eggs.InodeID) (client.Attr, error) {
+	return fs.stat(ctx, node, false)
+}
+
+// stat is Stat. With forIO, a file with unpublished changes has the permissions that were seen last, so that reads and
+// writes do not wait for the cluster.
+func (fs *FS) stat(ctx context.Context, node eggs.InodeID, forIO bool) (client.Attr, error) {
 	if err := fs.update(ctx, node); err != nil {
 		return client.Attr{}, err
+	}
+	if f := fs.inodes.file(node); f != nil && !forIO {
+		if _, err := f.observe(ctx); err != nil {
+			return client.Attr{}, err
+		}
 	}
 	a, err := fs.nodeAttr(ctx, node)
 	return a, staleIfCollected(node, err)
@@ -207,7 +226,7 @@ func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, e
 		a, err = fs.client.Stat(ctx, fs.inodes.versionOf(node))
 	} else if s := f.info(); s.unpublished {
 		f.refreshLinks(ctx)
-		a = f.currentAttr()
+		a = f.shownAttr()
 	} else {
 		a, err = statVersion(ctx, f, s.id)
 	}
@@ -232,14 +251,14 @@ func statVersion(ctx context.Context, f *file, id eggs.InodeID) (client.Attr, er
 func (fs *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr, error) {
 	f := fs.inodes.file(node)
 	if f != nil && forIO && f.inode.pages.sizeIgnored.Swap(false) {
-		a := f.currentAttr()
+		a := f.shownAttr()
 		return fs.statAttr(&a), nil
 	}
 	var drops uint64
 	if f != nil {
 		drops = f.inode.pages.drops.Load()
 	}
-	a, err := fs.Stat(ctx, node)
+	a, err := fs.stat(ctx, node, forIO)
 	if err != nil {
 		return Attr{}, err
 	}
@@ -361,10 +380,10 @@ func (fs *FS) forEachReplacement(id eggs.InodeID, change func(*file)) {
 func (f *file) inherit(s client.SetAttr) {
 	f.io.Lock()
 	defer f.io.Unlock()
-	f.meta.Lock()
-	defer f.meta.Unlock()
-	setAccess(&f.attr, s)
-	setAccess(&f.base, s)
+	f.changeBase(func(base *client.Attr) {
+		setAccess(&f.attr, s)
+		setAccess(base, s)
+	})
 }
 
 // setAccess applies a change of mode and owner.

@@ -1,61 +1,158 @@
 package vfs
 
 import (
-	"bytes"
-	"errors"
+	"context"
 	"maps"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/model/inherit"
 )
 
-// Each version of a file has its own mode, owner and extended attributes. A change of them must not be
-// undone by a version that another mount publishes meanwhile. So the publisher looks at the last version before and
-// after it replaces it, and whoever has changed attributes looks for a newer version.
+// Each version of a file has its own mode, owner and extended attributes. Those of an unpublished version are a
+// three-way merge of the writer's, the published version's, and file.base. The mount merges before it changes or shows
+// them, and the shard merges once more in the link.
 
-// mergeAttr takes over the attributes that another mount has changed since they were last seen. This mount's own
-// changes of mode and owner stay. io is held.
+func historyOf(a *client.Attr) inherit.History { return private.History(a).Of(a.ID) }
+
+func heritable(a *client.Attr) inherit.Heritable {
+	return inherit.Heritable{Mode: a.Mode, UID: a.UID, GID: a.GID, Xattrs: a.Xattrs, History: historyOf(a)}
+}
+
+// areVersions reports whether two inodes are known to be versions of one file.
+func areVersions(a, b *client.Attr) bool {
+	sameAnchor := a.Anchor != 0 && a.Anchor == b.Anchor
+	return sameAnchor || nodeOf(a) == nodeOf(b) || historyOf(a).Origin == historyOf(b).Origin
+}
+
+// merged returns the file's attributes with the changes from base to theirs. meta is held.
+func (f *file) merged(theirs *client.Attr) client.Attr {
+	a := f.snapshot()
+	h := heritable(&a).Merge(heritable(&f.base), heritable(theirs), f.accessDeferred)
+	a.Mode, a.UID, a.GID = h.Mode, h.UID, h.GID
+	a.Xattrs = acl.With(h.Xattrs, acl.Access, acl.Of(h.Xattrs, acl.Access).Chmod(h.Mode))
+	return a
+}
+
+// mergeAttr takes over the attributes that another mount has changed since they were last seen. io is held.
 func (f *file) mergeAttr(theirs *client.Attr) {
+	f.changeBase(func(base *client.Attr) {
+		a := f.merged(theirs)
+		f.attr.Mode, f.attr.UID, f.attr.GID, f.xattrs = a.Mode, a.UID, a.GID, a.Xattrs
+		*base = *theirs
+		base.Xattrs = maps.Clone(theirs.Xattrs)
+	})
+}
+
+// changeBase calls change with meta held. io is held.
+func (f *file) changeBase(change func(base *client.Attr)) {
 	f.meta.Lock()
 	defer f.meta.Unlock()
-	base, mine := &f.base, &f.attr
-	isEarlier := f.accessDeferred // this mount's change precedes theirs, although base lacks it
-	if (isEarlier || lostOnlySetID(base.Mode, mine.Mode)) && theirs.Mode != base.Mode {
-		mine.Mode = withoutSetID(theirs.Mode) // these bits were meant for other content
+	change(&f.base)
+	f.observed = nil
+	f.baseChanges++
+}
+
+// setBase replaces the base. io is held.
+func (f *file) setBase(a client.Attr) { f.changeBase(func(base *client.Attr) { *base = a }) }
+
+// observe fetches the published attributes of a file with unpublished changes, for shownAttr. It returns nil if there
+// are none. It does not need io.
+func (f *file) observe(ctx context.Context) (*client.Attr, error) {
+	for {
+		s := f.info()
+		f.meta.Lock()
+		base, changes, earlier := f.base, f.baseChanges, f.observed
+		f.meta.Unlock()
+		if !s.unpublished || !s.linked || s.origin == 0 || base.ID == 0 {
+			return nil, nil
+		}
+		a, err := f.fs.currentVersion(ctx, s.at, s.origin, &base)
+		if a == nil {
+			return nil, err
+		}
+		f.meta.Lock()
+		// The order of two concurrent answers is unknown, which matters only if they differ.
+		ordered := f.observed == earlier || f.observed != nil && heritable(f.observed).Equal(heritable(a))
+		valid := ordered && f.baseChanges == changes
+		if valid {
+			f.observed = a
+		}
+		f.meta.Unlock()
+		if valid {
+			return a, nil
+		}
 	}
-	if (isEarlier || mine.UID == base.UID) && theirs.UID != base.UID {
-		mine.UID, mine.Mode = theirs.UID, withoutSetID(mine.Mode)
+}
+
+// shownAttr is currentAttr with the changes that observe has found.
+func (f *file) shownAttr() client.Attr {
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	if f.observed == nil {
+		return f.snapshot()
 	}
-	if (isEarlier || mine.GID == base.GID) && theirs.GID != base.GID {
-		mine.GID, mine.Mode = theirs.GID, withoutSetID(mine.Mode)
+	return f.merged(f.observed)
+}
+
+// catchUpAttr precedes a change of attributes by this mount, which other mounts' earlier changes must not override. io
+// is held.
+func (f *file) catchUpAttr() error {
+	a, err := f.observe(f.fs.ctx)
+	if a != nil {
+		f.mergeAttr(a)
 	}
-	changed, gone := diffXattrs(base.Xattrs, theirs.Xattrs)
-	if sameEntries(base, theirs) { // a chmod must not undo this mount's change of the entries
-		delete(changed, acl.Access)
+	return err
+}
+
+// setBaseAttr changes the visible version id, and records that this was no other mount's change. io is held.
+func (f *file) setBaseAttr(id eggs.InodeID, s client.SetAttr) error {
+	a, err := f.fs.setPublishedAttr(f.node, id, s)
+	if err != nil {
+		return err
 	}
-	if f.xattrs == nil {
-		f.xattrs = map[string][]byte{}
+	count := func(value *uint32, seen *uint64, now uint64) {
+		if value != nil && *seen < now {
+			*seen++
+		}
 	}
-	maps.Copy(f.xattrs, changed)
-	for _, name := range gone {
-		delete(f.xattrs, name)
+	f.changeBase(func(base *client.Attr) {
+		setAccess(base, s)
+		seen, now := private.History(base), historyOf(&a)
+		count(s.Mode, &seen.Mode, now.Mode)
+		count(s.UID, &seen.UID, now.UID)
+		count(s.GID, &seen.GID, now.GID)
+	})
+	return nil
+}
+
+// setBaseXattr is setBaseAttr for an extended attribute.
+func (f *file) setBaseXattr(id eggs.InodeID, name string, value []byte, create, replace bool) error {
+	if err := f.fs.setPublishedXattr(f.node, id, name, value, create, replace); err != nil {
+		return err
 	}
-	*base = *theirs
-	base.Xattrs = maps.Clone(theirs.Xattrs)
+	f.changeBase(func(base *client.Attr) {
+		base.Xattrs = withXattr(base.Xattrs, &base.Mode, name, value)
+		if name == acl.Access && len(value) > 0 {
+			private.History(base).Mode++
+		}
+	})
+	return nil
 }
 
 // chooseAttrBase prepares mergeAttr for a file that another mount has created at the same time. Their permissions
 // must not disclose this mount's content. Only appends, which join their content, take their owner. io is held.
 func (f *file) chooseAttrBase(theirs *client.Attr) {
-	f.base = f.currentAttr()
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	f.base = f.snapshot()
 	discloses := grantsMore(theirs, &f.base)
 	f.base.Xattrs = nil
 	switch {
 	case !discloses:
 	case f.changes.OnlyAppends():
-		f.meta.Lock()
-		defer f.meta.Unlock()
 		f.attr.Mode, f.base.Mode = f.attr.Mode&theirs.Mode, theirs.Mode
 	default:
 		f.base.Mode, f.base.UID, f.base.GID = theirs.Mode, theirs.UID, theirs.GID
@@ -102,149 +199,5 @@ func (f *file) setVisibleAttr(s client.SetAttr, thread uint32) error {
 		mode := withoutSetID(f.base.Mode)
 		s.Mode = &mode
 	}
-	if _, err := f.fs.setPublishedAttr(f.node, id, s); err != nil {
-		return err
-	}
-	setAccess(&f.base, s)
-	return nil
-}
-
-func diffXattrs(from, to map[string][]byte) (changed map[string][]byte, gone []string) {
-	changed = map[string][]byte{}
-	for name, value := range to {
-		if old, ok := from[name]; !ok || !bytes.Equal(old, value) {
-			changed[name] = value
-		}
-	}
-	for name := range from {
-		if _, ok := to[name]; !ok {
-			gone = append(gone, name)
-		}
-	}
-	return changed, gone
-}
-
-// mergeLateAttr gives the version that was just published what was changed of the last one while it was sent. io is
-// held.
-func (f *file) mergeLateAttr() error {
-	fs := f.fs
-	if f.base.ID == 0 {
-		return nil
-	}
-	last, err := fs.client.Stat(fs.ctx, f.base.ID)
-	if eggs.KindOf(err) == eggs.NotExist { // the snapshot policy keeps no replaced files
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	sent := f.currentAttr()
-	f.mergeAttr(&last)
-	a := f.currentAttr()
-	changed, gone := diffXattrs(sent.Xattrs, a.Xattrs)
-	changesAccess := a.Mode != sent.Mode || a.UID != sent.UID || a.GID != sent.GID
-	if changesAccess {
-		if now, err := fs.client.Stat(fs.ctx, f.id); err == nil {
-			a = f.keepNewerAccess(&sent, &now)
-		}
-	}
-	for name, value := range changed {
-		err = errors.Join(err, fs.client.SetXattr(fs.ctx, f.id, name, value, false, false))
-	}
-	// After a new ACL and before the removal of one, so that the owning group never has the rights of a mask.
-	if changesAccess {
-		_, failed := fs.client.SetAttr(fs.ctx, f.id, client.SetAttr{Mode: &a.Mode, UID: &a.UID, GID: &a.GID})
-		err = errors.Join(err, failed)
-	}
-	for _, name := range gone {
-		err = errors.Join(err, fs.client.RemoveXattr(fs.ctx, f.id, name))
-	}
-	return err
-}
-
-// keepNewerAccess takes over the mode and owner that the published version has got since it was sent, and returns the
-// result. They are newer than any change of the version before it. io is held.
-func (f *file) keepNewerAccess(sent, now *client.Attr) client.Attr {
-	f.meta.Lock()
-	if withoutSetID(now.Mode) != withoutSetID(sent.Mode) {
-		f.attr.Mode = now.Mode
-	} else if now.Mode != sent.Mode { // perhaps only the side effect of a chown(2)
-		f.attr.Mode = withoutSetID(f.attr.Mode) | now.Mode&^withoutSetID(now.Mode)
-	}
-	if now.UID != sent.UID {
-		f.attr.UID = now.UID
-	}
-	if now.GID != sent.GID {
-		f.attr.GID = now.GID
-	}
-	f.meta.Unlock()
-	return f.currentAttr()
-}
-
-// forEachVersion changes attributes of the version id of a node, and of those that have replaced it meanwhile. These
-// may have the change already. What replaces a write-once file without hard links may be an unrelated file.
-func (fs *FS) forEachVersion(node, id eggs.InodeID, change func(version eggs.InodeID) error) error {
-	if err := change(id); err != nil || node.Kind() != eggs.KindFile {
-		return err
-	}
-	at, named := fs.names.get(node)
-	if !named {
-		return nil
-	}
-	if !at.inAnchor() {
-		if may, _ := fs.mayChange(fs.ctx, at.dir); !may { // an error here is none of the change
-			return nil
-		}
-	}
-	for range maxConflicts {
-		a, err := fs.newestVersion(at, id, fs.inodes.firstOf(node))
-		if a == nil || a.ID == id {
-			return err
-		}
-		id = a.ID
-		if err := change(id); err != nil && !errors.Is(err, eggs.Exist) && !errors.Is(err, eggs.NotExist) {
-			return err
-		}
-	}
-	return nil
-}
-
-// setPublishedAttr changes attributes of a node, and returns those of its version id.
-func (fs *FS) setPublishedAttr(node, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error) {
-	err = fs.forEachVersion(node, id, func(version eggs.InodeID) error {
-		now, err := fs.client.SetAttr(fs.ctx, version, s)
-		if version == id {
-			a = now
-		}
-		return err
-	})
-	return a, err
-}
-
-func (fs *FS) setPublishedXattr(node, id eggs.InodeID, name string, value []byte, create, replace bool) error {
-	if err := fs.checkChangeableXattr(node, id, name, value); err != nil {
-		return err
-	}
-	return fs.forEachVersion(node, id, func(version eggs.InodeID) error {
-		return fs.storeXattr(version, name, value, create, replace)
-	})
-}
-
-func (fs *FS) removePublishedXattr(node, id eggs.InodeID, name string) error {
-	return fs.forEachVersion(node, id, func(version eggs.InodeID) error {
-		return fs.client.RemoveXattr(fs.ctx, version, name)
-	})
-}
-
-// newestVersion returns the current version of the file that had the version id at a name, or nil.
-func (fs *FS) newestVersion(at dentry, id, first eggs.InodeID) (*client.Attr, error) {
-	if at.inAnchor() {
-		e, err := fs.client.Lookup(fs.ctx, at.dir, at.name)
-		return e.Attr, ignoreNotExist(err)
-	}
-	a, err := fs.lookupVersion(fs.ctx, at, first)
-	if a == nil && err == nil { // another mount may have linked the file, and removed this name
-		return fs.findLinked(fs.ctx, at, id, first)
-	}
-	return a, err
+	return f.setBaseAttr(id, s)
 }

@@ -25,6 +25,8 @@ func (f *file) beforeWidening(next *client.Attr) (deferred bool, err error) {
 	if id != 0 {
 		err = f.limitVisible(id, grantsOf(next))
 	}
+	f.meta.Lock()
+	defer f.meta.Unlock()
 	f.accessDeferred = f.accessDeferred || err == nil
 	return true, err
 }
@@ -52,16 +54,11 @@ func (f *file) limitVisible(id eggs.InodeID, limit acl.Grants) error {
 		if l != nil {
 			value = l.Encode()
 		}
-		if err := f.fs.setPublishedXattr(f.node, id, acl.Access, value, false, false); err != nil {
+		if err := f.setBaseXattr(id, acl.Access, value, false, false); err != nil {
 			return err
 		}
-		f.base.Xattrs = acl.With(f.base.Xattrs, acl.Access, l)
 	} else if mode == old.Mode {
 		return nil
 	}
-	_, err := f.fs.setPublishedAttr(f.node, id, client.SetAttr{Mode: &mode})
-	if err == nil {
-		f.base.Mode = mode
-	}
-	return err
+	return f.setBaseAttr(id, client.SetAttr{Mode: &mode})
 }

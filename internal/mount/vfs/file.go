@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/mount/spool"
 )
@@ -65,18 +66,18 @@ type data struct {
 	leasing
 
 	body      spool.File
-	err       error       // why the content is lost
-	base      client.Attr // of the published version that this one replaces, as last seen; ID 0: there is none
-	writer    Writer      // of what will be published; nil after a publish
-	writerFor dentry      // the name for which writer was created
-	exclusive bool        // O_EXCL or RENAME_NOREPLACE gave it its name: see isExclusive
-	publishes uint64      // how many there were
-	durable   bool        // a program has called fsync(2), so that its close waits until the file is durable
-	synced    bool        // fsync(2) has nothing to do: all that was written is durable
-	sent      Writer      // has all content, and its Close has failed
-	refused   bool        // the publish has failed for good, and the content is not archived yet
-	reported  bool        // the last close(2) has failed, and nothing was written since
-	deleted   bool        // it has lost its name, and is known to have no other
+	err       error  // why the content is lost
+	inherits  bool   // the writer's link takes over late changes of attributes
+	writer    Writer // of what will be published; nil after a publish
+	writerFor dentry // the name for which writer was created
+	exclusive bool   // O_EXCL or RENAME_NOREPLACE gave it its name: see isExclusive
+	publishes uint64 // how many there were
+	durable   bool   // a program has called fsync(2), so that its close waits until the file is durable
+	synced    bool   // fsync(2) has nothing to do: all that was written is durable
+	sent      Writer // has all content, and its Close has failed
+	refused   bool   // the publish has failed for good, and the content is not archived yet
+	reported  bool   // the last close(2) has failed, and nothing was written since
+	deleted   bool   // it has lost its name, and is known to have no other
 	charge    *client.Charge
 	counted   linkSize // as resizeLink has reported it
 
@@ -95,24 +96,30 @@ type data struct {
 
 // openers are who has opened a file, and what they have done to it apart from its content.
 type openers struct {
-	creator        fileUser   // whose open(2) has begun it
-	guests         []fileUser // the others, while it has no version
-	idle           bool       // it was opened with O_TRUNC to replace a file, and has not been changed or renamed since
-	accessDeferred bool       // wider permissions wait for the publish (attr_widen.go)
+	creator fileUser   // whose open(2) has begun it
+	guests  []fileUser // the others, while it has no version
+	idle    bool       // it was opened with O_TRUNC to replace a file, and has not been changed or renamed since
 }
 
 // attrs are the attributes of what will be published.
 type attrs struct {
 	attr   client.Attr       // its ID is the node
 	xattrs map[string][]byte // the permission bits of attr override those of an access ACL
+
+	// Changing these takes io as well, so that either lock is enough to read them.
+	base           client.Attr // of the published version that this one replaces, as last merged; ID 0: there is none
+	baseChanges    uint64      // calls of changeBase
+	accessDeferred bool        // wider permissions wait for the publish (attr_widen.go)
+
+	observed *client.Attr // of the published version, if it was seen after the last change of base
 }
 
 // initialAttrs returns those of a new writer's file, which may have inherited an ACL.
 func initialAttrs(w Writer) attrs {
 	a, now := w.Attr(), eggs.TimeOf(time.Now())
 	return attrs{
-		client.Attr{ID: w.ID(), Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: now, Atime: now, Ctime: now},
-		maps.Clone(a.Xattrs),
+		attr:   client.Attr{ID: w.ID(), Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: now, Atime: now, Ctime: now},
+		xattrs: maps.Clone(a.Xattrs),
 	}
 }
 
@@ -415,6 +422,9 @@ func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	defer f.io.Unlock()
 	visible := s // the part for the version that other mounts see
 	if f.info().unpublished && (s.Mode != nil || s.UID != nil || s.GID != nil) {
+		if err := f.catchUpAttr(); err != nil {
+			return client.Attr{}, err
+		}
 		next := f.currentAttr()
 		setAccess(&next, s)
 		deferred, err := f.beforeWidening(&next)
@@ -435,7 +445,8 @@ func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	if err := f.setVisibleAttr(visible, thread); err != nil {
 		return client.Attr{}, err
 	}
-	return f.setOwnAttr(s), nil
+	f.setOwnAttr(s)
+	return f.shownAttr(), nil
 }
 
 // setOwnAttr changes the attributes that only this mount has, and returns them.
@@ -468,6 +479,8 @@ func set[T any](to, from *T) {
 func (f *file) adoptAttr(a *client.Attr) {
 	f.meta.Lock()
 	defer f.meta.Unlock()
+	*private.History(a) = historyOf(a)
+	f.observed = nil
 	a.ID = f.node
 	f.attr = *a
 	f.xattrs = maps.Clone(a.Xattrs)

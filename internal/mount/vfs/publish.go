@@ -21,7 +21,8 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	t.mu.Unlock()
 	f.publishes++
 	f.writer, f.sent = nil, nil
-	f.accessDeferred, f.guests = false, nil
+	f.guests = nil
+	f.changeBase(func(*client.Attr) { f.accessDeferred = false }) // what was observed is of the replaced version
 	f.renamed = false
 	f.noteNamed(at)
 	if err := f.mergeLateAttr(); err != nil {
@@ -110,6 +111,7 @@ func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err 
 		f.noteSending(f.writer.ID())
 	}
 	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
+	f.inherits = f.writer.Inherit(f.base)
 	if replaced, err = f.writer.Close(f.fs.ctx); err != nil {
 		f.sent = f.writer
 	}

@@ -62,6 +62,9 @@ func (fs *FS) xattrError(node eggs.InodeID, err error) error {
 func (f *file) setXattr(name string, value []byte, create, replace bool) error {
 	f.io.Lock()
 	defer f.io.Unlock()
+	if err := f.catchUpAttr(); err != nil {
+		return err
+	}
 	deferred, err := f.beforeSetXattr(name, value)
 	if err != nil {
 		return err
@@ -94,10 +97,9 @@ func (f *file) setXattr(name string, value []byte, create, replace bool) error {
 		return fail(eggs.TooLarge)
 	}
 	if visible != 0 && !deferred {
-		if err := f.fs.setPublishedXattr(f.node, visible, name, value, create, replace); err != nil {
+		if err := f.setBaseXattr(visible, name, value, create, replace); err != nil {
 			return err
 		}
-		f.base.Xattrs = withXattr(f.base.Xattrs, &f.base.Mode, name, value)
 	}
 	f.meta.Lock()
 	defer f.meta.Unlock()
@@ -154,6 +156,9 @@ func (f *file) removeXattr(name string) error {
 	if s := f.info(); !s.unpublished {
 		return f.fs.removePublishedXattr(f.node, s.id, name)
 	}
+	if err := f.catchUpAttr(); err != nil {
+		return err
+	}
 	visible, err := f.visibleVersion()
 	if err != nil {
 		return err
@@ -162,7 +167,7 @@ func (f *file) removeXattr(name string) error {
 		if err := f.fs.removePublishedXattr(f.node, visible, name); err != nil {
 			return err
 		}
-		delete(f.base.Xattrs, name)
+		f.changeBase(func(base *client.Attr) { delete(base.Xattrs, name) })
 	}
 	f.meta.Lock()
 	defer f.meta.Unlock()

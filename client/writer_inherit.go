@@ -1,0 +1,67 @@
+package client
+
+import (
+	"context"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/model/inherit"
+	"eggsfs/wire"
+)
+
+// attrHistory lets Attr embed a private.Attr as an unexported field.
+type attrHistory = private.Attr
+
+func (a *Attr) heritable() inherit.Heritable {
+	return inherit.Heritable{
+		Mode: a.Mode, UID: a.UID, GID: a.GID, Xattrs: a.Xattrs, History: private.History(a).Of(a.ID),
+	}
+}
+
+// Inherit has the link take over what has changed of the replaced version's attributes since base.
+func (w *writer) Inherit(base Attr) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.attrs.base = nil
+	s := &w.succession
+	if base.ID == 0 || s.New || w.c.rpc.Map().Protocol < wire.InheritVersion {
+		return false
+	}
+	shardDecides := s.Replaces == 0 && !w.isForeign() && base.ID.Shard() == w.shard
+	if s.Replaces != base.ID && !shardDecides {
+		return false
+	}
+	w.attrs.base = base.heritable().Stored()
+	return true
+}
+
+// needsCoordinator reports whether the file's link involves another shard. The caller owns the file.
+func (f *transientFile) needsCoordinator() bool {
+	replaced := f.succession.Replaces
+	return f.isForeign() || f.attrs.base != nil && replaced != 0 && replaced.Shard() != f.shard
+}
+
+// mayInherit reports whether the shard may give the file other attributes than the writer has. replaced may be nil.
+func (o *linkOffer) mayInherit(replaced *Attr) bool {
+	return o.base != nil && (replaced == nil || !inherit.HeritableOf(o.base).Equal(replaced.heritable()))
+}
+
+// ifCurrent gives a SetAttr or SetXattr the condition of its context.
+func ifCurrent(ctx context.Context, v *wire.Verb) *wire.Verb {
+	if set := v.GetSetAttr(); set != nil {
+		set.IfCurrent = private.IfCurrent(ctx)
+	} else {
+		v.GetSetXattr().IfCurrent = private.IfCurrent(ctx)
+	}
+	return v
+}
+
+func (p privateMethods) Successor(ctx context.Context, id eggs.InodeID) (next eggs.InodeID, sealed bool, err error) {
+	ans, err := p.c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},
+	})
+	if attrs := ans.GetStat().GetAttrs(); len(attrs) == 1 {
+		next, sealed = eggs.InodeID(attrs[0].GetSuccessor()), attrs[0].GetSealed()
+	}
+	return next, sealed, fail("Successor", id, "", err)
+}
