@@ -57,7 +57,7 @@ func (fs *FS) lookupLink(ctx context.Context, c Caller, at dentry, a *client.Att
 		fs.followLink(at, a)
 	}
 	if f := fs.unpublishedAt(ctx, home, c.PID); f != nil {
-		return fs.openEntry(f), nil
+		return fs.lookupOpen(ctx, f)
 	}
 	e, err := fs.lookupFile(ctx, home, a)
 	e.NameTimeout = 0

@@ -38,7 +38,8 @@ func (f *changeable) onFirstChange(e event) error {
 			"bytes", n, "max", f.xattrLimit())
 		return eggs.E("fuse.write", eggs.NoSpace, "the extended attributes exceed the limit of a changeable file")
 	}
-	f.base, f.displaces, f.overwrites, f.lockedChange = f.currentAttr(), false, false, f.isLocked()
+	f.setBase(f.currentAttr())
+	f.displaces, f.overwrites, f.lockedChange = false, false, f.isLocked()
 	f.leasedOn = f.id
 	if e == onTruncate { // nothing of the last version is part of the next one
 		f.body.Reset()

@@ -81,6 +81,9 @@ func (f *changeable) matches(other *client.Attr, ifCollected bool, n int64, offs
 // yieldName gives the file's name another node if the file is behind the version that a lookup has found, and reports
 // whether it did. If no id is free for that node, the readers have to follow.
 func (f *changeable) yieldName(version *client.Attr) bool {
+	if s := f.info(); s.unpublished && s.orphan != superseded { // it is not behind, and an upload may hold io
+		return false
+	}
 	defer f.dropStalePages(true)
 	f.io.Lock()
 	defer f.io.Unlock()

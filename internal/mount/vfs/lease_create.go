@@ -106,8 +106,9 @@ func (f *changeable) announce() error {
 		}
 	}
 	f.writer, f.guests, f.naming = nil, nil, announced
-	f.base = f.currentAttr()
-	f.base.ID, f.base.Size, f.base.Lineage = w.ID(), 0, next.Lineage(w.ID())
+	base := f.currentAttr()
+	base.ID, base.Size, base.Lineage = w.ID(), 0, next.Lineage(w.ID())
+	f.setBase(base)
 	f.setFirst(f.node)
 	f.setVersion(&f.base)
 	f.setBlank(notBlank)

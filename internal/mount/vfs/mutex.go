@@ -33,6 +33,17 @@ func (m *ioMutex) acquire(write bool) {
 func (m *ioMutex) Lock()  { m.acquire(true) }
 func (m *ioMutex) RLock() { m.acquire(false) }
 
+// TryLock is Lock unless that would wait.
+func (m *ioMutex) TryLock() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	free := m.serving == m.next && m.readers == 0
+	if free {
+		m.next++
+	}
+	return free
+}
+
 func (m *ioMutex) Unlock() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -149,7 +149,8 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 		return err
 	}
 	f.io.Lock()
-	f.base, f.idle = *a, true
+	f.setBase(*a)
+	f.idle = true
 	f.io.Unlock()
 	f.meta.Lock()
 	f.attr.Size, f.attr.Mtime = a.Size, a.Mtime // those of the old file, until this one is opened
@@ -277,7 +278,7 @@ func (fs *FS) truncateByName(ctx context.Context, id eggs.InodeID, c Caller) err
 	defer f.release(h)
 	f.io.Lock()
 	defer f.io.Unlock()
-	f.base = *e.Attr
+	f.setBase(*e.Attr)
 	if err = f.mode().commit(); err == nil && fs.config.FileTimeout > 0 {
 		// As in dropStaleName, but not awaited: the caller has the kernel's lock of the file, and an unlink(2) may hold
 		// that of the directory while it waits for it.

@@ -83,7 +83,11 @@ func (f *changeable) mayReplayEarly() bool {
 // advance adopts a newer version. With replay it also moves unpublished changes there. Unless the file is known to be
 // unmapped, it returns instead who may have mapped it.
 func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mappers []uint32, err error) {
-	f.io.Lock()
+	if replay || !f.info().unpublished {
+		f.io.Lock()
+	} else if !f.io.TryLock() { // stat(2) and lookups do not wait for an upload
+		return nil, nil
+	}
 	defer f.io.Unlock()
 	if !f.state.unpublished() {
 		if err := f.recoverName(); err != nil {

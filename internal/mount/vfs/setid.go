@@ -32,9 +32,3 @@ func withoutSetID(mode uint32) uint32 { return setid.Clear(mode) }
 func (c Caller) modeAfterChange(a *client.Attr) uint32 {
 	return setid.ClearBy(setid.Creator{UID: c.UID, GID: c.GID, Groups: callerGroups{c.PID, c.UID}}, a.Mode, a.GID)
 }
-
-// lostOnlySetID reports whether a change of content or owner explains the difference of two modes, without a chmod(2).
-func lostOnlySetID(before, after uint32) bool {
-	before, after = withoutSetID(before), withoutSetID(after)
-	return after == before || after == before&^setid.Group
-}

@@ -18,8 +18,9 @@ func (f writeOnce) onFirstChange(e event) error {
 	if f.isPlaceholder() {
 		return f.changePlaceholder(e)
 	}
-	f.base = f.currentAttr()
-	f.base.ID = f.id                // and not the node
+	base := f.currentAttr()
+	base.ID = f.id // and not the node
+	f.setBase(base)
 	f.inode.pages.stale.Store(true) // for readers of the published file
 	return nil
 }
@@ -150,7 +151,7 @@ func (f writeOnce) sendReplacement() (linked bool, err error) {
 //
 // It moves the file to its home if it has one, and merges the attributes of the file that it will replace. It
 // returns the condition under which the name is not a link of that file yet, or nil. A failed lookup must not cost the
-// content, and is left to that condition and to mergeLateAttr. io is held.
+// content, and is left to that condition and to the link. io is held.
 //
 // If an ordinary name has a newer file, nothing tells an overwrite from an unrelated file. Its attributes are merged
 // only if they cannot disclose the new content. A file that its program has only opened yields to it.
@@ -213,9 +214,9 @@ func (f writeOnce) mergeReplaced(e client.Entry, sameFile bool) {
 	}
 	switch {
 	case e.Attr == nil || e.Target.Kind() != eggs.KindFile:
-		f.base = client.Attr{}
+		f.setBase(client.Attr{})
 	case f.base.ID == 0:
-	case sameFile, e.Target == f.base.ID, f.info().at.inAnchor(), !grantsMore(e.Attr, &f.base):
+	case sameFile, areVersions(e.Attr, &f.base), f.info().at.inAnchor(), !grantsMore(e.Attr, &f.base):
 		f.mergeAttr(e.Attr)
 	}
 }
@@ -262,7 +263,7 @@ func (f writeOnce) allowChanges(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		f.base = a
+		f.setBase(a)
 		f.setLineage(a.Lineage)
 		f.setFirst(nodeOf(&a))
 	}

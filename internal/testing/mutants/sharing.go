@@ -81,8 +81,8 @@ var Sharing = []SharingBug{
 			"for _, l := range ended {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}")),
 	// A chmod(2) of a linked file is undone by the next version.
 	sharingBug("publish-keeps-mode", "links", "all names are one file",
-		patch.Replace("internal/mount/vfs/attr_merge.go", "&& theirs.Mode != base.Mode {",
-			"&& theirs.Mode != base.Mode && !(OFF && theirs.Anchor != 0) {")),
+		patch.Replace("internal/mount/vfs/attr_merge.go", "a := f.merged(theirs)",
+			"a := f.merged(theirs)\n\t\tif OFF && theirs.Anchor != 0 {\n\t\t\ta.Mode = f.attr.Mode\n\t\t}")),
 	// A file is locked only by the name by which it was opened.
 	sharingBug("lock-skips-anchor", "linked-locks", "one lock holder",
 		patch.Replace("internal/mount/vfs/lock_cluster.go", "if len(part.Ranges) == 0 {\n\t\tpart =",
