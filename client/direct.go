@@ -174,7 +174,8 @@ func (d *direct) setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr,
 }
 
 func (d *direct) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
-	if q.GetLookup() != nil || q.GetReadDir() != nil { // so that it does not recall this client's own delegation
+	readsNames := q.GetLookup() != nil || q.GetReadDir() != nil
+	if readsNames && d.c.registrations.SupportsLeases() { // so that it does not recall this client's own delegation
 		q = &wire.ShardQuery{
 			Shard: q.Shard, Query: q.Query, Holder: q.Holder, Confinement: q.Confinement,
 			Client: d.c.registrations.Client(),

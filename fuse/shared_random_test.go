@@ -234,7 +234,7 @@ func readAt(fd int, off int64, size int) string {
 
 // changeName makes one of the calls that take only names. op is from 0 to 4.
 func (r *sharedRun) changeName(op, m int, name, to string) {
-	switch mode := []uint32{0o600, 0o644, 0o666, 0o667}[r.IntN(4)]; op {
+	switch mode := []uint32{0o600, 0o644, 0o666, 0o662}[r.IntN(4)]; op {
 	case 0, 1:
 		r.both(m, "rename "+name+" "+to, func(m int) any { return unix.Rename(r.at(m, name), r.at(m, to)) })
 	case 2:

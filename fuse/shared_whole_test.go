@@ -36,6 +36,7 @@ type wholeFile struct {
 type wholeFD struct {
 	mount, fd, flags, user int
 	file                   *wholeFile
+	name                   string
 	creates                bool
 	version                int // that it has opened or truncated
 	emptied, finished      bool
@@ -74,7 +75,7 @@ func (r *wholeRun) file(name string) *wholeFile {
 // isOpenOn reports whether a mount shows this process a file that it is writing, instead of the published one.
 func (r *wholeRun) isOpenOn(m int, name string) bool {
 	f := r.file(name)
-	return r.anyOpen(func(d *wholeFD) bool { return d.mount == m && d.file == f })
+	return r.anyOpen(func(d *wholeFD) bool { return d.mount == m && (d.file == f || d.creates && d.name == name) })
 }
 
 func (r *wholeRun) step() {
@@ -107,7 +108,8 @@ func (r *wholeRun) openSlot(slot, m int, name string) {
 	if !r.changeable {
 		flags = (1 + r.IntN(2)) | unix.O_CREAT | choices[r.IntN(len(choices))]
 	}
-	d := &wholeFD{mount: m, flags: flags, file: r.file(name), emptied: flags&(unix.O_TRUNC|unix.O_EXCL) != 0}
+	d := &wholeFD{mount: m, flags: flags, name: name, file: r.file(name)}
+	d.emptied = flags&(unix.O_TRUNC|unix.O_EXCL) != 0
 	d.creates = d.file == nil || d.file.fd == 0
 	if d.creates && r.changeable { // the later of two users would need the right to open the other's file
 		r.become(sharedUsers[0])

@@ -232,6 +232,9 @@ func (s lessor) checkLink(p *dirEntry, v *wire.LinkFile) (*writeLease, error) {
 		return nil, nil
 	}
 	l := loadWriteLease(tx, p.dir, client, v.Lease.Number)
+	if l != nil && v.IfAbsent && l.Version != 0 && !l.Unleased && l.Kind == writelease.WriteOnce && !v.Lease.Deferred {
+		return nil, p.fail(eggs.Conflict, "another client has published the file, and it has lost this name since")
+	}
 	if v.Lease.Deferred || l != nil && !l.Superseded {
 		return l, nil
 	}
@@ -292,7 +295,7 @@ func (s lessor) rebase(l *writeLease, by *wire.LinkLease, name string, version u
 	l.Creates = false
 	l.Unleased = l.Unleased || by == nil
 	if by.GetInPlace() && l.client != s.a.req.Client {
-		l.WrittenInPlace = true
+		l.InPlace++
 	}
 	s.index(l)
 }

@@ -148,13 +148,13 @@ type WriteLease struct {
 	Request *WriteRequest `protobuf:"bytes,9,opt,name=request,proto3" json:"request,omitempty"` // it stays in the record until it is granted, refused or left out of an update
 	Begun   int64         `protobuf:"varint,10,opt,name=begun,proto3" json:"begun,omitempty"`   // when a replacement began to write; 0: it has not; -1: the shard sets it
 	// The shard sets these.
-	Version        uint64 `protobuf:"fixed64,11,opt,name=version,proto3" json:"version,omitempty"`                                      // the last file that has replaced a write-once file, or has created the name
-	Unleased       bool   `protobuf:"varint,12,opt,name=unleased,proto3" json:"unleased,omitempty"`                                     // such a file was linked without a lease
-	WrittenInPlace bool   `protobuf:"varint,13,opt,name=written_in_place,json=writtenInPlace,proto3" json:"written_in_place,omitempty"` // such a file was no replacement
-	Superseded     bool   `protobuf:"varint,14,opt,name=superseded,proto3" json:"superseded,omitempty"`                                 // a replacement that began later has been published
-	Refusal        uint32 `protobuf:"varint,15,opt,name=refusal,proto3" json:"refusal,omitempty"`                                       // the kind of error with which a holder has refused the request
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Version       uint64 `protobuf:"fixed64,11,opt,name=version,proto3" json:"version,omitempty"`               // the last file that has replaced a write-once file, or has created the name
+	Unleased      bool   `protobuf:"varint,12,opt,name=unleased,proto3" json:"unleased,omitempty"`              // such a file was linked without a lease
+	InPlace       uint32 `protobuf:"varint,13,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"` // how many such files of other clients were no replacements
+	Superseded    bool   `protobuf:"varint,14,opt,name=superseded,proto3" json:"superseded,omitempty"`          // a replacement that began later has been published
+	Refusal       uint32 `protobuf:"varint,15,opt,name=refusal,proto3" json:"refusal,omitempty"`                // the kind of error with which a holder has refused the request
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WriteLease) Reset() {
@@ -271,11 +271,11 @@ func (x *WriteLease) GetUnleased() bool {
 	return false
 }
 
-func (x *WriteLease) GetWrittenInPlace() bool {
+func (x *WriteLease) GetInPlace() uint32 {
 	if x != nil {
-		return x.WrittenInPlace
+		return x.InPlace
 	}
-	return false
+	return 0
 }
 
 func (x *WriteLease) GetSuperseded() bool {
@@ -803,7 +803,7 @@ var File_wire_write_lease_proto protoreflect.FileDescriptor
 
 const file_wire_write_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x16wire/write_lease.proto\x12\teggs.wire\"\x90\x04\n" +
+	"\x16wire/write_lease.proto\x12\teggs.wire\"\x81\x04\n" +
 	"\n" +
 	"WriteLease\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
@@ -818,8 +818,8 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"\x05begun\x18\n" +
 	" \x01(\x03R\x05begun\x12\x18\n" +
 	"\aversion\x18\v \x01(\x06R\aversion\x12\x1a\n" +
-	"\bunleased\x18\f \x01(\bR\bunleased\x12(\n" +
-	"\x10written_in_place\x18\r \x01(\bR\x0ewrittenInPlace\x12\x1e\n" +
+	"\bunleased\x18\f \x01(\bR\bunleased\x12\x19\n" +
+	"\bin_place\x18\r \x01(\rR\ainPlace\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\x0e \x01(\bR\n" +
 	"superseded\x12\x18\n" +

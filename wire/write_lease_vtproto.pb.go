@@ -64,13 +64,8 @@ func (m *WriteLease) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x70
 	}
-	if m.WrittenInPlace {
-		i--
-		if m.WrittenInPlace {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
+	if m.InPlace != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.InPlace))
 		i--
 		dAtA[i] = 0x68
 	}
@@ -665,8 +660,8 @@ func (m *WriteLease) SizeVT() (n int) {
 	if m.Unleased {
 		n += 2
 	}
-	if m.WrittenInPlace {
-		n += 2
+	if m.InPlace != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.InPlace))
 	}
 	if m.Superseded {
 		n += 2
@@ -1141,9 +1136,9 @@ func (m *WriteLease) UnmarshalVT(dAtA []byte) error {
 			m.Unleased = bool(v != 0)
 		case 13:
 			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field WrittenInPlace", wireType)
+				return fmt.Errorf("proto: wrong wireType = %d for field InPlace", wireType)
 			}
-			var v int
+			m.InPlace = 0
 			for shift := uint(0); ; shift += 7 {
 				if shift >= 64 {
 					return protohelpers.ErrIntOverflow
@@ -1153,12 +1148,11 @@ func (m *WriteLease) UnmarshalVT(dAtA []byte) error {
 				}
 				b := dAtA[iNdEx]
 				iNdEx++
-				v |= int(b&0x7F) << shift
+				m.InPlace |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
 			}
-			m.WrittenInPlace = bool(v != 0)
 		case 14:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Superseded", wireType)

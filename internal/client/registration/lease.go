@@ -21,17 +21,19 @@ type LeaseTarget struct {
 // LeaseState is what the client knows of a write lease. wire.WriteLease and wire.WriteLeaseState document most fields.
 type LeaseState struct {
 	LeaseTarget
-	Rights  writelease.Rights // that the holder may use
-	Trusted bool              // a heartbeat has confirmed the lease lately
-	Lost    bool              // it has ended, as by an eviction
+	Rights    writelease.Rights // that the holder may use
+	Trusted   bool              // a heartbeat has confirmed the lease lately
+	Delegated bool              // the client has the delegation, so no other client has a lease in the directory
+	Lost      bool              // it has ended, as by an eviction
 
 	Grants uint64       // counts the requests that were granted
 	Target eggs.InodeID // what had the name at the last grant
 
-	Begun                                int64
-	Version                              eggs.InodeID
-	Unleased, WrittenInPlace, Superseded bool
-	Rivals, Outranked                    bool
+	Begun                int64
+	Version              eggs.InodeID
+	InPlace              uint32
+	Unleased, Superseded bool
+	Rivals, Outranked    bool
 }
 
 // Lease is a write lease of this client. The table's mutex guards the fields.
@@ -86,7 +88,7 @@ func (l *Lease) State() LeaseState {
 	l.t.mu.Lock()
 	defer l.t.mu.Unlock()
 	s := l.state
-	s.Trusted = l.t.trusted(l.reg)
+	s.Trusted, s.Delegated = l.t.trusted(l.reg), l.reg != nil && l.reg.delegation != nil
 	return s
 }
 

@@ -184,7 +184,7 @@ func (u leaseUpdate) finish(answer *wire.WriteLeaseState) {
 	if w.GetVersion() != 0 {
 		s.Name, s.Version = w.Name, eggs.InodeID(w.Version)
 	}
-	s.Unleased, s.WrittenInPlace, s.Superseded = w.GetUnleased(), w.GetWrittenInPlace(), w.GetSuperseded()
+	s.Unleased, s.InPlace, s.Superseded = w.GetUnleased(), w.GetInPlace(), w.GetSuperseded()
 	s.Rivals, s.Outranked = answer.Rivals, answer.Outranked
 	if u.begins == l.begins && w.GetBegun() != 0 {
 		s.Begun = w.Begun

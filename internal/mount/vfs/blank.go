@@ -34,8 +34,15 @@ func (f writeOnce) sendBlank() (linked bool, err error) {
 	}
 	next := &client.Succession{New: true, Exclusive: true, MayDefer: true}
 	_, err = f.send(next)
-	if f.lostRace(err) { // its lease has ended, and it needs none
-		f.endLease()
+	if l := f.lease.Load(); f.lostRace(err) && l != nil {
+		if err := l.Refresh(f.fs.ctx); err != nil {
+			return false, err
+		}
+		if l.State().File != 0 { // another mount has published it
+			f.yield()
+			return false, nil
+		}
+		f.endLease() // it has ended in the shard, and an empty file needs none
 		_, err = f.send(next)
 	}
 	if eggs.KindOf(err) != eggs.Exist {

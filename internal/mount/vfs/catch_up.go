@@ -50,6 +50,9 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 			err = nil // the publish reports it, and keeps the bytes
 		}
 	}
+	if locked && !f.state.unpublished() { // the lock orders its writes, which build on this version
+		f.setStage(inPlace)
+	}
 	c.lockedChange = c.lockedChange || locked
 	return err
 }

@@ -29,6 +29,9 @@ type leasing struct {
 	retaken   bool // the lease is not the first one, which an eviction has ended
 	unrelated bool // another file had the name by the time of the lease
 
+	// inPlaceBefore is LeaseState.InPlace at the last truncation to nothing, less what earlier leases have counted since.
+	inPlaceBefore int64
+
 	// Changeable files.
 	grants    uint64       // of the lease, as last seen
 	behind    bool         // other holders may have published bytes that the lease now covers
@@ -240,6 +243,7 @@ func (f *file) setLease(l *registration.Lease) {
 func (f *file) endLease() {
 	f.setLease(nil)
 	f.stage, f.written, f.retaken, f.unrelated = inPlace, false, false, false
+	f.inPlaceBefore = 0
 }
 
 // releaseLease is endLease for a file that this mount has taken its name from. io is held.
@@ -272,7 +276,7 @@ func (f *file) leaseLostError() error {
 }
 
 // nameLease tells the writer under which lease it links the file. Write-behind skips the fence, so it needs a lease
-// that is trusted. io is held.
+// that is trusted and has no rivals. io is held.
 func (f *file) nameLease(next *client.Succession) {
 	var link *writelease.Link
 	if l := f.lease.Load(); l != nil {
@@ -281,7 +285,7 @@ func (f *file) nameLease(next *client.Succession) {
 			link = l.Link()
 			link.First, link.InPlace = uint64(next.First), f.written && f.stage == inPlace
 		}
-		next.MayDefer = next.MayDefer && s.Trusted && !s.Lost
+		next.MayDefer = next.MayDefer && s.Delegated && s.Trusted && !s.Lost
 	} else if f.renamed && f.fs.writeLeases() != nil {
 		link = &writelease.Link{}
 	}
@@ -313,12 +317,18 @@ func (f *file) endReservationIfTaken(ctx context.Context) error {
 	if !f.isExclusive() || f.retaken {
 		return nil
 	}
-	if _, err := f.fs.client.Lookup(ctx, at.dir, at.name); err != nil {
-		return ignoreNotExist(err)
-	}
-	l.Doubt()
-	if err := l.Refresh(ctx); err != nil || l.State().Lost {
+	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
+	if ignoreNotExist(err) != nil {
 		return err
+	}
+	if e.Target != 0 {
+		l.Doubt()
+	}
+	if err := l.Refresh(ctx); err != nil {
+		return err
+	}
+	if s := l.State(); s.Lost || e.Target == 0 && s.Version == 0 {
+		return nil
 	}
 	return f.retarget(ctx, at, false)
 }
@@ -347,10 +357,13 @@ func (f *file) verifyName(ctx context.Context, at dentry) bool {
 		return true
 	}
 	var expected eggs.InodeID
-	if s := l.State(); s.Kind == writelease.WriteOnce {
-		expected = s.File
+	leased := l.State()
+	if leased.Kind == writelease.WriteOnce {
+		expected = leased.File
 	}
-	if e, err := f.fs.client.Lookup(ctx, at.dir, at.name); ignoreNotExist(err) != nil || e.Target == expected {
+	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
+	mayHaveMoved := e.Target == 0 && (!leased.Rights.IsAll() || leased.Version != 0) // after a rival's publish
+	if ignoreNotExist(err) != nil || e.Target == expected && !mayHaveMoved {
 		return true
 	}
 	_ = f.updateName() // the publish finds out otherwise

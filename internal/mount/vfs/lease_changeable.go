@@ -78,7 +78,7 @@ func (f *changeable) leaseState() registration.LeaseState {
 func (f *changeable) requestFor(a access) writelease.Request {
 	stage := f.stageFor(a.by.h)
 	beginsCopy := a.empties() && a.by.h != nil && !a.by.h.appends() && !a.by.h.byName
-	preallocates := a.kind == accessExtend || a.resizes() && !a.empties() && !f.hasRivals()
+	preallocates := a.kind == accessExtend && !f.showsRival() || a.resizes() && !a.empties() && !f.hasRivals()
 	switch {
 	case f.isPlaceholder() && !beginsCopy:
 		return writelease.Whole(writelease.Write)
@@ -153,6 +153,13 @@ func (f *changeable) beginAccess(ctx context.Context, a access, q writelease.Req
 		}
 		f.setEmptied(a.by.h)
 	case q.Mode == writelease.Replace && a.writesHead():
+		if f.showsRival() {
+			f.inode.pages.stale.Store(true)
+			f.shrunk = true
+			if err := f.setSize(a.by, 0); err != nil {
+				return err
+			}
+		}
 		f.setStage(replacing)
 	case q.Mode == writelease.Replace, f.stage == inPlace, a.kind == accessOpen:
 	case a.changes() || !alone:
@@ -299,6 +306,11 @@ func (f *changeable) hasRivals() bool {
 	return f.stage != inPlace && l != nil && !l.State().Rights.IsAll()
 }
 
+// showsRival reports whether a file that was empty when it was truncated has followed another replacement since.
+func (f *changeable) showsRival() bool {
+	return f.stage == undecided && !f.state.unpublished() && f.body.Size() > 0
+}
+
 // checkRank finds out whether a replacement that began later has been published. io is held.
 func (f *changeable) checkRank(ctx context.Context) error {
 	if f.stage != replacing || !f.hasRivals() {
@@ -372,13 +384,13 @@ func (f *changeable) needsTurn(try int) bool {
 }
 
 // competes reports whether the file is a replacement beside others, and so follows no version. It notices when one of
-// them has won. opens: a program opens the file, and has to see that version unless this mount has changes. io is held.
-func (f *changeable) competes(ctx context.Context, opens bool) (bool, error) {
+// them has won. io is held.
+func (f *changeable) competes(ctx context.Context) (bool, error) {
 	if s := f.info(); !f.hasRivals() || !s.linked || s.id == 0 || f.err != nil {
 		return false, nil
 	}
 	if f.stage == undecided {
-		return f.state.unpublished() || !opens && f.hasEmptier(), nil
+		return f.state.unpublished(), nil
 	}
 	a, err := f.locate(ctx)
 	if a != nil && a.ID != f.id && a.ID != f.outranks {

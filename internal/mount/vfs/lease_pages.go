@@ -196,6 +196,15 @@ func (h *Handle) GetAttr(ctx context.Context) (Attr, error) {
 	return fs.statAttr(&a), nil
 }
 
+// needsLeaseForSize reports whether the kernel must ask for the size before each read at the end of the file.
+func (f *file) needsLeaseForSize() bool {
+	if !f.mappable.Load() || !f.isChangeable() || f.fs.writeLeases() == nil {
+		return false
+	}
+	l := f.lease.Load()
+	return l == nil || !l.State().Rights.IsAll()
+}
+
 // leaseEnd takes the right to read at the end of the file. It reports whether other mounts have extended the file since
 // the last call, and none has shortened it.
 func (f *file) leaseEnd(ctx context.Context, h *Handle) (grown bool, err error) {

@@ -41,7 +41,7 @@ func (f writeOnce) checkLease(ctx context.Context, a access) (*writelease.Reques
 		if !mayReplace(l, s) {
 			return new(writelease.Whole(writelease.Replace)), nil
 		}
-		if s.WrittenInPlace && s.File != f.leasedOn {
+		if int64(s.InPlace) > f.inPlaceBefore {
 			return nil, errSecondWriter
 		}
 		f.setStage(replacing)
@@ -62,12 +62,11 @@ func (f writeOnce) checkLease(ctx context.Context, a access) (*writelease.Reques
 func (f writeOnce) noteEmptied(ctx context.Context, h *Handle) error {
 	l := f.lease.Load()
 	f.setEmptied(h)
-	if !l.State().Rights.IsAll() {
-		if err := l.Refresh(ctx); err != nil {
-			return err
-		}
+	if err := l.Refresh(ctx); err != nil {
+		return err
 	}
-	f.leasedOn = l.State().File
+	s := l.State()
+	f.leasedOn, f.inPlaceBefore = s.File, int64(s.InPlace)
 	return nil
 }
 
@@ -148,6 +147,9 @@ func (f writeOnce) renewLease(ctx context.Context) error {
 	if errors.Is(err, registration.ErrRefused) && s.Lost {
 		return f.giveUp(f.leaseLostError(), false)
 	}
+	if err == nil {
+		f.inPlaceBefore -= int64(s.InPlace)
+	}
 	if err == nil && s.Lost && !f.isExclusive() { // the link of an exclusive file reports that its name is taken
 		_, err = f.locate(ctx)
 	}
@@ -185,7 +187,7 @@ func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
 			return e, err
 		}
 		found := to != dentry{} && (e.Target == s.File || f.isSiblings(e.Target))
-		if !found {
+		if !found || s.File == 0 {
 			if err := l.Refresh(ctx); err != nil {
 				return e, err
 			}
@@ -276,6 +278,11 @@ func (f writeOnce) leasedSuccession(try int) (*client.Succession, error) {
 	if err := f.renewLease(ctx); err != nil || !f.info().linked {
 		return nil, err
 	}
+	if f.lease.Load().State().File != 0 {
+		if err := f.endReservationIfTaken(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if f.isExclusive() || try == 0 && f.lease.Load().State().File == 0 { // the name is usually still free
 		return &client.Succession{New: true, MayDefer: true}, nil
 	}
@@ -292,7 +299,11 @@ func (f writeOnce) leasedSuccession(try int) (*client.Succession, error) {
 		f.yield()
 		return nil, nil
 	}
-	f.mergeReplaced(e, !f.unrelated && !s.Unleased && !isSiblings)
+	sameFile := !f.unrelated && !s.Unleased && !isSiblings
+	if own := f.currentAttr(); sameFile && f.base.ID == 0 && isRegular(e.Attr) && !grantsMore(e.Attr, &own) {
+		f.chooseAttrBase(e.Attr) // both have created it, and it may have been made private since
+	}
+	f.mergeReplaced(e, sameFile)
 	if e.Target != f.origin() && f.isGuarded() {
 		if _, err := f.guard(&client.Succession{}); err != nil {
 			return nil, err
@@ -307,11 +318,23 @@ func (f writeOnce) leasedSuccession(try int) (*client.Succession, error) {
 // close wins. io is held.
 func (f *file) noteSending(id eggs.InodeID) {
 	t := f.fs.inodes
+	siblings := slices.DeleteFunc(t.filesAt(f.info().at), f.replacesOtherFile)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, x := range t.files[f.at] {
+	for _, x := range siblings {
 		x.siblings = append(x.siblings[max(0, len(x.siblings)+1-maxSiblings):], id)
 	}
+}
+
+// replacesOtherFile reports whether two open files of one name overwrite different files, as after another mount's
+// rename that one of them has not noticed yet.
+func (f *file) replacesOtherFile(x *file) bool {
+	mine, its := f.lease.Load(), x.lease.Load()
+	if mine == nil || its == nil || x == f {
+		return false
+	}
+	a, b := mine.State(), its.State()
+	return b.Grants > 0 && a.File != b.File && !x.isSiblings(a.File) && !f.isSiblings(b.File)
 }
 
 // isSiblings reports whether this mount has published a version under the file's name while the file was open.

@@ -94,7 +94,7 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 			return nil, err
 		}
 	}
-	if competes, err := f.competes(ctx, replay); competes || err != nil {
+	if competes, err := f.competes(ctx); competes || err != nil {
 		return nil, err
 	}
 	s := f.info()
@@ -116,7 +116,11 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 	if s.unpublished {
 		return nil, f.rebase(a, false)
 	}
+	mayStillReplace := f.stage == undecided && f.hasRivals()
 	f.follow(a, f.isLocked())
+	if mayStillReplace {
+		f.setStage(undecided)
+	}
 	return nil, nil
 }
 

@@ -16,7 +16,7 @@ var permissions = map[wire.Method]*rule{
 	}, nested{field: "verbs", fields: shardVerbs})},
 	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
 		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
-			"list_changes list_links shard_stat files_on_disk", // the last two are for `eggs status`
+			"list_changes list_links client shard_stat files_on_disk", // the last two are for `eggs status`
 		auth.Client: "test_lock list_registrations get_extents",
 		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe " +
 			"list_colocated blocks_on_disk list_stored stat_volumes stat_links confinement",
