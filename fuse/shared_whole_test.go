@@ -13,7 +13,7 @@ import (
 //  1. Of the replacements of a file that are open at once, the last to begin writing wins.
 //  2. Any other second writer gets EROFS, and so does a write to a finished file. Its file is not published then.
 //  3. A descriptor that has written nothing replaces only the version that it has opened or truncated.
-//  4. A new file gets its name at its close, unless another file has got that by a rename or a link.
+//  4. A new file gets its name at its close, unless another file has got that by a rename.
 //
 // In a changeable directory it makes only replacements.
 type wholeRun struct {
@@ -78,6 +78,10 @@ func (r *wholeRun) isOpenOn(m int, name string) bool {
 	return r.anyOpen(func(d *wholeFD) bool { return d.mount == m && (d.file == f || d.creates && d.name == name) })
 }
 
+func (r *wholeRun) isBeingCreated(name string) bool {
+	return r.anyOpen(func(d *wholeFD) bool { return d.creates && d.name == name })
+}
+
 func (r *wholeRun) step() {
 	slot, m, name, to, op := r.IntN(sharedSlots), r.IntN(sharedMounts), r.name(), r.name(), r.IntN(30)
 	switch isOpen := r.slots[slot] != nil; {
@@ -92,7 +96,7 @@ func (r *wholeRun) step() {
 		r.compareFile(m, name)
 	case op > 2 || !r.isOpenOn(m, to):
 		pending := r.file(to)
-		if op == 2 && pending != nil && pending.fd == 0 { // it fails if O_EXCL has reserved the name
+		if op == 2 && r.isBeingCreated(to) { // it would fail, and its user would find a placeholder
 			return
 		}
 		r.changeName(op, m, name, to)
@@ -116,6 +120,8 @@ func (r *wholeRun) openSlot(slot, m int, name string) {
 	}
 	var want, err error
 	switch {
+	case d.file == nil && flags&unix.O_EXCL != 0 && r.isBeingCreated(name): // a reservation may last until its close
+		return
 	case d.file == nil:
 		d.file = &wholeFile{name: name}
 	case flags&unix.O_EXCL != 0:

@@ -98,7 +98,7 @@ func (g registrar) register(v *wire.Register) (*wire.Result, error) {
 		g.delegate(r)
 		out.Delegated = true
 	}
-	if err := (lessor{g.a}).register(r, v, returns && held, out); err != nil {
+	if err := lessor(g).register(r, v, returns && held, out); err != nil {
 		return nil, err
 	}
 	return &wire.Result{Result: &wire.Result_Registered{Registered: out}}, g.store(r)
@@ -208,7 +208,7 @@ func (g registrar) delegateNew(dir eggs.InodeID, v *wire.Delegate) *wire.Result 
 	if err != nil {
 		return nil
 	}
-	if v.Postpones && (lessor{g.a}).known() {
+	if v.Postpones && lessor(g).known() {
 		r.rec.PostponesSince = int64(g.a.now)
 	}
 	g.put(r)
@@ -253,13 +253,11 @@ func (g registrar) checkFree(p *dirEntry, client uint64, freeSince int64) error 
 	if err := g.a.checkReservation(p); err != nil {
 		return err
 	}
-	if others := creatorsOf(g.a.tx, p.dir, p.name, client); len(others) > 0 && freeSince == 0 {
-		return p.fail(eggs.Exist, "the name is being written by "+describeClient(g.a.tx, p.dir, others[0].client))
-	}
 	return g.checkExclusive(p, client)
 }
 
-// checkExclusive refuses an exclusive operation on a free name that another client decides, or has reserved.
+// checkExclusive refuses an exclusive operation on a free name that another client decides, has reserved, or is
+// creating.
 func (g registrar) checkExclusive(p *dirEntry, client uint64) error {
 	if !g.known() {
 		return nil
@@ -267,8 +265,14 @@ func (g registrar) checkExclusive(p *dirEntry, client uint64) error {
 	if err := checkDelegation(g.a.tx, p.dir, p.name, client); err != nil {
 		return err
 	}
-	if other := reserverOf(g.a.tx, p.dir, p.name); other != 0 && other != client {
+	switch other := reserverOf(g.a.tx, p.dir, p.name); {
+	case other != 0 && other != client:
 		return p.fail(eggs.Exist, "the name is reserved by "+describeClient(g.a.tx, p.dir, other))
+	case other != 0 || !lessor(g).known():
+		return nil
+	}
+	if others := creatorsOf(g.a.tx, p.dir, p.name, client); len(others) > 0 {
+		return p.fail(eggs.Exist, "the name is being written by "+describeClient(g.a.tx, p.dir, others[0].client))
 	}
 	return nil
 }
@@ -329,7 +333,7 @@ func (g registrar) published(p *dirEntry) {
 // end removes a registration with all that it has.
 func (g registrar) end(r *registration) {
 	g.dropNames(r, nameClasses...)
-	lessor{g.a}.endAll(r)
+	lessor(g).endAll(r)
 	if delegateOf(g.a.tx, r.dir) == r.client {
 		g.a.tx.Delete(key1(tableDelegate, r.dir))
 	}

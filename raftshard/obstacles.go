@@ -56,9 +56,6 @@ func (o *obstacles) ofRequest(req *wire.ShardRequest) {
 			id := x.Register.GetId()
 			for _, n := range x.Register.GetReserve() {
 				o.ofName(id.GetDir(), n.GetName(), id.GetClient())
-				for _, l := range creatorsOf(o.r, eggs.InodeID(id.GetDir()), n.GetName(), id.GetClient()) {
-					o.add(l.dir, l.client, id.GetClient(), wire.RecallReason_RECALL_NONE)
-				}
 			}
 			for _, l := range x.Register.GetLeases() {
 				o.ofWriteLease(id, l)
@@ -93,6 +90,9 @@ func (o *obstacles) ofName(id uint64, name string, client uint64) {
 	}
 	o.add(dir, delegateOf(o.r, dir), client, wire.RecallReason_RECALL_DELEGATION)
 	o.add(dir, reserverOf(o.r, dir, name), client, wire.RecallReason_RECALL_NONE)
+	for _, l := range creatorsOf(o.r, dir, name, client) {
+		o.add(dir, l.client, client, wire.RecallReason_RECALL_NONE)
+	}
 }
 
 func (o *obstacles) ofLocks(id, client uint64, l *wire.NameLocks) {

@@ -121,11 +121,14 @@ func (l *writeLease) isQueuedBehind(x *writeLease) bool {
 
 func (l *writeLease) isBlockedBy(x *writeLease) bool { return l.isQueuedBehind(x) || l.isHeldUpBy(x) }
 
-// creatorsOf returns the leases of other clients that are creating a name without a reservation.
+// creatorsOf returns the leases of other clients that are creating a name without a reservation. It returns none if the
+// client is one of the creators, which must not keep each other from publishing.
 func creatorsOf(r statestore.Reader, dir eggs.InodeID, name string, client uint64) []*writeLease {
-	return slices.DeleteFunc(findWriteLeases(r, dir, leasesOnName(dir, name)), func(l *writeLease) bool {
-		return l.client == client || l.Reserved
-	})
+	all := slices.DeleteFunc(findWriteLeases(r, dir, leasesOnName(dir, name)), (*writeLease).GetReserved)
+	if slices.ContainsFunc(all, func(l *writeLease) bool { return l.client == client }) {
+		return nil
+	}
+	return all
 }
 
 // postponerOf returns the registration of another client that may have created files in a directory without linking

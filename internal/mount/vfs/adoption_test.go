@@ -37,6 +37,7 @@ func TestNewFileMeetsAnotherUsers(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				p := &wire.Policies{Files: &wire.FilesPolicy{Changeable: c.changeable}}
 				runOnNodes(t, memcluster.Config{Nodes: 1, Disks: 1}, client.Options{WriteBehind: behind}, p, func(m *testFS) {
+					m.withoutLeases()
 					m.procs = inGroup{}
 					_, err := m.other.SetAttr(m.ctx, eggs.Root, client.SetAttr{Mode: &c.dirMode})
 					m.ok(err)
@@ -84,6 +85,7 @@ func TestStickyBitWithLinksAndRenames(t *testing.T) {
 			for _, how := range []string{"link", "rename"} {
 				t.Run(fmt.Sprint(changeable, "/", owner, "/", how), func(t *testing.T) {
 					runInCluster(t, client.Options{}, filesTag(changeable), func(m *testFS) {
+						m.withoutLeases()
 						_, err := m.other.SetAttr(m.ctx, eggs.Root, client.SetAttr{Mode: new(uint32(0o1777))})
 						m.ok(err)
 						user, name := Caller{PID: 1, UID: 2, GID: 2}, map[string]string{"link": "f", "rename": "tmp"}[how]
@@ -119,6 +121,7 @@ func TestStickyBitWithLinksAndRenames(t *testing.T) {
 // TestAdoptionChecksAllUsers: another user has the new file open too, and must not come to read a private one.
 func TestAdoptionChecksAllUsers(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
+		m.withoutLeases()
 		creator := Caller{PID: 1, UID: 1, GID: 1}
 		e, h, err := m.Create(m.ctx, creator, eggs.Root, "f", unix.O_RDWR, 0o644)
 		m.ok(err)

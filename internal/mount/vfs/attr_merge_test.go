@@ -21,6 +21,7 @@ func TestAttrOfFileCreatedTwice(t *testing.T) {
 		{toAppend, 0o604, 5, 0o600, 5},
 	} {
 		runChangeable(t, func(m *testFS) {
+			m.withoutLeases()
 			_, h, err := m.Create(m.ctx, Caller{}, eggs.Root, "f", c.flags, 0o640)
 			m.ok(err)
 			defer h.Release()

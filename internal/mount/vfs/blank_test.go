@@ -15,6 +15,7 @@ import (
 func TestBlankFileReplacesNothing(t *testing.T) {
 	for _, writeBehind := range []bool{false, true} {
 		runInCluster(t, client.Options{WriteBehind: writeBehind}, &wire.Policies{}, func(m *testFS) {
+			m.withoutLeases()
 			h := m.open("f", unix.O_WRONLY)
 			defer h.Release()
 			m.putElsewhere("f", "theirs")
@@ -46,6 +47,7 @@ func TestBlankFileSparesReservation(t *testing.T) {
 // TestEmptiedFileReplaces: an empty file does replace another one after O_TRUNC, a truncation or a rename.
 func TestEmptiedFileReplaces(t *testing.T) {
 	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
+		m.withoutLeases()
 		open := map[string]*Handle{
 			"O_TRUNC": m.open("O_TRUNC", unix.O_WRONLY|unix.O_TRUNC), "truncated": m.open("truncated", unix.O_WRONLY),
 			"renamed": m.open("temporary", unix.O_WRONLY),

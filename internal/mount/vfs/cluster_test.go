@@ -10,6 +10,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/registration"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -118,3 +120,20 @@ func (m *testFS) has(name, current string, unfinished ...string) {
 			name, now, len(now), kept, current, len(current), unfinished)
 	}
 }
+
+// withoutLeases makes a mount take no write leases, as those of 0.3 do, and all before the switch to protocol 20.
+func (m *testFS) withoutLeases() *testFS {
+	m.setBackend(leaseless{embedded{m.client}, private.NewHandle(noLeases{private.Of(m.client)})})
+	return m
+}
+
+type (
+	embedded  struct{ Backend }
+	leaseless struct {
+		embedded
+		private.Handle
+	}
+	noLeases struct{ private.Methods }
+)
+
+func (noLeases) WriteLeases() *registration.Table { return nil }

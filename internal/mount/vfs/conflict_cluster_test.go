@@ -56,6 +56,7 @@ func (w *raceAtClose) Close(ctx context.Context) (eggs.InodeID, error) {
 // TestRefusedStream: a stream whose link the shard refuses is still there, to replace the other version or be merged.
 func TestRefusedStream(t *testing.T) {
 	runMounts(t, true, func(a, b *lockMount) {
+		a.withoutLeases()
 		content := strings.Repeat("b", 2<<20)
 		for name, c := range map[string]struct {
 			off  int

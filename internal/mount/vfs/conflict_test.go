@@ -71,8 +71,9 @@ func (m *testFS) lockFile(h *Handle) {
 	m.tryLock(h, flock(1, true), nil)
 }
 
-// TestMerge: two mounts change a file at once. The other mount publishes first, either before this one's close or
-// between its lookup and its link. The last close used to win whole, so one of two ranks lost its part.
+// TestMerge: two mounts change a file at once, and at least the other one takes no write leases. It publishes first,
+// either before this one's close or between its lookup and its link. The last close used to win whole, so one of
+// two ranks lost its part.
 func TestMerge(t *testing.T) {
 	needs.Time(t)
 	type change func(*testFS, *Handle)
@@ -102,10 +103,14 @@ func TestMerge(t *testing.T) {
 		{"a truncation to nothing", "..", []change{add("T")}, []change{cut(0)}, ""},
 		{"an unwritten new file", "", []change{at(0, "T")}, nil, "T"},
 	} {
-		for _, late := range []bool{false, true} {
+		for variant := range 4 {
+			late, leased := variant&1 != 0, variant&2 != 0
 			t.Run(c.name, func(t *testing.T) {
 				runChangeable(t, func(m *testFS) {
-					other := m.second()
+					other := m.second().withoutLeases()
+					if !leased {
+						m.withoutLeases()
+					}
 					if c.old != "" {
 						m.put("f", 0, 0, c.old)
 					}
@@ -116,7 +121,7 @@ func TestMerge(t *testing.T) {
 					for _, do := range c.theirs {
 						do(other, theirs)
 					}
-					if late {
+					if late && mine.file.info().unpublished {
 						m.once("Close", theirs.Fsync)
 					} else {
 						m.ok(theirs.Fsync())
@@ -175,7 +180,7 @@ func TestLocalLockRefusesMerge(t *testing.T) {
 			m.put("db", 0, 0, "....")
 			h := m.open("db", unix.O_RDWR)
 			m.lockFile(h)
-			m.second().put("db", 0, 0, "T")
+			m.second().withoutLeases().put("db", 0, 0, "T")
 			want := "...M"
 			if noticed {
 				m.Poll()

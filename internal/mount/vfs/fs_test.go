@@ -64,6 +64,9 @@ func (m *testFS) open(name string, flags uint32) (h *Handle) {
 		h, err = m.Open(m.ctx, Caller{}, e.ID, flags)
 	} else {
 		_, h, err = m.Create(m.ctx, Caller{}, eggs.Root, name, flags, 0o644)
+		if eggs.KindOf(err) == eggs.Stale { // another mount has created it, and the kernel tries again
+			return m.open(name, flags)
+		}
 	}
 	m.ok(err)
 	return h

@@ -174,7 +174,7 @@ func (f *changeable) findRivalsFile(ctx context.Context) error {
 // the same time. Otherwise a rename or a put has displaced the new file, which becomes an orphan. io is held.
 func (f *changeable) continuesName(ctx context.Context, theirs *client.Attr) (bool, error) {
 	l := f.lease.Load()
-	if l == nil || nodeOf(theirs) == f.node {
+	if l == nil || nodeOf(theirs) == f.node || theirs.ID.IsDir() { // the link reports a directory
 		return true, nil
 	}
 	if l.State().Version == 0 {

@@ -209,6 +209,8 @@ func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
 			continue
 		case (now.Lost || f.retaken) && e.Target != 0:
 			return e, f.giveUp(f.leaseLostError(), false)
+		case e.Target.IsDir() && f.body.Size() > 0: // the name can have no version that would keep the content
+			return e, f.giveUp(f.errorOf("fuse.publish", eggs.IsDir, "a directory has taken the name"), false)
 		case to == at && e.Target == 0:
 			f.loseName(movedAway, "another client has moved it, and this mount has not found it")
 		default:

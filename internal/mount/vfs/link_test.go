@@ -328,6 +328,7 @@ func TestVersionsOfLinkShareLocks(t *testing.T) {
 // locked there, and its next overwrite changed that file.
 func TestLockAfterNameBecameOtherLink(t *testing.T) {
 	runLinksIn(t, false, func(m, other *lockMount) {
+		m.withoutLeases()
 		h := m.open("a", unix.O_RDWR)
 		other.put("x", "unrelated")
 		other.ok(other.Unlink(Caller{}, eggs.Root, "a"))
@@ -347,6 +348,7 @@ func TestLockAfterNameBecameOtherLink(t *testing.T) {
 // under all its names.
 func TestNewFileMeetsLink(t *testing.T) {
 	runLinksIn(t, true, func(m, other *lockMount) {
+		m.withoutLeases()
 		copied, log := m.open("copy", unix.O_WRONLY|unix.O_TRUNC), m.open("log", toAppend)
 		other.ok(other.link("a", "copy"))
 		other.ok(other.link("a", "log"))
@@ -475,6 +477,8 @@ func TestLinkBelowProtocol14(t *testing.T) {
 func TestOverwriteLosesRace(t *testing.T) {
 	for _, size := range []int{3, 2 << 20} {
 		runLinksIn(t, false, func(m, other *lockMount) {
+			m.withoutLeases()
+			other.withoutLeases()
 			h := m.overwrite("a")
 			m.write(h, strings.Repeat("m", size))
 			h.file.writer = &raceAtClose{h.file.writer, func() {

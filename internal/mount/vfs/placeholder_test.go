@@ -130,7 +130,7 @@ func TestLockedNameIsTaken(t *testing.T) {
 func TestPlaceholderShowsNoPartialFile(t *testing.T) {
 	for _, changeable := range []bool{false, true} {
 		runMounts(t, changeable, func(a, b *lockMount) {
-			refused, held := Caller{PID: 10}, a.open("f", toReserve)
+			refused, held := Caller{PID: 10}, a.open("f", unix.O_WRONLY|unix.O_EXCL)
 			a.write(held, "half")
 			b.fails("O_EXCL", b.createExclusive(refused, "f"), eggs.Exist)
 			h := b.openExisting(refused, "f", unix.O_RDONLY)
@@ -189,6 +189,8 @@ func TestPlaceholderChecksMode(t *testing.T) {
 		for _, changeable := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, ", changeable ", changeable), func(t *testing.T) {
 				runMounts(t, changeable, func(a, b *lockMount) {
+					a.withoutLeases()
+					b.withoutLeases()
 					_, held, err := a.Create(a.ctx, Caller{}, eggs.Root, "f", toReserve, 0o600)
 					a.ok(err)
 					b.fails("O_EXCL", b.createExclusive(user, "f"), eggs.Exist)
@@ -226,7 +228,7 @@ func TestPlaceholderEndsWithReservation(t *testing.T) {
 // TestChangeOfChangeablePlaceholder: a write waits for the other mount's first version, and changes that.
 func TestChangeOfChangeablePlaceholder(t *testing.T) {
 	runMounts(t, true, func(a, b *lockMount) {
-		held := a.open("log", toReserve|unix.O_APPEND)
+		held := a.open("log", toAppend|unix.O_EXCL)
 		a.append(held, "first\n")
 		h := b.openRefused("log", toAppend)
 		time.AfterFunc(pollInterval, a.Poll)
@@ -260,7 +262,7 @@ func TestChangeOfWriteOncePlaceholder(t *testing.T) {
 		h := b.openRefused("open", unix.O_RDWR|unix.O_TRUNC)
 		b.write(h, "second")
 		b.close(h)
-		a.fails("close", held.Flush(Caller{}, 0), eggs.Exist)
+		a.close(held)
 		a.has("open", "second")
 	})
 }

@@ -31,6 +31,7 @@ func runWriteOnce(t *testing.T, test func(*testFS)) {
 func TestUnarchivedFileStaysUnderConstruction(t *testing.T) {
 	for _, size := range []int{10, 2 * spool.MinMemory} {
 		runInCluster(t, client.Options{}, &wire.Policies{}, func(m *testFS) {
+			m.withoutLeases()
 			h := m.open("f", unix.O_WRONLY)
 			m.ok(tryWrite(h, 0, size))
 			_, err := m.other.Mkdir(m.ctx, eggs.Root, "f", client.CreateOptions{})

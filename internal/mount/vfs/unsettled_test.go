@@ -47,6 +47,7 @@ func TestCloseAfterUnansweredUnlink(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			runChangeable(t, func(m *testFS) {
+				m.withoutLeases()
 				h := open(m)
 				m.unlinkUnanswered()
 				if err := h.Flush(Caller{}, 0); eggs.KindOf(err) != eggs.Timeout {

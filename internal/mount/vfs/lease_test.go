@@ -1,0 +1,251 @@
+package vfs
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
+	"eggsfs/wire"
+)
+
+const toCopy = unix.O_WRONLY | unix.O_TRUNC
+
+// runBothPolicies runs a test with two mounts in a write-once directory and in a changeable one.
+func runBothPolicies(t *testing.T, test func(a, b *testFS)) {
+	for _, changeable := range []bool{false, true} {
+		t.Run(fmt.Sprint("changeable=", changeable), func(t *testing.T) { runTwo(t, changeable, test) })
+	}
+}
+
+func runTwo(t *testing.T, changeable bool, test func(a, b *testFS)) {
+	p := &wire.Policies{Files: &wire.FilesPolicy{Changeable: changeable}}
+	runOnNodes(t, memcluster.Config{Nodes: 1, Disks: 6}, client.Options{}, p, func(m *testFS) { test(m, m.second()) })
+}
+
+// startCopy opens a name as cp(1) does, and writes to it.
+func (m *testFS) startCopy(name, content string) *Handle {
+	m.t.Helper()
+	time.Sleep(concurrentTime)
+	if e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, name); err == nil {
+		if h, err := m.Open(m.ctx, Caller{}, e.ID, toCopy); err == nil {
+			m.writeAt(h, 0, content)
+			return h
+		}
+	}
+	h := m.open(name, toCopy)
+	m.writeAt(h, 0, content)
+	return h
+}
+
+func (m *testFS) countVersions(name string) int {
+	m.t.Helper()
+	all, err := m.other.Versions(m.ctx, eggs.Root, name)
+	m.ok(err)
+	return len(all)
+}
+
+func (m *testFS) evictMount() {
+	m.t.Helper()
+	_, err := m.other.Evict(m.ctx, m.backend.ID(), eggs.Root)
+	m.ok(err)
+}
+
+// TestWritesTakeEffectInOrder: a rank overwrites the fill values of another, which closes later. These covered its data.
+func TestWritesTakeEffectInOrder(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		a.put("f", 0, 0, "old content")
+		x, y := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR)
+		a.truncateTo(x, 0)
+		a.writeAt(x, 0, "....")
+		b.writeAt(y, 2, "BB")
+		a.writeAt(x, 0, "AA")
+		b.closeFile(y)
+		a.closeFile(x)
+		a.has("f", "AABB")
+	})
+}
+
+// TestNeighborsPublishOnce: a recall publishes nothing unless unpublished bytes overlap, or the lease is full.
+func TestNeighborsPublishOnce(t *testing.T) {
+	needs.Time(t)
+	runTwo(t, true, func(a, b *testFS) {
+		x, y := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR)
+		const pairs = writelease.MaxRanges + 10
+		for i := range pairs {
+			a.writeAt(x, 2*i, "a")
+			b.writeAt(y, 2*i+1, "b")
+			if i == writelease.MaxRanges/2 && a.countVersions("f") != 1 {
+				t.Fatalf("%d versions before any close", a.countVersions("f"))
+			}
+		}
+		a.closeFile(x)
+		b.closeFile(y)
+		a.has("f", strings.Repeat("ab", pairs))
+		if n := a.countVersions("f"); n != 5 {
+			t.Errorf("%d versions; want the empty one, and two of each mount", n)
+		}
+	})
+}
+
+// TestNameExistsAtOpen: MPI ranks open a file that rank 0 has just created, and got ENOENT. A copy stays invisible.
+func TestNameExistsAtOpen(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		for i := range 3 { // the first under the delegation
+			shared, copied := fmt.Sprint("shared", i), fmt.Sprint("copy", i)
+			x, y := a.open(shared, unix.O_RDWR), a.open(copied, toCopy)
+			a.writeAt(x, 0, "head")
+			a.writeAt(y, 0, "half")
+			if e, err := b.Lookup(b.ctx, Caller{}, eggs.Root, shared); err != nil || e.Size != 0 || e.ID != x.node {
+				t.Fatalf("the other mount finds %v of %d bytes, %v; want %v, empty", e.ID, e.Size, err, x.node)
+			}
+			_, err := b.Lookup(b.ctx, Caller{}, eggs.Root, copied)
+			b.fails("lookup", err, eggs.NotExist)
+			a.closeFile(x)
+			a.has(shared, "head")
+		}
+	})
+}
+
+// TestRenameOfAnnouncedFile: a temporary file that is renamed before its close must not replace a file by an empty one.
+func TestRenameOfAnnouncedFile(t *testing.T) {
+	runTwo(t, true, func(a, _ *testFS) {
+		for _, pause := range []time.Duration{0, 3 * time.Second} {
+			h := a.open("tmp", unix.O_RDWR|unix.O_EXCL)
+			a.writeAt(h, 0, pause.String())
+			time.Sleep(pause)
+			a.ok(a.Rename(a.ctx, Caller{}, eggs.Root, "tmp", eggs.Root, "f", 0))
+			a.has("f", pause.String())
+			a.closeFile(h)
+		}
+	})
+}
+
+// TestSecondWriterIsRefused: two ranks in a write-once directory each lost the other's half without an error.
+func TestSecondWriterIsRefused(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		a.putElsewhere("f", "")
+		x, y := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR)
+		a.writeAt(x, 0, "AA")
+		b.fails("write", tryWrite(y, 2, 2), eggs.ReadOnly)
+		a.closeFile(x)
+		b.fails("write after the close", tryWrite(y, 2, 2), eggs.ReadOnly)
+		b.closeFile(y)
+		a.has("f", "AA")
+	})
+}
+
+// TestLaterReplacementWins: a canceled job's late close replaced the result of the next run.
+func TestLaterReplacementWins(t *testing.T) {
+	runBothPolicies(t, func(a, b *testFS) {
+		a.putElsewhere("old", "content")
+		for _, name := range []string{"new", "old"} {
+			canceled := a.startCopy(name, "the canceled job")
+			b.closeFile(b.startCopy(name, "rerun"))
+			a.closeFile(canceled)
+			a.has(name, "rerun", "the canceled job")
+		}
+		first, second := a.startCopy("f", "the first"), b.startCopy("f", "second")
+		a.closeFile(first)
+		a.has("f", "the first")
+		b.closeFile(second)
+		a.has("f", "second")
+	})
+}
+
+// TestPutDisplacesOpenFile: a put acts like a rename over the file. The next program on the writer's mount must not join
+// the displaced file, which is never published.
+func TestPutDisplacesOpenFile(t *testing.T) {
+	runBothPolicies(t, func(a, _ *testFS) {
+		job := a.startCopy("f", "partial")
+		a.putElsewhere("f", "finished")
+		a.closeFile(a.startCopy("f", "next"))
+		a.closeFile(job)
+		a.has("f", "next", "partial")
+	})
+}
+
+// TestNameThatIsBeingWritten: no exclusive operation takes it, and no other user writes a private one.
+func TestNameThatIsBeingWritten(t *testing.T) {
+	runBothPolicies(t, func(a, b *testFS) {
+		h := a.startCopy("f", "mine")
+		_, err := a.other.Mkdir(a.ctx, eggs.Root, "f", client.CreateOptions{})
+		a.fails("mkdir", err, eggs.Exist)
+		_, _, err = b.Create(b.ctx, Caller{}, eggs.Root, "f", unix.O_WRONLY|unix.O_EXCL, 0o600)
+		b.fails("O_EXCL", err, eggs.Exist)
+		user := Caller{UID: 7, GID: 7}
+		_, theirs, err := b.Create(b.ctx, user, eggs.Root, "f", toCopy, 0o600)
+		if err == nil {
+			err = theirs.Write(user, []byte("theirs"), 0, toCopy, false)
+			theirs.Release()
+		}
+		b.fails("another user's open or write", err, eggs.Permission)
+		a.closeFile(h)
+		a.has("f", "mine")
+	})
+}
+
+// TestEvictedWriter: it publishes if nobody has written the file meanwhile, and otherwise fails and keeps its bytes.
+func TestEvictedWriter(t *testing.T) {
+	runBothPolicies(t, func(a, b *testFS) {
+		h := a.startCopy("f", "alone")
+		a.evictMount()
+		a.closeFile(h)
+		a.has("f", "alone")
+
+		h = a.startCopy("f", "late")
+		a.evictMount()
+		b.closeFile(b.startCopy("f", "newer"))
+		a.fails("close", h.Flush(Caller{}, 0), eggs.Evicted)
+		h.Release()
+		a.has("f", "newer", "late")
+	})
+}
+
+// TestRefusedPublishFailsRequester: a holder that cannot publish keeps its bytes, and the other mount's write fails.
+func TestRefusedPublishFailsRequester(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		x, y := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR)
+		a.writeAt(x, 0, "AA")
+		a.hook.Set(func(c memcluster.Call) error {
+			if c.Op == "Close" {
+				return eggs.NoSpace
+			}
+			return nil
+		})
+		b.fails("write", tryWrite(y, 1, 1), eggs.IO)
+		a.hook.Set(nil)
+		b.writeAt(y, 1, "B")
+		b.closeFile(y)
+		a.closeFile(x)
+		a.has("f", "AB")
+	})
+}
+
+// TestManyLeases: a mount has more files open for writing than one request or a delegation can have.
+func TestManyLeases(t *testing.T) {
+	needs.Time(t)
+	runTwo(t, false, func(a, _ *testFS) {
+		var all []*Handle
+		for i := range wire.MaxRegisteredNames + 100 {
+			a.putElsewhere(fmt.Sprint(i), "")
+			all = append(all, a.open(fmt.Sprint(i), toCopy))
+		}
+		for _, h := range all {
+			a.closeFile(h)
+		}
+		time.Sleep(3 * time.Second)
+		synctest.Wait()
+		if left, err := a.other.Registrations(a.ctx, eggs.Root, 0); len(left) > 0 || err != nil {
+			t.Errorf("%d registrations are left, %v", len(left), err)
+		}
+	})
+}
