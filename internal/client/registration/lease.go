@@ -47,6 +47,7 @@ type Lease struct {
 	held      writelease.Rights // as far as other clients know: state.Rights, and those that a recall is taking
 	reg       *registration     // that it is part of; nil until the first answer
 	recorded  bool              // the shard has it; otherwise it was granted under the delegation
+	flushed   bool              // see Flush
 	postponed bool              // its file's first link waits for the return of the delegation
 
 	request  *leaseRequest // from Ask until Resume
@@ -92,6 +93,29 @@ func (l *Lease) State() LeaseState {
 	return s
 }
 
+// Flush precedes Ask. The shard binds a lease by name to the entry that it has, so write-behind first has to commit what
+// this client has done to the name. A delegate needs no commit.
+func (l *Lease) Flush(ctx context.Context) error {
+	l.t.mu.Lock()
+	defer l.t.mu.Unlock()
+	if l.delegation() != nil {
+		return nil
+	}
+	return l.flush(ctx)
+}
+
+func (l *Lease) needsFlush() bool { return l.state.ByName && l.reg == nil && !l.flushed }
+
+// flush is Flush for a request that will be sent. mu is held, and is released meanwhile.
+func (l *Lease) flush(ctx context.Context) error {
+	if !l.needsFlush() {
+		return nil
+	}
+	err := l.t.unlocked(func() error { return l.t.cfg.Namespace.Flush(ctx, l.d.id) })
+	l.flushed = err == nil
+	return err
+}
+
 // Ask prepares the first request of a new lease, so that a Claim in its directory takes it along. The caller continues
 // with Await or End.
 func (l *Lease) Ask(q writelease.Request) {
@@ -105,7 +129,7 @@ func (l *Lease) ask(q writelease.Request) {
 	l.request, l.pause = &leaseRequest{Request: q, number: l.requests}, 0
 	if l.state.Rights.Covers(q) && !l.isUnranked() {
 		l.request.done = true
-	} else if l.delegation() == nil {
+	} else if l.delegation() == nil && !l.needsFlush() {
 		l.d.leases.changed[l] = struct{}{}
 	}
 }
@@ -170,6 +194,9 @@ func (l *Lease) decide(ctx context.Context, q *leaseRequest) error {
 			l.grantAll(target)
 			return nil
 		}
+	}
+	if err := l.flush(ctx); err != nil {
+		return err
 	}
 	if _, unsent := l.d.leases.changed[l]; unsent || l.sent == 0 {
 		l.send()

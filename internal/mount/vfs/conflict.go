@@ -60,6 +60,11 @@ func (f *changeable) sendVersion() (*client.Succession, error) {
 		if next == nil {
 			return nil, err
 		}
+		if lost, err := f.lostLeaseElsewhere(); err != nil {
+			return nil, err
+		} else if lost {
+			continue
+		}
 		next.New = next.New && (notFree < maxFreeTries || f.lease.Load() != nil || f.isGuarded())
 		_, err = f.send(next)
 		wasTaken := eggs.KindOf(err) == eggs.Exist
@@ -79,6 +84,19 @@ func (f *changeable) sendVersion() (*client.Succession, error) {
 			time.Sleep(rand.N(min(time.Millisecond<<min(try, 10), maxConflictPause)))
 		}
 	}
+}
+
+// lostLeaseElsewhere reports whether the lease is in a directory that the file has left, and has ended. No fence refuses
+// the link then. The call follows the lookup of the version to replace, so the link's condition covers a later eviction.
+// io is held.
+func (f *changeable) lostLeaseElsewhere() (bool, error) {
+	l := f.lease.Load()
+	if l == nil || l.State().Dir == f.info().at.dir {
+		return false, nil
+	}
+	l.Doubt()
+	err := l.Refresh(f.fs.ctx)
+	return l.State().Lost, err
 }
 
 // lostRace reports whether a publish was refused because the name has another file by now, or the anchor none.

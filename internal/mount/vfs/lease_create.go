@@ -44,7 +44,10 @@ func (f *file) leaseNewFile(ctx context.Context, by origin, mayJoin bool) error 
 	if emptied {
 		f.setEmptied(h)
 	}
-	var err error
+	err := l.Flush(ctx)
+	if err != nil {
+		return err
+	}
 	if f.exclusive {
 		l.Ask(writelease.Whole(writelease.None)) // it must recall nothing if the name is refused
 		err = f.writer.Reserve(ctx, at.dir, at.name)
