@@ -102,6 +102,7 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 		&wire.ShardQuery{Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Browse{Browse: b}}, answer, queryRefusal)
 	ans, _ := msg.(*wire.ShardAnswer)
 	got := ans.GetBrowse()
+	h.layer.noteWriters(dir, got)
 	h.c.hideParent(got.GetDir())
 	h.c.policy.parents.note(got.GetDir())
 	for _, e := range got.GetEntries() {

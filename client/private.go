@@ -35,3 +35,7 @@ func (p privateMethods) WriteLeases() *registration.Table {
 	}
 	return p.c.registrations
 }
+
+func (p privateMethods) OthersMayWrite(dir eggs.InodeID) bool {
+	return p.c.leased == nil || p.c.leased.written.Contains(dir)
+}

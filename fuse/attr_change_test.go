@@ -117,7 +117,7 @@ func TestLateChmodYieldsToNewerOne(t *testing.T) {
 // TestAttrOfUnrelatedFile: another mount has put a different file under the name meanwhile. The replacement does not
 // take its mode or owner, which would disclose the new content. It does take a restriction.
 func TestAttrOfUnrelatedFile(t *testing.T) {
-	r := newTestMount(t)
+	r := newTestMount(t, withoutLeases)
 	for _, x := range []struct{ name, meanwhile, want string }{
 		{"public", `rm $f; echo other > $f; chmod 666 $f`, "640 0:0"},
 		{"foreign", `echo other > new; chmod 640 new; chown 5:7 new; mv new $f`, "640 0:0"},

@@ -58,8 +58,9 @@ func (r *testMount) before(op string, do func() error) {
 
 // succeed publishes the next version of a file with more at its end, as another mount would.
 func (r *testMount) succeed(name, more string) error {
-	o, next := createMode(0o644), client.Succession{}
+	o, next := createMode(0o644), client.Succession{New: true}
 	if e, err := r.api.Lookup(r.Context(), r.root, name); err == nil {
+		next.New = false
 		more, o.Mode, next.First = r.content(e.Target)+more, e.Attr.Mode, cmp.Or(e.Attr.First, e.Target)
 	}
 	w, err := r.api.Create(r.Context(), r.root, name, o)

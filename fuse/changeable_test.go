@@ -432,8 +432,8 @@ func firstDifference(a, b []byte) int {
 	return min(len(a), len(b))
 }
 
-// TestMapElsewhere: a program that maps a file here keeps the version that it began with, until the pages that it has
-// written are merged with another mount's version. The kernel writes whole pages.
+// TestMapElsewhere: another mount's write(2) takes a page from a program that has mapped it here. So the page has both
+// changes when the kernel writes it back.
 func TestMapElsewhere(t *testing.T) {
 	r := newChangeable(t)
 	want := bytes.Repeat([]byte("a"), 20_000)
@@ -441,6 +441,7 @@ func TestMapElsewhere(t *testing.T) {
 	finish := r.keepMapped("f")
 	r.sh(`for at in 100 19000; do printf THERE | dd of="$O/f" bs=1 seek=$at conv=notrunc status=none; done; stat f`)
 	finish()
+	copy(want[100:], "THERE")
 	copy(want[19000:], "THERE")
 	copy(want, fstest.Pattern(10, 2))
 	r.eventually("the mapped page is merged", func() bool {

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/vfs"
 )
 
@@ -52,6 +53,10 @@ func (f *fileSystem) Lookup(
 	e, err := f.vfs.Lookup(ctx, callerOf(in, false), f.inode(in.NodeId), name)
 	if name == snapshotDirName && isAbsent(&e, err) {
 		return statusOf(f.lookupSnapshot(ctx, in, name, out))
+	}
+	if dir := f.inode(in.NodeId); isAbsent(&e, err) && f.vfs.OthersMayCreate(dir) && procfs.OpensExistingToWrite(in.Pid) {
+		f.vfs.AwaitCreator(ctx, callerOf(in, false), dir, name)
+		e, err = f.vfs.Lookup(ctx, callerOf(in, false), dir, name)
 	}
 	limit, denied := f.checkPastLookup(ctx, in, name, &e.Attr.Attr, err)
 	if err == nil && denied != nil && e.ID != 0 {

@@ -48,8 +48,8 @@ func TestExclusiveChangeableNeverReplaces(t *testing.T) {
 	r.ok(err)
 	_, err = other.Close(r.Context())
 	r.ok(err)
-	r.errno("fsync", f.Sync(), syscall.EEXIST)
-	r.errno("close", f.Close(), syscall.EEXIST)
+	r.ok(f.Sync()) // a put is like a rename over the open file
+	r.ok(f.Close())
 	r.reads("lock", "theirs")
 }
 

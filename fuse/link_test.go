@@ -194,8 +194,7 @@ func TestOverwriteSparesUnrelatedLink(t *testing.T) {
 	r.write(f, "new")
 	r.sh(`ln -f "$O/x" "$O/a"`)
 	r.ok(f.Close())
-	r.holds("a", []byte("new"))
-	r.sh(sameFile + `test "$(cat x)" = other; sameFile 1 x`)
+	r.sh(sameFile + `test "$(cat x)" = other; sameFile 2 x a`)
 }
 
 // TestLastLinkRemovedWhileOpen: the file is deleted like any other, on whichever mount its last name is removed.

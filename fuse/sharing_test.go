@@ -186,7 +186,8 @@ func TestChangeOutlivesItsBase(t *testing.T) {
 	r.ok(err)
 	_, err = f.WriteAt([]byte("mine"), 10)
 	r.ok(err)
-	r.ok(os.WriteFile(filepath.Join(r.otherDir, "f"), next, 0o644))
+	_, released := r.mount(withoutLeases)
+	r.ok(os.WriteFile(filepath.Join(released, "f"), next, 0o644))
 	r.m.fs.vfs.Poll()
 	r.collect()
 	got := make([]byte, mib)
@@ -355,15 +356,14 @@ func TestDirectoryLinks(t *testing.T) {
 		shows 2; mkdir far/a far/b; touch far/f; shows 4; rmdir far/a; shows 3; mv far/b far/c; shows 3; mv far/c .; shows 2`)
 }
 
-// TestNewFileReplacesFIFO: another mount gives the name to a FIFO while a new file is open. The file must not become a
-// version of it.
-func TestNewFileReplacesFIFO(t *testing.T) {
+// TestNewFileKeepsNameFromFIFO: another mount cannot give the name to a FIFO while a new file is open.
+func TestNewFileKeepsNameFromFIFO(t *testing.T) {
 	r := newClusterMount(t, true, false)
 	f, err := os.OpenFile(r.path("p"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	r.ok(err)
 	_, err = f.WriteString("data")
 	r.ok(err)
-	r.ok(unix.Mkfifo(filepath.Join(r.otherDir, "p"), 0o600))
+	r.errno("mkfifo", unix.Mkfifo(filepath.Join(r.otherDir, "p"), 0o600), unix.EEXIST)
 	r.ok(f.Close())
 	r.sh(`test "$(stat -c '%F %a' p "$O/p" | uniq)" = 'regular file 644'`)
 	r.holds("p", []byte("data"))

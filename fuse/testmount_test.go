@@ -181,6 +181,9 @@ func (r *testMount) newClient() *memcluster.Hooked {
 // hooked returns the client of a Config that testMount.mount has made, for a test that overrides some of its methods.
 func hooked(c *Config) *memcluster.Hooked { return c.Client.(*memcluster.Hooked) }
 
+// withoutLeases makes a mount take no write leases, as those of 0.3 do.
+func withoutLeases(c *Config) { c.Client = memcluster.WithoutWriteLeases(hooked(c)) }
+
 func (r *testMount) mountBoth(change ...func(*Config)) {
 	r.Helper()
 	r.m, r.dir = r.mount(change...)

@@ -191,7 +191,7 @@ func (l *writeLease) grant(others []*writeLease) writelease.Rights {
 		q.End = max(q.End, limit)
 	}
 	granted := q.Rights()
-	if len(others) == 0 && q.Mode != writelease.Follow {
+	if len(others) == 0 && !writelease.AwaitsEnd(q.Mode) {
 		granted = writelease.All
 	}
 	l.Rights = writelease.RightsOf(l.Rights).With(granted).Wire()

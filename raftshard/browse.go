@@ -18,6 +18,10 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 		return err
 	}
 	out := &wire.Browsed{Dir: dirAttr(a.r, dir, d), End: true}
+	scanRegistrations(a.r, key1(tableRegistration, dir), func(g *registration) bool {
+		out.OthersWrite = g.client != v.GetClient()
+		return !out.OthersWrite
+	})
 	if small := d.Entries <= smallDir; small || v.GetName() == "" {
 		list := &wire.ReadDir{Dir: v.GetDir(), After: v.GetAfter(), Limit: v.GetLimit(), Attrs: true}
 		if small {

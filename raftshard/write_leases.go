@@ -106,13 +106,15 @@ func (l *writeLease) waits() bool { return l.Request != nil && l.Refusal == 0 &&
 
 // isHeldUpBy reports whether another client's rights conflict with the lease's request.
 func (l *writeLease) isHeldUpBy(x *writeLease) bool {
-	return x.Request.GetMode() != writelease.Follow &&
-		writelease.RightsOf(x.Rights).Conflicts(writelease.RequestOf(l.Request))
+	if writelease.AwaitsEnd(l.Request.Mode) && writelease.AwaitsEnd(x.Request.GetMode()) {
+		return false
+	}
+	return writelease.RightsOf(x.Rights).Conflicts(writelease.RequestOf(l.Request))
 }
 
 // isQueuedBehind reports whether another client's earlier request conflicts with that of the lease.
 func (l *writeLease) isQueuedBehind(x *writeLease) bool {
-	if !x.waits() || l.Request.Mode == writelease.Follow {
+	if !x.waits() || writelease.AwaitsEnd(l.Request.Mode) {
 		return false
 	}
 	earlier := cmp.Or(cmp.Compare(x.Request.Since, l.Request.Since), cmp.Compare(x.client, l.client)) < 0

@@ -10681,10 +10681,11 @@ func (x *Browse) GetSpans() bool {
 type Browsed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           *Attr                  `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"`
-	Entries       []*Entry               `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"` // all entries after the requested hash, or only the requested name
-	Only          bool                   `protobuf:"varint,3,opt,name=only,proto3" json:"only,omitempty"`      // only the name
-	End           bool                   `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`        // there are no more
-	Lease         *Lease                 `protobuf:"bytes,5,opt,name=lease,proto3" json:"lease,omitempty"`     // absent: no lease was granted
+	Entries       []*Entry               `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`                             // all entries after the requested hash, or only the requested name
+	Only          bool                   `protobuf:"varint,3,opt,name=only,proto3" json:"only,omitempty"`                                  // only the name
+	End           bool                   `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`                                    // there are no more
+	Lease         *Lease                 `protobuf:"bytes,5,opt,name=lease,proto3" json:"lease,omitempty"`                                 // absent: no lease was granted
+	OthersWrite   bool                   `protobuf:"varint,6,opt,name=others_write,json=othersWrite,proto3" json:"others_write,omitempty"` // another client is registered in the directory. Since version 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10752,6 +10753,13 @@ func (x *Browsed) GetLease() *Lease {
 		return x.Lease
 	}
 	return nil
+}
+
+func (x *Browsed) GetOthersWrite() bool {
+	if x != nil {
+		return x.OthersWrite
+	}
+	return false
 }
 
 // GetSpans returns the CLEAN spans that overlap [offset, offset+length) of a linked file or, given its cookie, of a
@@ -14598,13 +14606,14 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06holder\x18\x05 \x01(\x06R\x06holder\x12\x1c\n" +
 	"\texclusive\x18\x06 \x01(\bR\texclusive\x12\x16\n" +
 	"\x06client\x18\a \x01(\x06R\x06client\x12\x14\n" +
-	"\x05spans\x18\b \x01(\bR\x05spans\"\xa6\x01\n" +
+	"\x05spans\x18\b \x01(\bR\x05spans\"\xc9\x01\n" +
 	"\aBrowsed\x12!\n" +
 	"\x03dir\x18\x01 \x01(\v2\x0f.eggs.wire.AttrR\x03dir\x12*\n" +
 	"\aentries\x18\x02 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x12\n" +
 	"\x04only\x18\x03 \x01(\bR\x04only\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\bR\x03end\x12&\n" +
-	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\"\xce\x01\n" +
+	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\x12!\n" +
+	"\fothers_write\x18\x06 \x01(\bR\vothersWrite\"\xce\x01\n" +
 	"\bGetSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +

@@ -33,6 +33,7 @@ const (
 	WriteMode_WRITE_MODE_APPEND  WriteMode = 3 // the whole file, shared with appenders
 	WriteMode_WRITE_MODE_REPLACE WriteMode = 4 // the whole file, shared with replacements
 	WriteMode_WRITE_MODE_FOLLOW  WriteMode = 5 // the end of all other clients' leases: the file has left the directory
+	WriteMode_WRITE_MODE_OPEN    WriteMode = 6 // the same, or a refusal: a program opens a name that another client may be creating
 )
 
 // Enum value maps for WriteMode.
@@ -44,6 +45,7 @@ var (
 		3: "WRITE_MODE_APPEND",
 		4: "WRITE_MODE_REPLACE",
 		5: "WRITE_MODE_FOLLOW",
+		6: "WRITE_MODE_OPEN",
 	}
 	WriteMode_value = map[string]int32{
 		"WRITE_MODE_NONE":    0,
@@ -52,6 +54,7 @@ var (
 		"WRITE_MODE_APPEND":  3,
 		"WRITE_MODE_REPLACE": 4,
 		"WRITE_MODE_FOLLOW":  5,
+		"WRITE_MODE_OPEN":    6,
 	}
 )
 
@@ -416,7 +419,8 @@ type WriteRequest struct {
 	Uid           uint32                 `protobuf:"varint,6,opt,name=uid,proto3" json:"uid,omitempty"`                   // of the program that waits
 	ToDir         uint64                 `protobuf:"fixed64,7,opt,name=to_dir,json=toDir,proto3" json:"to_dir,omitempty"` // with FOLLOW: where the file is now
 	ToName        string                 `protobuf:"bytes,8,opt,name=to_name,json=toName,proto3" json:"to_name,omitempty"`
-	Since         int64                  `protobuf:"varint,9,opt,name=since,proto3" json:"since,omitempty"` // the shard sets it
+	Since         int64                  `protobuf:"varint,9,opt,name=since,proto3" json:"since,omitempty"`                        // the shard sets it
+	ReadOnly      bool                   `protobuf:"varint,10,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"` // the descriptor is, so an unpublished replacement refuses the request with Busy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -512,6 +516,13 @@ func (x *WriteRequest) GetSince() int64 {
 		return x.Since
 	}
 	return 0
+}
+
+func (x *WriteRequest) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
 }
 
 // WriteLeaseState answers the update of a lease.
@@ -837,7 +848,7 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"WriteRange\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x12\x14\n" +
-	"\x05write\x18\x03 \x01(\bR\x05write\"\xe6\x01\n" +
+	"\x05write\x18\x03 \x01(\bR\x05write\"\x83\x02\n" +
 	"\fWriteRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12(\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x14.eggs.wire.WriteModeR\x04mode\x12\x14\n" +
@@ -847,7 +858,9 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"\x03uid\x18\x06 \x01(\rR\x03uid\x12\x15\n" +
 	"\x06to_dir\x18\a \x01(\x06R\x05toDir\x12\x17\n" +
 	"\ato_name\x18\b \x01(\tR\x06toName\x12\x14\n" +
-	"\x05since\x18\t \x01(\x03R\x05since\"\xda\x01\n" +
+	"\x05since\x18\t \x01(\x03R\x05since\x12\x1b\n" +
+	"\tread_only\x18\n" +
+	" \x01(\bR\breadOnly\"\xda\x01\n" +
 	"\x0fWriteLeaseState\x12+\n" +
 	"\x05lease\x18\x01 \x01(\v2\x15.eggs.wire.WriteLeaseR\x05lease\x120\n" +
 	"\agranted\x18\x02 \x01(\v2\x16.eggs.wire.WriteRightsR\agranted\x12\x16\n" +
@@ -868,14 +881,15 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x06R\x05first\x12\x19\n" +
 	"\bin_place\x18\x04 \x01(\bR\ainPlace\x12\x1a\n" +
-	"\bdeferred\x18\x05 \x01(\bR\bdeferred*\x91\x01\n" +
+	"\bdeferred\x18\x05 \x01(\bR\bdeferred*\xa6\x01\n" +
 	"\tWriteMode\x12\x13\n" +
 	"\x0fWRITE_MODE_NONE\x10\x00\x12\x13\n" +
 	"\x0fWRITE_MODE_READ\x10\x01\x12\x14\n" +
 	"\x10WRITE_MODE_WRITE\x10\x02\x12\x15\n" +
 	"\x11WRITE_MODE_APPEND\x10\x03\x12\x16\n" +
 	"\x12WRITE_MODE_REPLACE\x10\x04\x12\x15\n" +
-	"\x11WRITE_MODE_FOLLOW\x10\x05B\rZ\veggsfs/wireb\x06proto3"
+	"\x11WRITE_MODE_FOLLOW\x10\x05\x12\x13\n" +
+	"\x0fWRITE_MODE_OPEN\x10\x06B\rZ\veggsfs/wireb\x06proto3"
 
 var (
 	file_wire_write_lease_proto_rawDescOnce sync.Once

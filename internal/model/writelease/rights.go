@@ -25,7 +25,11 @@ const (
 	Append  = wire.WriteMode_WRITE_MODE_APPEND
 	Replace = wire.WriteMode_WRITE_MODE_REPLACE
 	Follow  = wire.WriteMode_WRITE_MODE_FOLLOW
+	Open    = wire.WriteMode_WRITE_MODE_OPEN
 )
+
+// AwaitsEnd reports whether a request of a mode asks for no rights, but for the end of other clients' leases.
+func AwaitsEnd(m Mode) bool { return m == Follow || m == Open }
 
 // Kind is what a lease is on. wire.WriteLease documents the values.
 type Kind = wire.WriteLease_Kind
@@ -69,6 +73,7 @@ type Request struct {
 	Mode              Mode
 	Start, End, Limit int64
 	UID               uint32
+	ReadOnly          bool
 	ToDir             eggs.InodeID
 	ToName            string
 }
@@ -144,7 +149,7 @@ func (r Rights) FreeUntil(q Request) int64 {
 }
 
 // Conflicts reports whether the holder has to answer before another client's request can be granted.
-func (r Rights) Conflicts(q Request) bool { return q.Mode == Follow || r.FreeUntil(q) < q.End }
+func (r Rights) Conflicts(q Request) bool { return AwaitsEnd(q.Mode) || r.FreeUntil(q) < q.End }
 
 // Excludes reports whether two clients must not have these rights at once.
 func (r Rights) Excludes(other Rights) bool {

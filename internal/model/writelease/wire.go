@@ -42,7 +42,7 @@ func (r Rights) Valid() bool {
 func RequestOf(w *wire.WriteRequest) Request {
 	return Request{
 		Mode: w.GetMode(), Start: w.GetStart(), End: w.GetEnd(), Limit: w.GetLimit(), UID: w.GetUid(),
-		ToDir: eggs.InodeID(w.GetToDir()), ToName: w.GetToName(),
+		ToDir: eggs.InodeID(w.GetToDir()), ToName: w.GetToName(), ReadOnly: w.GetReadOnly(),
 	}
 }
 
@@ -50,7 +50,7 @@ func RequestOf(w *wire.WriteRequest) Request {
 func (q Request) Wire(number uint64) *wire.WriteRequest {
 	return &wire.WriteRequest{
 		Number: number, Mode: q.Mode, Start: q.Start, End: q.End, Limit: q.Limit, Uid: q.UID,
-		ToDir: uint64(q.ToDir), ToName: q.ToName,
+		ToDir: uint64(q.ToDir), ToName: q.ToName, ReadOnly: q.ReadOnly,
 	}
 }
 
@@ -62,5 +62,5 @@ func (q Request) Valid() bool {
 	if q.IsRange() {
 		return 0 <= q.Start && q.Start < q.End
 	}
-	return None <= q.Mode && q.Mode <= Follow && q.Start == 0 && q.End == End
+	return None <= q.Mode && q.Mode <= Open && q.Start == 0 && q.End == End
 }

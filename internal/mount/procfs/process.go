@@ -176,15 +176,31 @@ const (
 	sleepTick    = 100 * time.Microsecond
 )
 
-// OverridesAppend reports whether a thread that waits for a FUSE WRITE is in pwritev2(2) with RWF_NOAPPEND. The request
-// itself carries only the descriptor's flags. The check cannot block on execve(2), which terminates all other threads
-// first.
-func OverridesAppend(thread uint32) bool {
+// awaitSyscall returns the number and the arguments of the call for which a thread has sent a FUSE request.
+func awaitSyscall(thread uint32) []string {
 	call := readSyscall(thread)
 	for start := time.Now(); call == "running" && time.Since(start) < sleepTimeout; call = readSyscall(thread) {
 		time.Sleep(sleepTick)
 	}
-	w := strings.Fields(call) // number, fd, iov, iovcnt, two halves of the offset, flags
+	return strings.Fields(call)
+}
+
+// OpensExistingToWrite reports whether a thread that waits for a FUSE LOOKUP is in openat(2), for writing and without
+// O_CREAT. The request carries no flags. execve(2) looks names up before it takes the lock that this check needs.
+func OpensExistingToWrite(thread uint32) bool {
+	w := awaitSyscall(thread) // number, directory, path, flags
+	if len(w) < 4 || w[0] != strconv.Itoa(unix.SYS_OPENAT) {
+		return false
+	}
+	flags, err := strconv.ParseUint(w[3], 0, 64)
+	return err == nil && flags&unix.O_ACCMODE != unix.O_RDONLY && flags&unix.O_CREAT == 0
+}
+
+// OverridesAppend reports whether a thread that waits for a FUSE WRITE is in pwritev2(2) with RWF_NOAPPEND. The request
+// itself carries only the descriptor's flags. The check cannot block on execve(2), which terminates all other threads
+// first.
+func OverridesAppend(thread uint32) bool {
+	w := awaitSyscall(thread) // number, fd, iov, iovcnt, two halves of the offset, flags
 	if len(w) < 7 || w[0] != strconv.Itoa(unix.SYS_PWRITEV2) {
 		return false
 	}

@@ -98,3 +98,5 @@ func (noTransfers) UploadIdle() time.Duration                           { return
 func (noTransfers) WritesToHardDisks(context.Context, eggs.InodeID) (bool, error) { return false, nil }
 
 func (noTransfers) WriteLeases() *registration.Table { return nil }
+
+func (noTransfers) OthersMayWrite(eggs.InodeID) bool { return false }

@@ -10,8 +10,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
-	"eggsfs/internal/client/registration"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -123,17 +121,9 @@ func (m *testFS) has(name, current string, unfinished ...string) {
 
 // withoutLeases makes a mount take no write leases, as those of 0.3 do, and all before the switch to protocol 20.
 func (m *testFS) withoutLeases() *testFS {
-	m.setBackend(leaseless{embedded{m.client}, private.NewHandle(noLeases{private.Of(m.client)})})
+	if m.backend == nil {
+		m.backend = new(memcluster.Hook).Wrap(m.client.(*client.Client))
+	}
+	m.setBackend(memcluster.WithoutWriteLeases(m.backend))
 	return m
 }
-
-type (
-	embedded  struct{ Backend }
-	leaseless struct {
-		embedded
-		private.Handle
-	}
-	noLeases struct{ private.Methods }
-)
-
-func (noLeases) WriteLeases() *registration.Table { return nil }

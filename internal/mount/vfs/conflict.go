@@ -232,9 +232,12 @@ func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
 	if f.id == 0 && f.base.ID == 0 {
 		f.chooseAttrBase(theirs)
 	}
-	if whole {
+	loses := whole && theirs.Size > 0
+	if loses {
 		f.fs.log.Warn("write conflict: the other mount's version is kept as a snapshot", "name", f.info().at.name,
 			"version", theirs.ID)
+	}
+	if whole {
 		f.changes.Supersede(theirs.Size)
 	} else if err := f.replay(theirs); err != nil {
 		return err
@@ -242,7 +245,7 @@ func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
 	f.mergeAttr(theirs)
 	f.setFirst(nodeOf(theirs))
 	f.setVersion(theirs)
-	f.overwrites, f.indeterminate = whole, nil // those named a version that has been replaced
+	f.overwrites, f.indeterminate = loses, nil // those named a version that has been replaced
 	return nil
 }
 

@@ -140,12 +140,12 @@ func (fs *FS) Rename(
 	if oldDir != newDir && fs.writeLeases() != nil {
 		moved, _ = fs.client.Lookup(ctx, oldDir, oldName) // the rename reports an error
 	}
+	move := fs.beginMove(from, moved.Attr)
+	defer move.end()
 	if err := fs.rename(ctx, c, from, to, noReplace); err != nil {
 		return err
 	}
-	if moved.Anchor == 0 {
-		fs.moveLeases(from, to, moved.Attr)
-	}
+	move.follow(to)
 	for _, f := range changeableOf(fs.inodes.filesAt(to)) {
 		f.dropStalePages(false)
 	}

@@ -102,7 +102,7 @@ type FS struct {
 	refusals  refusals
 
 	leaseWaits      leaseWaits
-	explainedShared nameCache // by directory: see refuseSecondWriter
+	explainedShared nameCache // by directory: see explainSecondWriter
 
 	closedVolumes sync.Map // the roots that CheckEnter refuses, each with an *atomic.Bool: that has been logged
 

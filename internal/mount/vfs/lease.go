@@ -102,7 +102,7 @@ func (f *file) authorize(ctx context.Context, a access) error {
 		}
 		q, err := f.mode().checkLease(ctx, a)
 		if q != nil {
-			q.UID = a.by.UID
+			q.UID, q.ReadOnly = a.by.UID, a.kind == accessRead && !a.by.h.mayWrite()
 			err = f.acquire(ctx, *q, a.pages)
 		}
 		if err != nil {
@@ -170,7 +170,11 @@ func (f *file) accessError(ctx context.Context, a access, err error) error {
 	case f.err != nil:
 		return f.err
 	case refused && kind == eggs.ReadOnly:
-		err = f.fs.refuseSecondWriter(at)
+		f.fs.explainSecondWriter(at)
+		err = registration.ErrRefused
+	case refused && a.kind == accessRead && !a.by.h.mayWrite(): // it reads the published version
+		f.inode.pages.suspect.Store(true)
+		return nil
 	case refused, isOutage(err), kind == eggs.Canceled:
 	case kind == eggs.Evicted: // locks are lost, which fences all changes in the directory
 		return nil
@@ -218,6 +222,14 @@ func mayReplace(l *registration.Lease, s registration.LeaseState) bool {
 		l.SetBegun(writelease.BeginsNow)
 	}
 	return s.Rights.IsAll() || s.Rights.Shared == writelease.Replace && s.Begun > 0
+}
+
+// leaseKindIn returns the kind of the leases that mounts take in a directory.
+func (fs *FS) leaseKindIn(dir eggs.InodeID) writelease.Kind {
+	if changeable, _ := fs.mayChange(fs.ctx, dir); changeable { // the request for the lease meets an outage too
+		return writelease.Changeable
+	}
+	return writelease.WriteOnce
 }
 
 // newLease returns a lease without rights on the file with an id under its present name. io is held.

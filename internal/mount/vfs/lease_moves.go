@@ -61,39 +61,67 @@ func (f writeOnce) followLease(ctx context.Context, to dentry) error {
 	return f.renewLease(ctx)
 }
 
-// moveLeases follows the move of a file to another directory, or to its anchor. A lease is a record of a directory, so
-// all mounts that write the file take theirs along before the call returns. No file's io may be held.
-func (fs *FS) moveLeases(from, to dentry, a *client.Attr) {
-	table := fs.writeLeases()
-	if table == nil || !isRegular(a) || from.dir == to.dir {
+// leaseMove accompanies the move of a file to another directory, or to its anchor. A lease is a record of a directory,
+// so all mounts that write the file take theirs along. A nil one does nothing. No file's io may be held.
+type leaseMove struct {
+	fs    *FS
+	lease *registration.Lease
+	err   error // of a request
+}
+
+// beginMove precedes the move of the file a, which may be nil. Other mounts publish their changes in place, and make no
+// more until end: for a moment the file has leases in two directories. Replacements stay unpublished.
+func (fs *FS) beginMove(from dentry, a *client.Attr) *leaseMove {
+	if fs.writeLeases() == nil || !isRegular(a) || a.Anchor != 0 {
+		return nil
+	}
+	target := registration.LeaseTarget{Kind: fs.leaseKindIn(from.dir), Dir: from.dir, Name: from.name, File: a.ID}
+	if target.Kind == writelease.WriteOnce {
+		return &leaseMove{fs: fs, lease: fs.writeLeases().NewLease(target, nil)}
+	}
+	target.File = nodeOf(a)
+	m := &leaseMove{fs: fs, lease: fs.writeLeases().NewLease(target, nil)}
+	m.acquire(writelease.Whole(writelease.Replace))
+	return m
+}
+
+// follow returns when the holders of leases have followed the file to its new name.
+func (m *leaseMove) follow(to dentry) {
+	if m == nil {
 		return
 	}
-	for _, f := range fs.inodes.all() {
+	q, moved := writelease.Whole(writelease.Follow), m.lease.State()
+	q.ToDir, q.ToName = to.dir, to.name
+	for _, f := range m.fs.inodes.all() {
 		if l := f.lease.Load(); l != nil {
-			if s := l.State(); s.Dir == from.dir && (s.File == a.ID || s.File == nodeOf(a)) {
-				_ = leaseHolder{f}.Recall(l, followRequest(to)) // otherwise it follows at its next access
+			if s := l.State(); s.Dir == moved.Dir && (s.File == moved.File || s.Name == moved.Name) {
+				_ = leaseHolder{f}.Recall(l, q) // otherwise it follows at its next access
 			}
 		}
 	}
-	target := registration.LeaseTarget{Kind: writelease.WriteOnce, Dir: from.dir, Name: from.name, File: a.ID}
-	if changeable, _ := fs.mayChange(fs.ctx, from.dir); changeable {
-		target.Kind, target.File = writelease.Changeable, nodeOf(a)
-	}
-	l := table.NewLease(target, nil)
-	defer l.End()
-	ctx, cancel := context.WithTimeout(fs.ctx, maxDelegateWait)
-	defer cancel()
-	err := l.Acquire(ctx, followRequest(to))
-	if ctx.Err() != nil && l.State().Trusted { // the shard has the request, so it waits for a mount that writes this file
-		err = l.Acquire(fs.ctx, followRequest(to))
-	}
-	if err != nil {
-		fs.log.Debug("other mounts follow a moved file at their next publish", "name", to.name, "err", err)
+	if m.acquire(q); m.err != nil {
+		m.fs.log.Debug("other mounts follow a moved file at their next publish", "name", to.name, "err", m.err)
 	}
 }
 
-func followRequest(to dentry) writelease.Request {
-	q := writelease.Whole(writelease.Follow)
-	q.ToDir, q.ToName = to.dir, to.name
-	return q
+// acquire waits for a request, unless an earlier one has failed. A failure does not stop the move.
+func (m *leaseMove) acquire(q writelease.Request) {
+	if m.err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(m.fs.ctx, maxDelegateWait)
+	defer cancel()
+	m.err = m.lease.Acquire(ctx, q)
+	if m.err != nil && ctx.Err() != nil && m.lease.State().Trusted { // it waits for a mount that writes this very file
+		m.err = m.lease.Acquire(m.fs.ctx, q)
+	}
+	if m.err == nil {
+		m.lease.Resume()
+	}
+}
+
+func (m *leaseMove) end() {
+	if m != nil {
+		m.lease.End()
+	}
 }

@@ -26,6 +26,8 @@ func (h leaseHolder) Recall(l *registration.Lease, q writelease.Request) error {
 		return f.followMove(dentry{q.ToDir, q.ToName})
 	case l.State().Creates && f.deniesWriting(q.UID):
 		return eggs.Permission
+	case q.Mode == writelease.Open:
+		return f.answerOpen()
 	}
 	return f.mode().onRecall(l, q)
 }
@@ -69,6 +71,9 @@ func (f writeOnce) onRecall(l *registration.Lease, q writelease.Request) error {
 
 // onRecall publishes only if the other mount needs unpublished bytes.
 func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error {
+	if q.ReadOnly && f.stage != inPlace && f.state.unpublished() {
+		return eggs.Busy
+	}
 	for start := time.Now(); f.awaitsLineEnd(nil, start); {
 		pause(&f.io)
 	}

@@ -249,3 +249,75 @@ func TestManyLeases(t *testing.T) {
 		}
 	})
 }
+
+// TestOpenAwaitsCreator: ranks open a file before its creator's close has returned. Under either policy they find it,
+// but never a copy that has begun.
+func TestOpenAwaitsCreator(t *testing.T) {
+	runBothPolicies(t, func(a, b *testFS) {
+		finds := func(name string) bool {
+			if _, err := b.Lookup(b.ctx, Caller{}, eggs.Root, name); err != nil && b.OthersMayCreate(eggs.Root) {
+				b.AwaitCreator(b.ctx, Caller{}, eggs.Root, name)
+			}
+			_, err := b.Lookup(b.ctx, Caller{}, eggs.Root, name)
+			return err == nil
+		}
+		finds("kept open") // it caches the directory
+		a.open("kept open", unix.O_RDWR)
+		a.open("checkpoint", unix.O_RDWR|unix.O_TRUNC)
+		closed, copied := a.open("closed", unix.O_WRONLY), a.open("copy", unix.O_WRONLY|unix.O_EXCL)
+		time.AfterFunc(maxCreatorWait/4, func() { a.closeFile(closed) })
+		time.AfterFunc(maxCreatorWait/2, func() { a.writeAt(copied, 0, "half") })
+		for i, name := range []string{"kept open", "closed", "copy", "checkpoint", "absent"} {
+			if want := i < 2; finds(name) != want {
+				t.Errorf("%s is found: want %v", name, want)
+			}
+		}
+	})
+}
+
+// TestReaderDoesNotRevealCopy: a program that only reads sees no part of a copy, even if another program of its mount
+// has the file open for writing.
+func TestReaderDoesNotRevealCopy(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		a.putElsewhere("f", "old")
+		b.open("f", unix.O_RDWR)
+		a.startCopy("f", "half")
+		b.reads(b.open("f", unix.O_RDONLY), "old")
+		a.has("f", "old")
+	})
+}
+
+// TestEvictedWriterOfMovedFile: no fence refuses a link outside the lease's directory. The evicted mount's old bytes
+// covered synced ones there.
+func TestEvictedWriterOfMovedFile(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		a.put("f", 0, 0, "....")
+		h := a.open("f", unix.O_RDWR)
+		a.writeAt(h, 0, "late")
+		a.evictMount()
+		theirs := b.open("f", unix.O_RDWR)
+		_, err := b.Link(Caller{}, theirs.node, eggs.Root, "g")
+		b.ok(err)
+		b.writeAt(theirs, 0, "BBBB")
+		b.ok(theirs.Fsync())
+		a.fails("close", h.Flush(Caller{}, 0), eggs.Evicted)
+		b.reads(theirs, "BBBB")
+	})
+}
+
+// TestLeaseFollowsDeferredRename: a lease by name overtook the rename that write-behind had acknowledged. The new file
+// then overwrote the renamed one.
+func TestLeaseFollowsDeferredRename(t *testing.T) {
+	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
+		m.second().open("other", toCopy) // so that this mount gets no delegation
+		for i := range 5 {
+			h := m.open("f", toCopy)
+			m.writeAt(h, 0, fmt.Sprint(i))
+			m.closeFile(h)
+			m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "f", eggs.Root, fmt.Sprint(i), 0))
+		}
+		for i := range 5 {
+			m.has(fmt.Sprint(i), fmt.Sprint(i))
+		}
+	})
+}

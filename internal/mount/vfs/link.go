@@ -140,10 +140,12 @@ func (fs *FS) anchorSource(node eggs.InodeID, at dentry, a *client.Attr) error {
 		}
 	}
 	if !at.inAnchor() {
+		move := fs.beginMove(at, a)
+		defer move.end()
 		if err := fs.moveToAnchor(node, at, a); err != nil {
 			return err
 		}
-		defer fs.moveLeases(at, homeOf(a, at), a)
+		defer move.follow(homeOf(a, at))
 	}
 	// Only now: a program may have opened and locked the file during the request. Later locks find the anchor.
 	open := []*openName{fs.inodes.openName(node), fs.inodes.openVersions(fs.viaOf(at), a)}

@@ -21,10 +21,9 @@ func (fs *FS) refuseChange(op string, at dentry, cause string) error {
 	return eggs.E(op, eggs.ReadOnly, cause)
 }
 
-// refuseSecondWriter is refuseChange for a file that another mount is writing, or has written since it was opened.
-func (fs *FS) refuseSecondWriter(at dentry) error {
+// explainSecondWriter follows EROFS for a file that another mount is writing, or has written since it was opened.
+func (fs *FS) explainSecondWriter(at dentry) {
 	fs.explainWriteOnce(&fs.explainedShared, at, "cannot be written by several mounts, as MPI-IO or a shared log needs")
-	return eggs.E("fuse.write", eggs.ReadOnly, "another mount has written the file")
 }
 
 // explainWriteOnce logs what a write-once file does not allow, and the remedy, unless logged has its directory.
