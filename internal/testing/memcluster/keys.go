@@ -76,7 +76,7 @@ func (w *World) Apply(e *wire.ShardEntry) *wire.ShardReply {
 	w.mu.Lock()
 	g := w.groups[id.Group()]
 	w.mu.Unlock()
-	e.Clock, e.Version = int64(w.clock()), cmp.Or(e.Version, wire.MaxVersion)
+	e.Clock, e.Version = int64(w.clock()), cmp.Or(e.Version, w.Protocol)
 	data, err := e.MarshalVT()
 	require.NoError(w.TB, err)
 	result, err := g.Propose(w.ctx, data)

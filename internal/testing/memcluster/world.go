@@ -32,6 +32,8 @@ type Config struct {
 	Cluster eggs.ClusterID // 0: the same in all tests
 	Keys    *KeyCount      // counts the keys that the groups read and write; nil: nothing does
 	Class   uint8          // of all disks
+	// Protocol is the version that the cluster has switched to; 0: the newest.
+	Protocol uint32
 }
 
 // World is a cluster in memory.
@@ -41,6 +43,8 @@ type World struct {
 	Cluster eggs.ClusterID
 	Nodes   []*Node
 	Network wire.Network
+	// Protocol is the version that the cluster has switched to.
+	Protocol uint32
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -95,6 +99,7 @@ func New(tb testing.TB, cfg Config) *World {
 		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state, keys: cfg.Keys,
 		changed: make(chan struct{}), calm: make(chan struct{}), groups: make(map[eggs.GroupID]*group),
 		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int), restarting: make(chan struct{}, 1),
+		Protocol: cmp.Or(cfg.Protocol, wire.MaxVersion),
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for i := range cfg.Nodes {
@@ -128,14 +133,14 @@ func New(tb testing.TB, cfg Config) *World {
 	return w
 }
 
-// enrol enters the cluster and its nodes into the durable facts. The nodes speak the newest protocol.
+// enrol enters the cluster and its nodes into the durable facts.
 func (w *World) enrol() {
 	all := []*wire.CdcRequest{{Op: &wire.CdcRequest_OpenSession{OpenSession: &wire.OpenSession{}}}, {
 		Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{Id: uint64(w.Cluster), Replicas: 1}},
 	}}
 	for _, n := range w.Nodes {
 		all = append(all, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
-			Node: &wire.NodeFact{Id: uint64(n.ID), Address: n.Addr, Protocol: wire.MaxVersion},
+			Node: &wire.NodeFact{Id: uint64(n.ID), Address: n.Addr, Protocol: w.Protocol},
 		}}})
 	}
 	session := uint64(0)
@@ -204,7 +209,7 @@ func (w *World) Shard(id eggs.ShardID) *raftshard.Shard {
 	g := w.group(id.Group(), m)
 	s := raftshard.New(raftshard.Config{
 		Shard: id, Group: g, Machine: m,
-		Key: w.Key, Blocks: w, Clock: w.clock, Version: func() uint32 { return wire.MaxVersion },
+		Key: w.Key, Blocks: w, Clock: w.clock, Version: func() uint32 { return w.Protocol },
 		Holders: &w.holders, Topology: w.Topology, Writable: w.writable,
 		Peers: func(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
 			return w.Shard(eggs.ShardID(q.Shard)).Query(ctx, q)
