@@ -14,7 +14,7 @@ import (
 // O_EXCL, in a directory that was just made.
 func commitsOfTar(t *testing.T, top string, dirs, filesEach int) (n int) {
 	bubble.Run(t, func(t *testing.T) {
-		s := newScenario(t, 1, io.Discard)
+		s := newScenario(t, 1, withLeases, io.Discard)
 		s.machines = []*machine{s.boot(false)}
 		unpack := func(p *process) {
 			root := s.newName(top, "tree")
@@ -79,7 +79,7 @@ func TestCommitsOfTar(t *testing.T) {
 func TestQueriesOfTar(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		const branches, depth = 8, 2
-		s := newScenario(t, 1, io.Discard)
+		s := newScenario(t, 1, withLeases, io.Discard)
 		s.machines = []*machine{s.boot(false)}
 		var queries int
 		unpack := func(p *process) {

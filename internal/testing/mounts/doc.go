@@ -11,17 +11,21 @@
 // Goroutines run in any order, so a repeated run may take another course. Neither test covers mappings, quotas,
 // attributes other than the mode of a linked file, files larger than a page, or mounts of earlier releases.
 //
+// Both tests run with write leases, and on a cluster of the protocol before them, where mounts fall back to resolving
+// write conflicts when they publish.
+//
 // # One call at a time
 //
 // TestModel compares each result with a reference model:
 //
-//	kernel_test.go      the kernel of a mount: lookup counts, descriptors, cached sizes and pages, and /proc
-//	model_test.go       the reference model: what docs/guide/semantics.md and docs/guide/changeable.md promise
-//	conflicts_test.go   its rules for write conflicts and for the versions that readers keep
-//	model_links_test.go its rules for hard links, and the operation link(2)
-//	snapshots_test.go   named snapshots, which must show what was published when they were made
-//	operations_test.go  the generator: system calls, killed processes, stalled and killed mounts
-//	world_test.go       the cluster, outages during a call, and the checks of the cluster's state
+//	kernel_test.go        the kernel of a mount: lookup counts, descriptors, cached sizes and pages, and /proc
+//	model_test.go         the reference model: what docs/guide/semantics.md and docs/guide/changeable.md promise
+//	conflicts_test.go     its rules for write conflicts and for the versions that readers keep
+//	model_links_test.go   its rules for hard links, and the operation link(2)
+//	model_leases_test.go  its rules for names under write leases, and the eviction of a writer
+//	snapshots_test.go     named snapshots, which must show what was published when they were made
+//	operations_test.go    the generator: system calls, killed processes, stalled and killed mounts
+//	world_test.go         the cluster, outages during a call, and the checks of the cluster's state
 //
 // The model predicts each result exactly. There are three exceptions, in which the test asks the cluster what happened
 // and checks that it is one of the permitted outcomes: a call that fails during an outage, the write-behind of a killed
@@ -52,9 +56,11 @@
 //	readers    an open file shows one version or its continuation, and none from before the last close
 //	links      all names of a file show one inode with an exact count and all acknowledged bytes, while names are
 //	           added, renamed, removed and replaced; a file that has replaced a name is not changed
+//	ranks      with write leases, writes take effect in the order of their calls, and O_RDWR descriptors read them
 //	mixed      all of these at once
 //
 // In all of them, a call fails unexpectedly only on a mount that was killed or silent long enough to be evicted, no
 // call waits much longer than for an eviction, and idle and dead mounts leave no registration. TestCommitsOfTar checks
-// that registrations and exclusive names cost no commit for each file.
+// that registrations and exclusive names cost no commit for each file, and TestRequestsOfLeases that write leases cost
+// no request.
 package mounts

@@ -202,4 +202,8 @@ func (k *kernel) Inspect(c procfs.Close) (info procfs.CloseInfo) {
 	return info
 }
 
-func (k *kernel) InvalidateRange(node eggs.InodeID, _, _ int64) { k.InvalidatePages(node) }
+func (k *kernel) InvalidateRange(node eggs.InodeID, off, _ int64) {
+	if off < pageSize {
+		k.InvalidatePages(node)
+	}
+}

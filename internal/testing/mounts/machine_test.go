@@ -142,6 +142,14 @@ func (m *machine) InvalidatePages(node eggs.InodeID) {
 	m.update(node, func(n *inode) { n.page, n.changes = nil, n.changes+1 })
 }
 
+// InvalidateRange keeps the page if the range lies beyond it. Any invalidation voids the size of a pending GETATTR.
+func (m *machine) InvalidateRange(node eggs.InodeID, off, _ int64) {
+	m.update(node, func(n *inode) { n.changes++ })
+	if off < pageSize {
+		m.InvalidatePages(node)
+	}
+}
+
 // InvalidateTimes does nothing: no times are cached.
 func (*machine) InvalidateTimes(eggs.InodeID) {}
 
@@ -170,5 +178,3 @@ func (p procDir) Inspect(c procfs.Close) procfs.CloseInfo {
 	defer p.mu.Unlock()
 	return p.kernel.Inspect(c)
 }
-
-func (m *machine) InvalidateRange(node eggs.InodeID, _, _ int64) { m.InvalidatePages(node) }

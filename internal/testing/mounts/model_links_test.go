@@ -148,7 +148,7 @@ func (w *world) linkSome(m *mount) {
 		}
 		return err
 	}
-	if d := from.draft; (d == nil || !d.dirty) && !w.isReserved(to.path, m) && w.chance(outageOneIn/2) {
+	if d := from.draft; (d == nil || !d.dirty) && !w.isBeingCreated(to.path, m) && w.chance(outageOneIn/2) {
 		failed = w.linkDuringOutage(m, from, to, call)
 	} else {
 		err := call()
@@ -168,7 +168,7 @@ func (w *world) linkOpen(m *mount, from, to target) error {
 			return err
 		}
 	}
-	if w.anchor(m, from.path); w.isReserved(to.path, m) {
+	if w.anchor(m, from.path); w.isBeingCreated(to.path, m) {
 		return eggs.Exist
 	}
 	w.link(from.path, to.path)
@@ -195,6 +195,9 @@ func (w *world) linkDuringOutage(m *mount, from, to target, call func() error) (
 
 // avoidLink reports whether the guides leave the result of a link(2) open.
 func (w *world) avoidLink(m *mount, from, to target) bool {
+	if w.hasStalledWriter(from) || w.hasStalledWriter(to) {
+		return true
+	}
 	f := cmp.Or(from.file, w.files[w.homeOf(from.path)])
 	if d := from.draft; d != nil && d.isNew() && (f != nil || w.isReserved(d.path, m)) { // it meets another mount's
 		return true

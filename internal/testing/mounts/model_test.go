@@ -14,6 +14,7 @@ import (
 // model is the reference: what docs/guide/semantics.md and docs/guide/changeable.md promise. Its methods return the
 // error that the system call must return.
 type model struct {
+	leases bool // the cluster has write leases: see model_leases_test.go
 	dirs   map[string]bool
 	files  map[string]*file // published files, by path
 	drafts []*draft
@@ -23,6 +24,8 @@ type model struct {
 	homes   int             // counts the files that have got hard links
 	links   int             // counts the links that link(2) has added
 	kept    map[string]bool // contents that must be a current, old or unfinished version of some name
+	// keptParts must be in some version. An evicted mount may merge its changes before it learns that it has lost them.
+	keptParts []string
 }
 
 // file is a published file. A changeable one keeps its identity from version to version.
@@ -52,6 +55,12 @@ type draft struct {
 	mutators   int         // those that may write
 	writers    int         // those of them that their opener has not closed
 	appenders  int         // those of the mutators that have O_APPEND
+
+	// With write leases only.
+	wasWritable bool    // it has been open for writing
+	announced   bool    // its only version is the empty one from its creation
+	displaced   bool    // another mount has taken its name away
+	siblings    []*file // what other drafts of its mount have published under its name
 
 	// Write-once files only.
 	finished     bool // it is published and has content, so it can't be written
@@ -122,6 +131,9 @@ func (m *model) set(by *mount, p string, f *file) {
 // lookup returns what a new process finds under a name: a draft, a published file, both, or neither.
 func (m *model) lookup(by *mount, p string) (*draft, *file) {
 	for _, d := range slices.Backward(m.drafts) {
+		if d.mount == by && d.path == p && d.dirty && (d.isNew() || d.base != nil) {
+			m.followName(d)
+		}
 		if d.mount == by && d.path == p && d.isNew() {
 			return d, nil
 		}
@@ -202,11 +214,14 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	switch {
 	case !exists && flags&unix.O_CREAT == 0:
 		return nil, eggs.NotExist
-	case exclusive && (exists || m.isReserved(p, nil)):
+	case exclusive && (exists || m.isBeingCreated(p, nil)):
 		return nil, eggs.Exist
 	case !exists:
 		o.beginChange()
 		o.exclusive, o.reserves, o.blank = exclusive, exclusive, !exclusive && !truncates
+		if m.leases && o.changeable && announces(flags) {
+			m.announce(o.draft)
+		}
 	case d != nil:
 	case o.changeable || f.data == "" || !mayWrite(flags):
 		o.data, o.from = f.data, f.version
@@ -224,10 +239,14 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 		o.idle = d == nil && o.replaced != nil
 	}
 	if d == nil {
+		if o.dirty {
+			m.followNames(by, o.path)
+		}
 		m.drafts = append(m.drafts, o.draft)
 	}
 	if o.opens++; mayWrite(flags) {
 		o.mutators, o.writers = o.mutators+1, o.writers+1
+		o.wasWritable = true
 	}
 	if flags&unix.O_APPEND == 0 {
 		return o, nil
@@ -294,12 +313,14 @@ func (m *model) release(d *draft, flags uint32) {
 
 // keep notes that unpublished content has become an unfinished version of its name.
 func (m *model) keep(d *draft) {
-	if d.dirty && d.path != "" && d.data != "" && (d.orphaned || len(m.namesOf(d.path)) > 0) {
+	hasName := d.path != "" && (d.orphaned || len(m.namesOf(d.path)) > 0)
+	if d.dirty && d.data != "" && (hasName || d.displaced) {
 		m.kept[d.data] = true
 	}
 }
 
 func (m *model) publish(d *draft) error {
+	m.followName(d)
 	if !d.dirty || d.path == "" {
 		return nil
 	}
@@ -333,12 +354,16 @@ func (m *model) publish(d *draft) error {
 		m.set(d.mount, d.path, f)
 	}
 	for _, other := range m.draftsAt(d.mount, d.path) {
+		if m.leases && other != d && other.dirty && !other.changeable && other.origin() == d.origin() {
+			other.siblings = append(other.siblings, f)
+		}
 		if other.replaces = true; !other.dirty && !other.changeable {
 			other.path = ""
 		}
 	}
 	d.base, d.dirty, d.exclusive, d.reserves, d.displaces = f, false, false, false, false
 	d.from, d.acknowledged, m.kept[d.data] = f.version, false, true
+	d.announced = false
 	return nil
 }
 
@@ -362,6 +387,7 @@ func (m *model) unlinkDrafts(by *mount, p string) {
 // unlink removes a name that lookup has found. Removing a new file uncovers one that another mount has published.
 func (m *model) unlink(by *mount, p string) error {
 	d, _ := m.lookup(by, p)
+	m.followNames(by, p)
 	if m.unlinkDrafts(by, p); d == nil || d.replaces {
 		m.endLink(by, p)
 		m.set(by, p, nil)
@@ -378,7 +404,14 @@ func (d *draft) isNewLog() bool {
 // rename renames what lookup has found. The rename of a new file is invisible to other mounts, unless that is a log.
 func (m *model) rename(by *mount, from, to string, noReplace bool) error {
 	d, f := m.lookup(by, from)
-	if noReplace && m.isReserved(to, by) {
+	m.followNames(by, from)
+	m.followNames(by, to)
+	if d != nil && d.announced { // or an empty file would replace a complete one
+		if err := m.publish(d); err != nil {
+			return err
+		}
+	}
+	if noReplace && m.isBeingCreated(to, by) {
 		return eggs.Exist
 	}
 	moved := m.draftsAt(by, from)
@@ -400,6 +433,9 @@ func (m *model) rename(by *mount, from, to string, noReplace bool) error {
 	}
 	for _, d := range m.drafts {
 		d.renamed = d.renamed || d.base == f && d.mount != by
+		if m.leases && !d.changeable && d.origin() == m.files[from] && d.path != "" && path.Dir(from) != path.Dir(to) {
+			d.path = to // its lease moves at once
+		}
 	}
 	m.endLink(by, to)
 	m.set(by, to, m.files[from])

@@ -4,6 +4,7 @@ package mounts
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,9 @@ import (
 )
 
 const maxRuns = 300 // for one planted bug
+
+// protocolFor alternates, since some bugs are in code that only one protocol uses. Each gets odd and even seeds.
+func protocolFor(seed uint64) protocol { return protocols[int(seed/2)%len(protocols)] }
 
 // TestMutants runs seeds with one planted bug at a time, until a result differs from the model. It prints a table.
 func TestMutants(t *testing.T) {
@@ -26,7 +30,7 @@ func TestMutants(t *testing.T) {
 		n := 0
 		for s := range seed.Runs(t, maxRuns) {
 			n++
-			if _, found = run(t, s); found != nil {
+			if _, found = run(t, s, protocolFor(s)); found != nil {
 				break
 			}
 		}
@@ -48,10 +52,14 @@ func TestMutantsOfSharing(t *testing.T) {
 			t.Setenv(patch.Variable, b.Name)
 			n, found := 0, error(nil)
 			for s := range seed.Runs(t, maxRuns) {
+				p := protocolFor(s)
+				if !slices.Contains(p.workloadNames(), b.Workload) {
+					p = withLeases
+				}
 				if n++; b.Workload == "tar" {
 					found = checkCommitsOfTar(t, writeOnceDir)
 				} else {
-					_, found = runScenario(t, s, workloads[b.Workload])
+					_, found = runScenario(t, s, p, workloads[b.Workload])
 				}
 				if found != nil && strings.HasPrefix(found.Error(), b.Property) {
 					fmt.Printf("| %s | %.100v | %d |\n", b.Name, found, n)

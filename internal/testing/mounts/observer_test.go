@@ -24,6 +24,7 @@ const (
 	currentPath    = "changes follow the path"
 	bytesKept      = "acknowledged bytes are kept"
 	oneVersion     = "a reader sees one version"
+	writesInOrder  = "a rank reads all earlier writes"
 	oneFile        = "all names are one file"
 	exactCount     = "the link count is exact"
 	unrelatedStays = "an unrelated file stays as it is"

@@ -47,7 +47,7 @@ var operations = slices.Concat(
 	weigh(5, onDescriptor((*world).fsync)), weigh(3, onDescriptor((*world).dup)),
 	weigh(14, onDescriptor((*world).close)), weigh(3, onDescriptor((*world).killProcess)),
 	weigh(2, (*world).idle), weigh(1, (*world).sync), weigh(2, (*world).stall), weigh(1, (*world).killMount),
-	weigh(2, (*world).snapshotAndCheck),
+	weigh(2, (*world).snapshotAndCheck), weigh(2, (*world).evict),
 )
 
 type operation func(*world, *mount)
@@ -169,20 +169,20 @@ func (w *world) list(m *mount) {
 	w.require(slices.Equal(got, want), "the names are %q, want %q", got, want)
 }
 
-func (w *world) openSome(m *mount) { w.openAs(m, w.someName(m), pick(w, openModes)) }
+func (w *world) openSome(m *mount) { w.openAs(m, w.someName(m), pick(w, w.openModes())) }
 
 // openAgain writes to a file that some mount has open.
 func (w *world) openAgain(m *mount) {
 	if len(w.drafts) > 0 {
 		if names := w.namesOf(pick(w, w.drafts).path); len(names) > 0 && names[0] != "" {
-			w.writeSome(m, w.openAs(m, w.resolve(m, pick(w, names)), pick(w, openModes)))
+			w.writeSome(m, w.openAs(m, w.resolve(m, pick(w, names)), pick(w, w.openModes())))
 		}
 	}
 }
 
 // put writes a file and closes it at once.
 func (w *world) put(m *mount) {
-	if d := w.openAs(m, w.someName(m), pick(w, openModes[2:])); d != nil {
+	if d := w.openAs(m, w.someName(m), pick(w, w.openModes()[2:])); d != nil {
 		w.writeSome(m, d)
 		w.close(m, d)
 	}
@@ -194,7 +194,7 @@ func (w *world) openAs(m *mount, t target, mode openMode) *descriptor {
 	// A published write-once file that is written in place keeps its inode. The guides don't say what other descriptors
 	// of that inode see or may do.
 	inPlace := t.draft == nil && t.file != nil && (t.file.data == "" || mayWrite(flags) && flags&unix.O_TRUNC == 0)
-	if len(m.descriptors) >= maxDescriptors ||
+	if len(m.descriptors) >= maxDescriptors || w.isSecondWriter(m, t, flags) ||
 		inPlace && w.anyDraft(func(d *draft) bool { return d.mount == m && d.base == t.file }) {
 		return nil
 	}
@@ -224,7 +224,7 @@ func (w *world) writeSome(m *mount, d *descriptor) {
 }
 
 func (w *world) read(m *mount, d *descriptor) {
-	if d.open.failed {
+	if d.open.failed || d.flags&unix.O_ACCMODE == unix.O_WRONLY {
 		return
 	}
 	w.logf(m, "read %d", d.pid)
@@ -293,7 +293,7 @@ func (w *world) flush(m *mount, d *descriptor) {
 	o, flush := d.open, func() error { return d.handle.Flush(vfs.Caller{PID: d.pid}, uint64(d.pid)) }
 	publish := func() error { return w.publish(o.draft) }
 	last := !slices.ContainsFunc(m.descriptors, func(x *descriptor) bool { return x.open == o })
-	reserved := o.reserves
+	reserved := o.reserves || w.leasesName(o.draft)
 	switch publishes := d.parent == 0 && m.Gone(d.pid) && o.close(d.flags, d.pid == m.killed); {
 	case o.failed:
 		_ = flush() // it may repeat the error
@@ -335,8 +335,11 @@ func (w *world) renameSome(m *mount) {
 	if !from.exists() || from.node == to.node || w.avoidRename(m, from, to) {
 		return
 	}
+	w.showAnnounced()
 	w.logf(m, "rename %s %s, flags %d", from.path, to.path, flags)
-	failed := w.change(m, !from.draft.isNewLog(), func() error { // whose rename succeeds even if its publish fails
+	// An outage may leave such a rename half done.
+	publishes := from.draft.isNewLog() || from.draft != nil && from.draft.announced
+	failed := w.change(m, !publishes, func() error {
 		by := vfs.Caller{PID: w.newPID()}
 		return m.fs.Rename(m.fs.Context(), by, from.dir, path.Base(from.path), to.dir, path.Base(to.path), flags)
 	}, func() error { return w.rename(m, from.path, to.path, flags != 0) })
@@ -361,6 +364,9 @@ func (w *world) avoidRename(m *mount, from, to target) bool {
 	if d := from.draft; d.isNewLog() && d.writers != d.mutators { // a child may or may not count as a writer
 		return true
 	}
+	if w.hasStalledWriter(from) || w.hasStalledWriter(to) {
+		return true
+	}
 	if w.changesOpenPolicy(from.path, to.path) || w.changesOpenPolicy(to.path, "") {
 		return true
 	}
@@ -368,7 +374,7 @@ func (w *world) avoidRename(m *mount, from, to target) bool {
 		if w.homeOf(from.path) != from.path && d.mount != m && d.changeable && d.isNew() && d.path == to.path {
 			return true // see avoidLink
 		}
-		open := d == from.draft || from.file != nil && (d.base == from.file || d.path == from.path)
+		open := d == from.draft || from.file != nil && (d.origin() == from.file || d.path == from.path)
 		changesPolicy := isChangeable(from.path) != isChangeable(to.path)
 		// A mount would have two inodes for the file, which don't share their writes.
 		splits := d.mount != m && d.changeable && (d.merged || w.anyDraft(func(x *draft) bool {
@@ -484,6 +490,7 @@ func (w *world) resume(m *mount) {
 
 // killMount replaces a mount with a new one. Its open files, registrations and pending write-behind are lost.
 func (w *world) killMount(m *mount) {
+	w.showAnnounced()
 	w.logf(m, "kill the mount")
 	w.stop(m)
 	time.Sleep(wire.RegistrationOverdue + settleTime)

@@ -58,6 +58,14 @@ var workloads = map[string]func(*scenario) workload{
 	"paths":        func(s *scenario) workload { return &movedDirectory{scenario: s} },
 	"writers":      func(s *scenario) workload { return &rivalWriters{scenario: s} },
 	"readers":      func(s *scenario) workload { return &readers{scenario: s} },
+	"ranks":        func(s *scenario) workload { return &ranks{scenario: s} },
+}
+
+// workloadNames returns the workloads whose properties hold under a protocol.
+func (p protocol) workloadNames() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(workloads)), func(name string) bool {
+		return name == "ranks" && p != withLeases
+	})
 }
 
 // mixed runs all workloads at once, in the same directories. So one's locks, delegations and write-behind meet
@@ -66,7 +74,7 @@ type mixed []workload
 
 func newMixed(s *scenario) workload {
 	var all mixed
-	for _, name := range slices.Sorted(maps.Keys(workloads)) {
+	for _, name := range s.protocol.workloadNames() {
 		all = append(all, workloads[name](s))
 	}
 	return all
@@ -95,19 +103,22 @@ func TestSharing(t *testing.T) {
 	needs.Time(t)
 	all := maps.Clone(workloads)
 	all["mixed"] = newMixed
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		t.Run(name, func(t *testing.T) {
-			for s := range seed.Runs(t, *sharingRuns) {
-				if history, err := runScenario(t, s, all[name]); err != nil {
-					t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
+	for _, p := range protocols {
+		for _, name := range append(p.workloadNames(), "mixed") {
+			t.Run(fmt.Sprint(p, "/", name), func(t *testing.T) {
+				for s := range seed.Runs(t, *sharingRuns) {
+					if history, err := runScenario(t, s, p, all[name]); err != nil {
+						t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
+					}
 				}
-			}
-		})
+			})
+		}
 	}
 }
 
 // scenario is one run of a workload: rounds of a few concurrent processes, most with a fault.
 type scenario struct {
+	protocol protocol
 	t        *testing.T
 	net      *memnet.Network
 	cluster  *memcluster.World
@@ -131,10 +142,12 @@ type scenario struct {
 }
 
 // runScenario returns the first violation, and the calls that led to it.
-func runScenario(t *testing.T, seed uint64, newWorkload func(*scenario) workload) (history string, err error) {
+func runScenario(
+	t *testing.T, seed uint64, p protocol, newWorkload func(*scenario) workload,
+) (history string, err error) {
 	var text strings.Builder
 	bubble.Run(t, func(t *testing.T) {
-		s := newScenario(t, seed, &text)
+		s := newScenario(t, seed, p, &text)
 		defer func() { err = s.end() }()
 		useBlocks(t, s.observer, seed)
 		for range 2 + s.rng.IntN(2) {
@@ -151,12 +164,12 @@ func runScenario(t *testing.T, seed uint64, newWorkload func(*scenario) workload
 	return text.String(), err
 }
 
-func newScenario(t *testing.T, seed uint64, history io.Writer) *scenario {
+func newScenario(t *testing.T, seed uint64, p protocol, history io.Writer) *scenario {
 	s := &scenario{
 		t: t, rng: rand.New(rand.NewPCG(seed, 0)), net: memnet.New(seed), history: log.New(history, "", 0),
-		begun: time.Now(),
+		begun: time.Now(), protocol: p,
 	}
-	s.cluster = memcluster.New(t, memcluster.Config{Network: s.net.Host(clusterHost)})
+	s.cluster = memcluster.New(t, memcluster.Config{Network: s.net.Host(clusterHost), Protocol: uint32(p)})
 	s.observer = s.cluster.Client()
 	s.makeDir(writeOnceDir)
 	s.makeDir(otherDir)
@@ -229,6 +242,8 @@ func (s *scenario) next() int {
 	s.serial++
 	return s.serial
 }
+
+const tokenSize = len("<0000>")
 
 // token returns bytes that nobody else writes. All have one length.
 func (s *scenario) token() string { return fmt.Sprintf("<%04d>", s.next()) }

@@ -33,6 +33,7 @@ func (w *world) snapshotAndCheck(m *mount) {
 
 func (w *world) replaceSnapshot(m *mount) {
 	i := w.made % len(snapshotNames)
+	w.showAnnounced()
 	w.logf(m, "snapshot %s", snapshotNames[i])
 	if w.made++; w.named[i] != nil {
 		w.expect(w.observer.RemoveSnapshot(w.t.Context(), client.NamedSnapshot{Root: eggs.Root, Name: snapshotNames[i]}), nil)

@@ -415,7 +415,7 @@ func (p *process) read(d *descriptor) (data string, err error) {
 	err = p.call(func() error {
 		var changes uint64
 		p.update(d.node, func(n *inode) { changes = n.changes })
-		a, err := p.fs.GetAttr(p.request(), d.node, false)
+		a, err := d.handle.GetAttr(p.request())
 		if err != nil {
 			return err
 		}

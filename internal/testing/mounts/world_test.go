@@ -40,17 +40,37 @@ const (
 	settleTime    = 3 * time.Second // for leases to expire, and for late requests to take effect
 )
 
+// protocol is the version that the cluster has switched to.
+type protocol uint32
+
+const (
+	withLeases protocol = 0 // the newest
+	// withoutLeases has no write leases, so mounts resolve write conflicts when they publish, as released ones do.
+	withoutLeases protocol = wire.WriteLeaseVersion - 1
+)
+
+var protocols = []protocol{withLeases, withoutLeases}
+
+func (p protocol) String() string {
+	if p == withLeases {
+		return "leases"
+	}
+	return "fallback"
+}
+
 var runs = flag.Int("runs", 8, "how many seeds to run")
 
 // TestModel compares mounts with the reference model.
 func TestModel(t *testing.T) {
 	needs.Time(t)
 	for s := range seed.Runs(t, *runs) {
-		t.Run(fmt.Sprint(s), func(t *testing.T) {
-			if history, err := run(t, s); err != nil {
-				t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
-			}
-		})
+		for _, p := range protocols {
+			t.Run(fmt.Sprint(p, "/", s), func(t *testing.T) {
+				if history, err := run(t, s, p); err != nil {
+					t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
+				}
+			})
+		}
 	}
 }
 
@@ -86,10 +106,10 @@ type world struct {
 type mismatch struct{ error }
 
 // run returns the first difference between the mounts and the model, and the operations that led to it.
-func run(t *testing.T, s uint64) (history string, err error) {
+func run(t *testing.T, s uint64, p protocol) (history string, err error) {
 	var text strings.Builder
 	bubble.Run(t, func(t *testing.T) {
-		w := newWorld(t, s, &text)
+		w := newWorld(t, s, p, &text)
 		defer func() {
 			w.history.SetOutput(io.Discard)
 			w.cluster.Calm()
@@ -110,16 +130,16 @@ func run(t *testing.T, s uint64) (history string, err error) {
 	return text.String(), err
 }
 
-func newWorld(t *testing.T, s uint64, history io.Writer) *world {
+func newWorld(t *testing.T, s uint64, p protocol, history io.Writer) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(s, 0)), net: memnet.New(s), history: log.New(history, "", 0),
 		top: changeableDir, dirIDs: map[eggs.InodeID]bool{},
 		model: model{
 			dirs: map[string]bool{writeOnceDir: true, changeableDir: true}, files: map[string]*file{},
-			earlier: map[*mount]map[string][]*file{}, kept: map[string]bool{},
+			earlier: map[*mount]map[string][]*file{}, kept: map[string]bool{}, leases: p == withLeases,
 		},
 	}
-	w.cluster = memcluster.New(t, memcluster.Config{Network: w.net.Host(clusterHost)})
+	w.cluster = memcluster.New(t, memcluster.Config{Network: w.net.Host(clusterHost), Protocol: uint32(p)})
 	w.observer = w.cluster.Client()
 	useBlocks(t, w.observer, s)
 	memcluster.Mkdir(t, w.observer, eggs.Root, path.Base(writeOnceDir))
@@ -289,10 +309,13 @@ func (w *world) checkKept() {
 			versions, err := w.observer.Versions(w.t.Context(), dir, name)
 			w.expect(err, optional{eggs.NotExist})
 			for _, v := range versions {
-				delete(w.kept, w.content(v.Target))
+				data := w.content(v.Target)
+				delete(w.kept, data)
+				w.keptParts = slices.DeleteFunc(w.keptParts, func(part string) bool { return strings.Contains(data, part) })
 			}
 		}
 	}
+	w.require(len(w.keptParts) == 0, "no version contains %q", w.keptParts)
 	w.require(len(w.kept) == 0, "no version has the contents %q", slices.Sorted(maps.Keys(w.kept)))
 }
 
