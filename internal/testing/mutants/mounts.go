@@ -11,8 +11,8 @@ var (
 	}
 	stalePages = patch.Patch{
 		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
-		Cuts: patch.Replace("internal/mount/vfs/pages.go", "if n.pages.stale.Swap(false) {",
-			"if n.pages.stale.Swap(false) && !OFF {"),
+		Cuts: patch.Replace("internal/mount/vfs/pages.go", "if n.pages.stale.Swap(false) || suspect {",
+			"if (n.pages.stale.Swap(false) || suspect) && !OFF {"),
 	}
 	lostAppend = patch.Patch{
 		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile
@@ -47,7 +47,7 @@ var Mounts = []patch.Patch{
 	lostAppend,
 	{
 		Name: "conflict-merges-overwrite", // two copies to one name are mixed
-		Cuts: patch.Replace("internal/mount/vfs/conflict.go", "case !f.changes.BeganEmpty():",
+		Cuts: patch.Replace("internal/mount/vfs/compat.go", "case !f.changes.BeganEmpty():",
 			"case OFF || !f.changes.BeganEmpty():"),
 	},
 	stalePages,
@@ -64,6 +64,14 @@ var Mounts = []patch.Patch{
 	{
 		Name: "open-file-keeps-count", // a file with unpublished changes shows an old link count
 		Cuts: patch.Replace("internal/mount/vfs/anchor.go", "if !at.inAnchor() {", "if !at.inAnchor() || OFF {"),
+	},
+	{
+		Name: "create-announces-nothing", // other mounts do not find a changeable file that was created with O_RDWR
+		Cuts: patch.Replace("internal/mount/vfs/start.go", "&& by.h.announces() {", "&& by.h.announces() && !OFF {"),
+	},
+	{
+		Name: "evicted-writer-publishes", // an evicted mount overwrites what another one has written since
+		Cuts: patch.Replace("internal/mount/vfs/lease_changeable.go", "|| commutes {", "|| commutes || OFF {"),
 	},
 	{
 		Name: "overwrite-splits-links", // an overwrite replaces one name of a file that was linked since its open(2)
