@@ -53,7 +53,7 @@ func readReleases(t *testing.T) []release {
 // cluster speaks the newest protocol, which it chose by itself, and fsck finds no fault.
 //
 // In a second upgrade, mounts of all releases and of this checkout use the same directories: O_EXCL has one winner,
-// rmdir(2) works, appended lines are kept, and locks block nobody who can't see them.
+// rmdir(2) works, two writers of one file lose nothing, and locks block nobody who can't see them.
 //
 // A release without hard links, volumes or named snapshots has one more upgrade for each, after which its programs meet
 // the feature: see linksDuringUpgrade, volumesDuringUpgrade and snapshotsDuringUpgrade. A release with these features

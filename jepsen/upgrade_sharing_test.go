@@ -102,6 +102,15 @@ func (p *peers) mkdir(by peer) string {
 	return dir
 }
 
+// mkdirChangeable makes a directory for changeable files, and returns its path in the cluster.
+func (p *peers) mkdirChangeable() string {
+	p.dirs++
+	dir := fmt.Sprint("/dir", p.dirs)
+	p.eggs("mkdir", dir)
+	p.eggs("policy", "set", dir, "files=changeable")
+	return dir
+}
+
 func (p *peers) create(by peer, path string, flags int) *os.File {
 	p.t.Helper()
 	f, err := os.OpenFile(by.Dir+path, os.O_WRONLY|os.O_CREATE|flags, 0o644)
@@ -184,6 +193,9 @@ func (p *peers) step(name string) {
 	if p.protocol >= changeableProtocol {
 		p.append()
 	}
+	if p.protocol >= sharingProtocol {
+		p.writeTogether()
+	}
 }
 
 // exclusive checks that a name is taken as soon as O_EXCL has returned.
@@ -261,10 +273,7 @@ func (p *peers) lock(now, other peer) {
 
 // append has all mounts that know changeable files append to one log at once.
 func (p *peers) append() {
-	p.dirs++
-	dir := fmt.Sprint("/dir", p.dirs)
-	p.eggs("mkdir", dir)
-	p.eggs("policy", "set", dir, "files=changeable")
+	dir := p.mkdirChangeable()
 	var want []string
 	var script strings.Builder
 	for i, m := range p.all {
