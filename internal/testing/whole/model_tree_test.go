@@ -160,6 +160,7 @@ func (m *model) setUpTree() {
 	m.must(m.client.SetPolicy(m.ctx, eggs.Root, &wire.Policies{
 		Snapshot: modelPolicy,
 		Versions: &wire.VersionsPolicy{Deletable: true},
+		Files:    &wire.FilesPolicy{Changeable: true},
 	}, 0))
 	for _, dir := range modelDirs {
 		if dir == modelVolume && m.enables("tenant") {
