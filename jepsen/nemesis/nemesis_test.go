@@ -118,7 +118,10 @@ func TestFastSchedule(t *testing.T) {
 			t.Errorf("step %d is %+v, want %+v", i, fast[i], s)
 		}
 	}
-	if _, err := FastSchedule([]string{"cut-mount-long"}, time.Minute, 1, 2); err == nil {
-		t.Error("a fault that must outlast an eviction is shortened")
+	const long = "cut-mount-long"
+	fast, err = FastSchedule(append(kinds, long), time.Minute, 1, 4)
+	isWhole := func(s Step) bool { return s.Kind == long && s.For == longFaults[long] }
+	if err != nil || len(fast) < 3 || !slices.ContainsFunc(fast, isWhole) {
+		t.Errorf("%+v, %v; want short faults, and one that outlasts an eviction", fast, err)
 	}
 }

@@ -39,9 +39,17 @@ func (k Kind) Long() bool { return longFaults[k.Name] > 0 }
 // twice the shortest fault's time is left. Of the long kinds a schedule has one, and consecutive seeds take them in
 // turn.
 func Schedule(kinds []string, total time.Duration, seed uint64) ([]Step, error) {
+	return FastSchedule(kinds, total, seed, 1)
+}
+
+// FastSchedule is Schedule with tempo times as many short faults, each that much shorter. A long one keeps its length.
+func FastSchedule(kinds []string, total time.Duration, seed uint64, tempo int) ([]Step, error) {
 	for _, k := range kinds {
 		if kindNamed(k) == nil {
 			return nil, fmt.Errorf("nemesis: there is no %q; see eggsjepsen list", k)
+		}
+		if tempo > 1 && kindNamed(k).Operator() {
+			return nil, fmt.Errorf("nemesis: %s can't be shortened", k)
 		}
 		if kindNamed(k).Operator() != kindNamed(kinds[0]).Operator() {
 			return nil, fmt.Errorf("nemesis: %s and %s can't be in one run: operator mistakes check reactions that "+
@@ -51,26 +59,24 @@ func Schedule(kinds []string, total time.Duration, seed uint64) ([]Step, error) 
 	isLong := func(name string) bool { return kindNamed(name).Long() }
 	long := slices.DeleteFunc(slices.Clone(kinds), func(name string) bool { return !isLong(name) })
 	if len(long) == 0 {
-		return shortSteps(kinds, total, seed), nil
+		return fastSteps(kinds, total, seed, tempo), nil
 	}
 	s := Step{At: firstAt, Kind: long[seed%uint64(len(long))]}
 	s.For = longFaults[s.Kind]
 	if least := firstAt + s.For + recovery; total < least {
 		return nil, fmt.Errorf("nemesis: %s needs a run of %s or more", s.Kind, least)
 	}
-	return insert(shortSteps(slices.DeleteFunc(slices.Clone(kinds), isLong), total-s.For-recovery, seed), s, seed), nil
+	short := slices.DeleteFunc(slices.Clone(kinds), isLong)
+	return insert(fastSteps(short, total-s.For-recovery, seed, tempo), s, seed), nil
 }
 
-// FastSchedule is Schedule with tempo times as many faults, each that much shorter.
-func FastSchedule(kinds []string, total time.Duration, seed uint64, tempo int) ([]Step, error) {
-	steps, err := Schedule(kinds, total*time.Duration(tempo), seed)
+// fastSteps is shortSteps with tempo times as many faults, each that much shorter.
+func fastSteps(kinds []string, total time.Duration, seed uint64, tempo int) []Step {
+	steps := shortSteps(kinds, total*time.Duration(tempo), seed)
 	for i, s := range steps {
-		if k := kindNamed(s.Kind); tempo > 1 && (k.Long() || k.Operator()) {
-			return nil, fmt.Errorf("nemesis: %s can't be shortened", s.Kind)
-		}
 		steps[i].At, steps[i].For = s.At/time.Duration(tempo), s.For/time.Duration(tempo)
 	}
-	return steps, err
+	return steps
 }
 
 // insert puts a long step in the place of a random other one, and delays that and the later ones.
