@@ -28,6 +28,9 @@
 //
 // The workload copies has files that share spans. `make jepsen SUITE=copies` runs it while disks and nodes are lost.
 //
+// The workloads slots and overwrite write one file from all mounts without locks. `make jepsen SUITE=shared` runs them
+// while mounts are killed, paused and evicted, and leaders change.
+//
 // The workload hardlinks changes files through all their names, and uses link(2) as a lock. `make jepsen SUITE=links`
 // runs it while nodes and mounts are killed, paused and partitioned. The workload links has symlinks.
 //

@@ -71,6 +71,12 @@ jepsen-sharing: build #- programs share files between three mounts under faults;
 	@$(BIN)/eggsjepsen run --nodes 3 --time 90s --pace 500ms --workload sharing --nemesis sharing --one-write-behind --brief \
 	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/sharing $(JEPSEN)
 
+jepsen-shared: $(if $(EGGS_TEST_BIN),,build-main) #- three mounts write one file without locks, under kills, pauses, evictions and failovers; SEEDS (20) from FROM (1), JOBS (4) at once (7 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft /usr/bin/python3
+	@$(or $(EGGS_TEST_BIN),$(BIN))/eggsjepsen run --nodes 3 --time 59s --tempo 4 --pace 50ms --workload slots,overwrite \
+	  --nemesis kill-mount,pause-mount,pause-mount-long,kill-leader,kill-all --one-write-behind --brief \
+	  --seed $(or $(SEED),$(FROM),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),4) --out run/shared $(JEPSEN)
+
 jepsen-datasets: build #- files of 16 KiB to 4 MiB under power loss, rot and full disks; SEEDS (30), JOBS (4) at once (15 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft
 	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --pace 600ms --workload datasets --nemesis datasets --one-write-behind \

@@ -38,7 +38,7 @@ type request struct {
 	Flags  int      `json:"flags,omitempty"`  // open: as for open(2)
 	Lines  []uint64 `json:"lines,omitempty"`  // append: their ids
 	Seed   uint64   `json:"seed,omitempty"`   // edit: of editsOf
-	Offset int      `json:"offset,omitempty"` // patch
+	Offset int      `json:"offset,omitempty"` // patch, pread, pwrite
 	Mode   uint32   `json:"mode,omitempty"`   // chmod
 }
 

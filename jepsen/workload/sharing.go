@@ -29,6 +29,8 @@ func Sharing() []Workload {
 		&updates{shared: shared{name: "excl"}, file: "counter", lockFiles: true, evicted: "EEXIST"},
 		&updates{shared: shared{name: "git"}, file: "repo.git", optimistic: true, lockFiles: true, evicted: "EIO"},
 		&ranks{shared{name: "ranks"}},
+		&slots{shared: shared{name: "slots"}},
+		&overwrite{shared{name: "overwrite"}},
 		&tail{shared: shared{name: "tail"}},
 		&quota{shared: shared{name: "quota"}},
 		&rmdir{shared: shared{name: "rmdir"}},
@@ -71,8 +73,9 @@ func (w *ranks) Final(ctx context.Context, e *Env) error {
 	return errors.Join(w.progress(ctx, e, func(p *program) bool { return w.write(ctx, p, "last") }), w.readFinal(e))
 }
 
+// Check allows an evicted rank EIO, since the others have written the file without its lease.
 func (w *ranks) Check(events []history.Event, _ string) []check.Verdict {
-	return []check.Verdict{check.Kept(w.name, events), check.Errors(w.name, events)}
+	return []check.Verdict{check.Kept(w.name, events), check.Errors(w.name, events, "EIO")}
 }
 
 // tail is the workload in which a job on each mount writes its output to a file, and tail -f follows that on the next

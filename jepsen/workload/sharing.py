@@ -10,6 +10,7 @@ import fcntl
 import json
 import os
 import re
+import struct
 import sys
 import time
 
@@ -17,6 +18,9 @@ LINE = 100  # bytes
 PART = 50 * LINE  # bytes of a rank; parts share pages
 PATIENCE = 2  # seconds that a program waits for a lock before it reports EAGAIN
 ACCOUNTS = 5
+CELL = struct.Struct("<II")  # the number of a record, and the cell's offset in the file
+SLOT = 363 * CELL.size  # bytes; slots share pages
+SLOTS = 24  # slotCount in writers.go
 
 
 class Refused(OSError):
@@ -384,6 +388,76 @@ class Ranks(Program):
             if not first or part != part[:LINE] * (PART // LINE):
                 return {"lines": lines, "damage": f"the part at byte {at} of {len(data)} is incomplete"}
             lines += first
+        return {"lines": lines}
+
+
+def cells(record, start, end):
+    return b"".join(CELL.pack(record, at) for at in range(start, end, CELL.size))
+
+
+class Slots(Program):
+    """Keeps a file open without locks. A request's offset and size count slots."""
+
+    def open(self, q):
+        self.fd = os.open(q["name"], os.O_RDWR | os.O_CREAT, 0o644)
+
+    def pwrite(self, q):
+        at = q.get("offset", 0) * SLOT
+        end = at + q["size"] * SLOT
+        while at < end:
+            at += os.pwrite(self.fd, cells(q["lines"][0], at, end), at)
+
+    def pread(self, q):
+        start, size, data = q.get("offset", 0) * SLOT, q["size"] * SLOT, b""
+        while len(data) < size and (more := os.pread(self.fd, size - len(data), start + len(data))):
+            data += more
+        return self.records(data, start, size)
+
+    def fsync(self, q):
+        os.fsync(self.fd)
+
+    def close(self, q):
+        close(self.fd, q)
+
+    def read(self, q):
+        return self.records(content(q["name"]), 0, SLOTS * SLOT)
+
+    def records(self, data, start, size):
+        if len(data) > size:
+            return {"damage": f"it has {len(data)} bytes"}
+        found = set()
+        for i, (record, offset) in enumerate(CELL.iter_unpack(data.ljust(size, b"\0"))):
+            at = start + i * CELL.size
+            if offset != (at if record else 0):
+                return {"damage": f"byte {at} has the cell of record {record} for byte {offset}"}
+            found.add(at // SLOT << 32 | record)
+        return {"lines": sorted(found)}
+
+
+class Overwrite(Program):
+    """Replaces a file in two writes. The number of a record decides its size."""
+
+    def record(self, number):
+        return line(number) * (2, 90, 800, 1500)[number % 4]
+
+    def open(self, q):
+        self.data = self.record(q["lines"][0])
+        self.fd = os.open(q["name"], os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
+        write(self.fd, self.data[: len(self.data) // 2])
+
+    def close(self, q):
+        write(self.fd, self.data[len(self.data) // 2 :])
+        close(self.fd, q)
+
+    def read(self, q):
+        try:
+            with open(q["name"], "rb") as f:
+                data = f.read()
+        except FileNotFoundError:
+            return {}
+        lines = parse(data[:LINE])["lines"]
+        if not lines or data != self.record(lines[0]):
+            return {"damage": f"{len(data)} bytes of the records {sorted(set(parse(data)['lines']))}"}
         return {"lines": lines}
 
 

@@ -127,6 +127,9 @@ var About = map[string]string{
 	"quota":    "logs at a full quota: write(2) refuses a line, or it is kept",
 	"rmdir":    "jobs write into directories that other mounts try to remove: no result lost",
 	"prune":    "jobs write into directories whose last object an S3 client deletes: no result lost",
+
+	"slots":     "overlapping writes and reads of one open file, without locks: in the order of their calls",
+	"overwrite": "all mounts replace one write-once file: it is whole, and the last to begin wins",
 }
 
 // record runs one operation and records it. f adds the answer to the event.
