@@ -32,7 +32,7 @@ type locksReport struct {
 type heldRow struct {
 	Path      string  `json:"path"`
 	ExactPath []byte  `json:"path_base64,omitempty"` // the exact path, if it is not UTF-8
-	Kind      string  `json:"kind"`                  // flock, fcntl, name, directory or delegation
+	Kind      string  `json:"kind"`                  // flock, fcntl, name, write, directory or delegation
 	Mode      string  `json:"mode,omitempty"`        // of a lock: read or write
 	Start     *uint64 `json:"start,omitempty"`       // of fcntl: the first byte
 	End       *uint64 `json:"end,omitempty"`         // and the last one, unless the lock has no end
@@ -56,6 +56,7 @@ func locksCommand(o *options) *cobra.Command {
 
   flock, fcntl   a lock; PID is a process that holds it, on the client's host
   name           a name that O_EXCL has reserved for a file that is not closed yet
+  write          a file that a mount has open for writing, by the name that it had then
   directory      the client is writing a file there, or has just done so
   delegation     the client decides locks and exclusive names there by itself, and has
                  not said which it holds
@@ -206,6 +207,9 @@ func rowsOf(x *wire.Registration, dir string) (rows []heldRow) {
 	}
 	if len(rows) == 0 {
 		add(cmp.Or(dir, "/"), "directory")
+	}
+	for _, name := range slices.Concat(x.Writing, x.Leased) {
+		add(fspath.Join(dir, name), "write")
 	}
 	return rows
 }

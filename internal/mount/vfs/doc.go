@@ -92,13 +92,12 @@
 //
 // The rule above holds, with three exceptions. No file is torn: what a killed program had written is published. Each
 // program's close publishes what was written, though the file may stay open or mapped for days. And a file that is new
-// or grows slowly at its end is published every few seconds (poll.go). One that is written with O_APPEND is also
-// published when it is truncated, and when it is renamed while it is new (appends.go).
+// or grows slowly at its end is published every few seconds (poll.go).
 //
 // An open file without changes adopts what other mounts publish: when the kernel asks for attributes or opens it, and
 // every few seconds (refresh.go, poll.go). The kernel's pages are invalidated first (pages.go). Otherwise it would show
-// the end of its last page as zeros once the file is longer. A program that has the file mapped for writing keeps the
-// version that it began with. At open(2) unpublished changes are replayed on the newest version, too.
+// the end of its last page as zeros once the file is longer. A file that is mapped for writing follows only when its
+// lease grows. At open(2) unpublished changes are replayed on the newest version, too.
 //
 // A file that is only read or executed follows only versions that continue its own (kept.go). Otherwise it keeps its
 // node and version, and the inode table assigns the file another node until the kernel forgets that.
@@ -112,16 +111,24 @@
 // The policy may be set or cleared while a file is open (policy.go). The writers and readers of a write-once file
 // switch to the changeable mode when it changes.
 //
-// # Write conflicts
+// # Write leases
 //
-// Two mounts may change a file at once. The one whose commit finds a newer version resolves the conflict (conflict.go).
-// It replays its changes (spool.Changes) on that version. A file that began empty replaces the version whole, unless
-// the two are parts of one file; the other version then becomes a snapshot. A change under a lock that did not hold for
-// the other mount is refused with ESTALE, and kept as an unfinished snapshot (catch_up.go).
+// Each change of content is authorized by the file's write lease first (lease.go, docs/adr/0059), and so is a read
+// while a changeable file is open for reading and writing. A request waits for the lease without file.io, which the
+// answer to another mount's recall needs (lease_recall.go).
+//
+// A write-once file has one writer, or several replacements (lease_write_once.go). A changeable file is leased in
+// ranges (lease_changeable.go), which also cover the kernel's pages (lease_pages.go). A lease is taken with the file's
+// creation (lease_create.go), and follows it to another directory (lease_moves.go).
+//
+// A commit that finds a newer version replays its changes (spool.Changes) on that, or supersedes it if it is a
+// replacement (conflict.go). compat.go has the rules for the versions of mounts without leases. A change under a lock
+// that did not hold for the other mount is refused with ESTALE, and kept as an unfinished snapshot (catch_up.go).
 //
 // # Names
 //
-// This mount finds a file by its name before it is published. Other mounts do not. Every process on this mount sees a
+// This mount finds a file by its name before it is published. Other mounts do not, unless it is announced
+// (lease_create.go) or they open it to write (lease_open.go). Every process on this mount sees a
 // file with a new name. One that will replace a finished file is seen by the process that writes it and its
 // descendants; all others see the old file until the close.
 //

@@ -11,7 +11,7 @@ import (
 )
 
 // writeOnce is the mode of a file that is published when its last writer closes it. Each publish creates a new file,
-// which replaces whatever has the name.
+// which replaces the one that was opened.
 type writeOnce struct{ *file }
 
 func (f writeOnce) onFirstChange(e event) error {

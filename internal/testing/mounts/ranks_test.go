@@ -16,9 +16,6 @@ type ranks struct {
 	file  string
 	set   *linkSet // nil: the file keeps its one name
 	cells [6]cell
-
-	moves     int        // changes of names that are running
-	accessing []*process // these are reading or writing
 }
 
 // cell is the place of one token.
@@ -50,33 +47,13 @@ func (w *ranks) run(p *process) {
 		p.pause()
 		switch {
 		case w.set != nil && !p.doomed && p.chance(5):
-			w.move(p)
+			w.set.change(p, eggs.Busy)
 		case p.chance(3):
 			ok = w.read(p, d)
 		default:
 			ok = w.write(p, d, p.rng.IntN(len(w.cells)))
 		}
 	}
-}
-
-// move changes the names between reads and writes. While a file is being moved to another directory or to its anchor,
-// its leases are in two directories and do not exclude each other. They stay so if the moving mount fails.
-func (w *ranks) move(p *process) {
-	for slices.ContainsFunc(w.accessing, func(x *process) bool { return !x.isolated() }) {
-		p.pause()
-	}
-	w.moves++
-	w.set.change(p, eggs.Busy)
-	w.moves--
-}
-
-// access precedes a read or a write: see move.
-func (w *ranks) access(p *process) (end func()) {
-	for w.moves > 0 {
-		p.pause()
-	}
-	w.accessing = append(w.accessing, p)
-	return func() { w.accessing = slices.DeleteFunc(w.accessing, func(x *process) bool { return x == p }) }
 }
 
 func (w *ranks) open(p *process) (d *descriptor, ok bool) {
@@ -92,7 +69,6 @@ func (w *ranks) open(p *process) (d *descriptor, ok bool) {
 }
 
 func (w *ranks) write(p *process, d *descriptor, i int) bool {
-	defer w.access(p)()
 	c, token := &w.cells[i], w.token()
 	if c.writing {
 		return true
@@ -111,7 +87,6 @@ func (w *ranks) write(p *process, d *descriptor, i int) bool {
 }
 
 func (w *ranks) read(p *process, d *descriptor) bool {
-	defer w.access(p)()
 	before := w.cells
 	data, err := p.read(d)
 	if !p.ok(err) {
