@@ -223,6 +223,9 @@ func (r *restorer) choose(versions []Version) (Version, bool) {
 		if r.At == 0 && r.As != "" && v.To != 0 && isNow(versions, v) {
 			continue // it was removed and restored
 		}
+		if r.At == 0 && v.isAnnouncement() {
+			continue
+		}
 		if r.At == 0 && v.Shared && v.Attr == nil {
 			continue // it has been collected
 		}
@@ -230,7 +233,7 @@ func (r *restorer) choose(versions []Version) (Version, bool) {
 			return v, true
 		}
 	}
-	if r.At == 0 && r.As != "" && len(versions) > 0 {
+	if r.At == 0 && len(versions) > 0 && (r.As != "" || versions[0].isAnnouncement()) {
 		return versions[len(versions)-1], true
 	}
 	return Version{}, false

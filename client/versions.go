@@ -50,6 +50,12 @@ func Continues(versions []Version, i int) bool {
 	return i+2 < len(versions) && versions[i+1].Unfinished() && versions[i+2].Target == versions[i].Target
 }
 
+// isAnnouncement reports whether the version is the empty one by which a mount has shown a new changeable file before
+// its content. Unlike a file that was closed empty, it has a lineage.
+func (v Version) isAnnouncement() bool {
+	return v.changed && v.Attr != nil && v.Attr.Size == 0 && v.Attr.First == 0 && v.Attr.Lineage.LocalLocks == 0
+}
+
 // Finished returns the targets that a name has had, each once, without the unfinished versions.
 func Finished(versions []Version) (all []Version) {
 	for i, v := range versions {

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"hash/crc32"
@@ -50,16 +51,7 @@ func TestRandomMounts(t *testing.T) {
 	if inOwnProcess(t) {
 		return
 	}
-	r := newUnmounted(t)
-	c := &sharedCluster{testMount: r, local: t.TempDir()}
-	for i := range sharedMounts {
-		r.writeBehind = r.writeBehind || i == sharedMounts-1
-		m, dir := r.mount(func(c *Config) { c.FileMemory, c.pollInterval = spool.MinMemory, time.Hour })
-		c.mounts, c.points = append(c.mounts, m), append(c.points, dir)
-	}
-	r.ok(os.Chmod(filepath.Dir(c.local), 0o755))
-	runtime.LockOSThread()
-	defer unix.Umask(unix.Umask(0))
+	c := newSharedCluster(t)
 	seeds := seed.Runs(t, *sharedRuns)
 	if *sharedSeed != 0 {
 		seeds = slices.Values([]uint64{*sharedSeed})
@@ -94,12 +86,32 @@ type sharedCluster struct {
 	runs, calls int
 }
 
+// newSharedCluster binds the test to its thread, which takes the ids of the users.
+func newSharedCluster(t *testing.T) *sharedCluster {
+	r := newUnmounted(t)
+	c := &sharedCluster{testMount: r, local: t.TempDir()}
+	for i := range sharedMounts {
+		r.writeBehind = r.writeBehind || i == sharedMounts-1
+		m, dir := r.mount(func(c *Config) { c.FileMemory, c.pollInterval = spool.MinMemory, time.Hour })
+		c.mounts, c.points = append(c.mounts, m), append(c.points, dir)
+	}
+	r.ok(os.Chmod(filepath.Dir(c.local), 0o755))
+	runtime.LockOSThread()
+	umask := unix.Umask(0)
+	t.Cleanup(func() { unix.Umask(umask) })
+	return c
+}
+
+func allSteps() (steps []uint64) {
+	for i := range uint64(sharedSteps) {
+		steps = append(steps, i)
+	}
+	return steps
+}
+
 // check runs a seed. After a failure it leaves out each step that the failure does not need.
 func (c *sharedCluster) check(w sharedWorkload, seed uint64) {
-	steps := make([]uint64, sharedSteps)
-	for i := range steps {
-		steps[i] = uint64(i)
-	}
+	steps := allSteps()
 	failure := c.run(w, seed, steps)
 	if failure == "" {
 		return
@@ -154,7 +166,7 @@ func (c *sharedCluster) run(w sharedWorkload, seed uint64, steps []uint64) (fail
 // onDisk is the number of the local directory among the mounts.
 const onDisk = -1
 
-var errWrongResult = fmt.Errorf("a wrong result")
+var errWrongResult = errors.New("a wrong result")
 
 // sharedRun is one directory on the mounts and on the local disk.
 type sharedRun struct {

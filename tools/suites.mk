@@ -169,6 +169,12 @@ sim-mounts: #- check several mounts for RUNS (300) seeds of single calls and SHA
 	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h \
 	  -args $(if $(SEED),-runs 1 -sharing-runs 1,-runs $(or $(RUNS),300) -sharing-runs $(or $(SHARING_RUNS),50))
 
+sim-shared: #- compare three real mounts and two users with a local directory, for RUNS (1000) seeds (7 minutes, as root)
+	@$(GO) test ./fuse -run TestRandomMounts -count=1 -timeout 2h -v -shared-runs $(or $(RUNS),1000)
+
+sim-shared-mutants: #- plant known bugs in recall, replay and fencing, and check that the suite shared finds each (a minute, as root)
+	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./fuse -run TestMutants -count=1 -timeout 1h -v
+
 sim-mounts-mutants: #- plant known bugs in close, rename, write conflicts, locks and eviction, and check that the suite mounts finds each (2 minutes)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/mounts -run TestMutants -count=1 -timeout 7200s -v
 

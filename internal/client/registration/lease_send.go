@@ -201,6 +201,10 @@ func (u leaseUpdate) finish(answer *wire.WriteLeaseState) {
 	default:
 		q.done = true
 	}
+	// The grant may answer a canceled request. The next one must not queue behind those that wait for these rights.
+	if q := l.request; q != nil && q != u.asked && s.Rights.Covers(q.Request) && !l.isUnranked() {
+		q.done = true
+	}
 	l.deliver()
 }
 

@@ -3,8 +3,8 @@
 //
 // `make mutants` has the fault harness look for the bugs of Harness in real processes. `make sim SUITE=mutants` has the
 // simulation look for those of Simulation and Snapshots, and `make sim SUITE=mounts-mutants` has the tests of several
-// mounts look for those of Mounts and Sharing. All build the product with all patches, and switch on one at a time; see
-// package patch.
+// mounts look for those of Mounts and Sharing. `make sim SUITE=shared-mutants` does that with real mounts for Leases.
+// All build the product with all patches, and switch on one at a time; see package patch.
 package mutants
 
 import (
@@ -39,7 +39,7 @@ var (
 func All() []patch.Patch {
 	built := patch.Patch{Name: "built", Cuts: patch.Replace(
 		"internal/testing/mutants/built.go", "const Built = false", "const Built = true")}
-	all := slices.Concat([]patch.Patch{built}, Harness, Simulation, Snapshots, Mounts)
+	all := slices.Concat([]patch.Patch{built}, Harness, Simulation, Snapshots, Mounts, Leases)
 	for _, b := range Sharing {
 		all = append(all, b.Patch)
 	}
