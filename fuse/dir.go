@@ -54,7 +54,8 @@ func (f *fileSystem) Lookup(
 	if name == snapshotDirName && isAbsent(&e, err) {
 		return statusOf(f.lookupSnapshot(ctx, in, name, out))
 	}
-	if dir := f.inode(in.NodeId); isAbsent(&e, err) && f.vfs.OthersMayCreate(dir) && procfs.OpensExistingToWrite(in.Pid) {
+	dir := f.inode(in.NodeId)
+	if isAbsent(&e, err) && f.vfs.OthersMayCreate(dir) && procfs.OpensExistingToWrite(in.Pid) {
 		f.vfs.AwaitCreator(ctx, callerOf(in, false), dir, name)
 		e, err = f.vfs.Lookup(ctx, callerOf(in, false), dir, name)
 	}

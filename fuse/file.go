@@ -107,7 +107,7 @@ func (f *fileSystem) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gof
 	if err := f.use(h); err != nil {
 		return nil, statusOf(err)
 	}
-	n, view, err := h.file.Read(buf, int64(in.Offset))
+	n, view, err := h.file.ReadFor(callerOf(&in.InHeader, false), buf, int64(in.Offset))
 	var result gofuse.ReadResult = viewResult{view}
 	if view == nil {
 		result = gofuse.ReadResultData(buf[:n])

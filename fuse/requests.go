@@ -180,6 +180,9 @@ func (m *Mounted) watchRequests() {
 			return
 		case <-tick.C:
 		}
+		f.vfs.CancelLeaseWaits(func(thread uint32) bool {
+			return f.gate.closed.Load() || thread != 0 && procfs.Doomed(thread)
+		})
 		age := abandonAfter
 		if f.client.Stalled() {
 			age = reapEvery

@@ -13,8 +13,8 @@ import (
 // The leader tells the clients of write leases what the state requires of them. It remembers nothing: a client that
 // waits repeats its request, which repeats the recalls.
 
-// maxPostponedWait is how long after a recall lookups wait for the files whose links a delegate has postponed. It covers
-// a failover of the delegate's connection, and bounds what a stalled mount costs readers.
+// maxPostponedWait is how long after a recall lookups wait for the files whose links a delegate has postponed. It
+// covers a failover of the delegate's connection, and bounds what a stalled mount costs readers.
 const maxPostponedWait = 2 * time.Second
 
 // endingLeases returns the leases that a request is about to end.

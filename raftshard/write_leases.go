@@ -109,12 +109,20 @@ func (l *writeLease) isHeldUpBy(x *writeLease) bool {
 	if writelease.AwaitsEnd(l.Request.Mode) && writelease.AwaitsEnd(x.Request.GetMode()) {
 		return false
 	}
+	// Its mount may be unable to answer until its own request is granted, and looks for the file then anyway.
+	onlyWaits := x.waits() && writelease.Rights{}.Includes(writelease.RightsOf(x.Rights))
+	if onlyWaits && x.Kind == writelease.Changeable {
+		return false
+	}
 	return writelease.RightsOf(x.Rights).Conflicts(writelease.RequestOf(l.Request))
 }
 
 // isQueuedBehind reports whether another client's earlier request conflicts with that of the lease.
 func (l *writeLease) isQueuedBehind(x *writeLease) bool {
 	if !x.waits() || writelease.AwaitsEnd(l.Request.Mode) {
+		return false
+	}
+	if l.Request.Continues && x.isHeldUpBy(l) {
 		return false
 	}
 	earlier := cmp.Or(cmp.Compare(x.Request.Since, l.Request.Since), cmp.Compare(x.client, l.client)) < 0

@@ -421,6 +421,7 @@ type WriteRequest struct {
 	ToName        string                 `protobuf:"bytes,8,opt,name=to_name,json=toName,proto3" json:"to_name,omitempty"`
 	Since         int64                  `protobuf:"varint,9,opt,name=since,proto3" json:"since,omitempty"`                        // the shard sets it
 	ReadOnly      bool                   `protobuf:"varint,10,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"` // the descriptor is, so an unpublished replacement refuses the request with Busy
+	Continues     bool                   `protobuf:"varint,11,opt,name=continues,proto3" json:"continues,omitempty"`               // it is for the rest of a write(2), and passes the requests that wait for the first part
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -521,6 +522,13 @@ func (x *WriteRequest) GetSince() int64 {
 func (x *WriteRequest) GetReadOnly() bool {
 	if x != nil {
 		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *WriteRequest) GetContinues() bool {
+	if x != nil {
+		return x.Continues
 	}
 	return false
 }
@@ -848,7 +856,7 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"WriteRange\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x12\x14\n" +
-	"\x05write\x18\x03 \x01(\bR\x05write\"\x83\x02\n" +
+	"\x05write\x18\x03 \x01(\bR\x05write\"\xa1\x02\n" +
 	"\fWriteRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12(\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x14.eggs.wire.WriteModeR\x04mode\x12\x14\n" +
@@ -860,7 +868,8 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"\ato_name\x18\b \x01(\tR\x06toName\x12\x14\n" +
 	"\x05since\x18\t \x01(\x03R\x05since\x12\x1b\n" +
 	"\tread_only\x18\n" +
-	" \x01(\bR\breadOnly\"\xda\x01\n" +
+	" \x01(\bR\breadOnly\x12\x1c\n" +
+	"\tcontinues\x18\v \x01(\bR\tcontinues\"\xda\x01\n" +
 	"\x0fWriteLeaseState\x12+\n" +
 	"\x05lease\x18\x01 \x01(\v2\x15.eggs.wire.WriteLeaseR\x05lease\x120\n" +
 	"\agranted\x18\x02 \x01(\v2\x16.eggs.wire.WriteRightsR\agranted\x12\x16\n" +

@@ -22,8 +22,8 @@ type Methods interface {
 	// WritesToHardDisks reports whether large files in a directory go to hard disks. They then share
 	// Config.StreamMemory, and get larger blocks if fewer are written at a time.
 	WritesToHardDisks(ctx context.Context, dir eggs.InodeID) (bool, error)
-	// OthersMayWrite reports whether other clients may be creating files in a directory in which this one has just looked
-	// a name up. It sends no request.
+	// OthersMayWrite reports whether other clients may be creating files in a directory in which this one has just
+	// looked a name up. It sends no request.
 	OthersMayWrite(dir eggs.InodeID) bool
 	// WriteLeases returns the table that has the client's write leases. It is nil while the cluster has none, and for
 	// a key that may not write.

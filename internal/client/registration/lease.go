@@ -93,8 +93,8 @@ func (l *Lease) State() LeaseState {
 	return s
 }
 
-// Flush precedes Ask. The shard binds a lease by name to the entry that it has, so write-behind first has to commit what
-// this client has done to the name. A delegate needs no commit.
+// Flush precedes Ask. The shard binds a lease by name to the entry that it has, so write-behind first has to commit
+// what this client has done to the name. A delegate needs no commit.
 func (l *Lease) Flush(ctx context.Context) error {
 	l.t.mu.Lock()
 	defer l.t.mu.Unlock()

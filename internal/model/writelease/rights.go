@@ -74,6 +74,7 @@ type Request struct {
 	Start, End, Limit int64
 	UID               uint32
 	ReadOnly          bool
+	Continues         bool
 	ToDir             eggs.InodeID
 	ToName            string
 }

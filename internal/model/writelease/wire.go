@@ -43,6 +43,7 @@ func RequestOf(w *wire.WriteRequest) Request {
 	return Request{
 		Mode: w.GetMode(), Start: w.GetStart(), End: w.GetEnd(), Limit: w.GetLimit(), UID: w.GetUid(),
 		ToDir: eggs.InodeID(w.GetToDir()), ToName: w.GetToName(), ReadOnly: w.GetReadOnly(),
+		Continues: w.GetContinues(),
 	}
 }
 
@@ -50,7 +51,7 @@ func RequestOf(w *wire.WriteRequest) Request {
 func (q Request) Wire(number uint64) *wire.WriteRequest {
 	return &wire.WriteRequest{
 		Number: number, Mode: q.Mode, Start: q.Start, End: q.End, Limit: q.Limit, Uid: q.UID,
-		ToDir: uint64(q.ToDir), ToName: q.ToName, ReadOnly: q.ReadOnly,
+		ToDir: uint64(q.ToDir), ToName: q.ToName, ReadOnly: q.ReadOnly, Continues: q.Continues,
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/registration"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 )
@@ -21,8 +22,9 @@ type changeable struct {
 	indeterminate []indeterminateCommit
 	declined      eggs.InodeID // the newest version, if the readers keep an older one (kept.go)
 
-	keepsPages    bool // during catchUpToLease
-	grown, shrunk bool // by other mounts' versions, since the kernel last asked for the end of the file
+	turn          *registration.Lease // during a publish; may be nil
+	keepsPages    bool                // during catchUpToLease
+	grown, shrunk bool                // by other mounts' versions, since the kernel last asked for the end of the file
 
 	lastCommit time.Time
 	commitTook time.Duration

@@ -47,14 +47,13 @@ func (f *changeable) sendVersion() (*client.Succession, error) {
 			return nil, err
 		}
 	}
-	hasTurn := false
+	defer f.endTurn()
 	for try, notFree := 0, 0; ; try++ {
 		if err := f.secureLease(f.fs.ctx); err != nil || !f.info().linked && f.orphan != movedAway {
 			return nil, err
 		}
-		if !hasTurn && f.needsTurn(try) {
-			hasTurn = true
-			defer f.takeTurn()()
+		if f.needsTurn(try) {
+			f.takeTurn()
 		}
 		next, err := f.prepareSuccession()
 		if next == nil {
@@ -86,9 +85,9 @@ func (f *changeable) sendVersion() (*client.Succession, error) {
 	}
 }
 
-// lostLeaseElsewhere reports whether the lease is in a directory that the file has left, and has ended. No fence refuses
-// the link then. The call follows the lookup of the version to replace, so the link's condition covers a later eviction.
-// io is held.
+// lostLeaseElsewhere reports whether the lease is in a directory that the file has left, and has ended. No fence
+// refuses the link then. The call follows the lookup of the version to replace, so the link's condition covers a later
+// eviction. io is held.
 func (f *changeable) lostLeaseElsewhere() (bool, error) {
 	l := f.lease.Load()
 	if l == nil || l.State().Dir == f.info().at.dir {

@@ -90,6 +90,11 @@ func (h *Handle) Published() eggs.InodeID {
 // Read reads at an offset, and returns fewer bytes than p holds at the end of the file. They are in p[:n], unless
 // there is a view, which the caller must release.
 func (h *Handle) Read(p []byte, off int64) (n int, view *client.View, err error) {
+	return h.ReadFor(Caller{}, p, off)
+}
+
+// ReadFor is Read for a caller that is known, and whose wait for a lease can therefore be canceled.
+func (h *Handle) ReadFor(c Caller, p []byte, off int64) (n int, view *client.View, err error) {
 	if err := h.checkLocks(); err != nil {
 		return 0, nil, err
 	}
@@ -97,7 +102,7 @@ func (h *Handle) Read(p []byte, off int64) (n int, view *client.View, err error)
 	case err != nil:
 		return 0, nil, err
 	case f != nil:
-		if err := f.authorizeRead(h, off, len(p)); err != nil {
+		if err := f.authorizeRead(origin{c, h}, off, len(p)); err != nil {
 			return 0, nil, err
 		}
 		n, err = f.read(p, off, h.mayWrite())
@@ -131,6 +136,9 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 			f.reportLoss(opWriteBack, err)
 		}
 		return err
+	}
+	if !writeback && !h.direct.Load() {
+		f.dropRefilled(pagesOf(off, off+int64(len(p))))
 	}
 	// The kernel follows a synchronous write by FSYNC, except with direct I/O.
 	if flags&unix.O_DSYNC != 0 && !writeback && h.direct.Load() {

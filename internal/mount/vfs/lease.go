@@ -29,7 +29,8 @@ type leasing struct {
 	retaken   bool // the lease is not the first one, which an eviction has ended
 	unrelated bool // another file had the name by the time of the lease
 
-	// inPlaceBefore is LeaseState.InPlace at the last truncation to nothing, less what earlier leases have counted since.
+	// inPlaceBefore is LeaseState.InPlace at the last truncation to nothing, less what earlier leases have counted
+	// since.
 	inPlaceBefore int64
 
 	// Changeable files.
@@ -103,7 +104,7 @@ func (f *file) authorize(ctx context.Context, a access) error {
 		q, err := f.mode().checkLease(ctx, a)
 		if q != nil {
 			q.UID, q.ReadOnly = a.by.UID, a.kind == accessRead && !a.by.h.mayWrite()
-			err = f.acquire(ctx, *q, a.pages)
+			err = f.acquire(ctx, *q, a)
 		}
 		if err != nil {
 			return f.accessError(ctx, a, err)
@@ -137,20 +138,24 @@ func (f *file) authorizeWrite(a access, writeback bool) error {
 
 // authorizeRead is authorize for a READ request. All handles share the kernel's pages, so all need the lease while one
 // is open for reading and writing. io must not be held.
-func (f *file) authorizeRead(h *Handle, off int64, n int) error {
+func (f *file) authorizeRead(by origin, off int64, n int) error {
 	if !f.isChangeable() || !f.mappable.Load() {
 		return nil
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
 	end := off + int64(n)
-	return f.authorize(f.fs.ctx, access{kind: accessRead, off: off, end: end, by: origin{h: h}, pages: pagesOf(off, end)})
+	a := access{kind: accessRead, off: off, end: end, by: by, pages: pagesOf(off, end)}
+	defer f.inode.pages.refills.noteRead(a.pages)
+	return f.authorize(f.fs.ctx, a)
 }
 
 // acquire waits for rights. io is held, and is released meanwhile, so that the mount can answer recalls.
-func (f *file) acquire(ctx context.Context, q writelease.Request, pages byteRange) error {
+func (f *file) acquire(ctx context.Context, q writelease.Request, a access) error {
 	l := f.lease.Load()
-	defer f.fs.leaseWaits.add(f.node, pages)()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer f.fs.leaseWaits.add(&leaseWait{node: f.node, pages: a.pages, thread: a.by.PID, cancel: cancel})()
 	f.io.Unlock()
 	err := l.Acquire(ctx, q)
 	f.io.Lock()
@@ -173,7 +178,7 @@ func (f *file) accessError(ctx context.Context, a access, err error) error {
 		f.fs.explainSecondWriter(at)
 		err = registration.ErrRefused
 	case refused && a.kind == accessRead && !a.by.h.mayWrite(): // it reads the published version
-		f.inode.pages.suspect.Store(true)
+		f.inode.pages.stale.Store(true)
 		return nil
 	case refused, isOutage(err), kind == eggs.Canceled:
 	case kind == eggs.Evicted: // locks are lost, which fences all changes in the directory

@@ -8,17 +8,13 @@ import (
 	"eggsfs/internal/model/writelease"
 )
 
-const (
-	// maxWideRecalls is after how many recalls a mount no longer asks for all bytes up to the next holder's. Ranks that
-	// write interleaved parts would recall each other for every write.
-	maxWideRecalls = 2
-	// minTurnBytes is how many unpublished bytes make a repeated upload dearer than the two commits of a turn.
-	minTurnBytes = 1 << 20
-)
+// maxWideRecalls is after how many recalls a mount no longer asks for all bytes up to the next holder's. Ranks that
+// write interleaved parts would recall each other for every write.
+const maxWideRecalls = 2
 
 // checkLease also brings the content up to date, once the lease covers the access.
 func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Request, error) {
-	if f.lease.Load() == nil && f.id == 0 && !(f.isPlaceholder() && a.changes()) {
+	if f.lease.Load() == nil && !f.takesLease(a) {
 		return nil, nil
 	}
 	for f.err == nil && f.info().linked {
@@ -53,6 +49,15 @@ func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Requ
 		}
 	}
 	return nil, nil
+}
+
+// takesLease reports whether a file without a lease gets one for an access. A new file that was renamed waits for its
+// publish, and so does a copy that began before there were leases, which would be mixed with others. io is held.
+func (f *changeable) takesLease(a access) bool {
+	if f.id == 0 {
+		return f.isPlaceholder() && a.changes()
+	}
+	return !f.state.unpublished() || !f.changes.BeganEmpty()
 }
 
 // nextLease returns a new lease without rights. io is held.
@@ -119,6 +124,7 @@ func (f *changeable) covers(s registration.LeaseState, q writelease.Request, a a
 func (f *changeable) widen(q writelease.Request, held writelease.Rights) *writelease.Request {
 	q.End = max(q.End, q.Start+1)
 	q.Limit = writelease.End
+	q.Continues = q.Mode == writelease.Write && f.split.possible && f.split.last.to == q.Start && q.Start > 0
 	if q.Mode == writelease.Write && f.recalls >= maxWideRecalls {
 		q.Limit = q.End + min(held.RunBefore(q.Start), writelease.End-q.End)
 	}
@@ -179,6 +185,7 @@ func (f *changeable) locateLeased(ctx context.Context) (*client.Attr, error) {
 	}
 	if newest != nil && f.unlocated {
 		f.leasedOn = newest.ID
+		f.behind = f.behind || newest.ID != f.id // an open may have caught up with an older one since the grant
 	}
 	f.unlocated = false
 	return newest, nil
@@ -244,7 +251,7 @@ func (f *changeable) surrender(locked byteRange) error {
 		defer l.End()
 	}
 	f.endLease()
-	defer f.fs.leaseWaits.add(f.node, locked)()
+	defer f.fs.leaseWaits.add(&leaseWait{node: f.node, pages: locked})()
 	f.dropLeasedPages(byteRange{0, writelease.End})
 	return nil
 }
@@ -270,6 +277,7 @@ func (f *changeable) secureLease(ctx context.Context) error {
 // retakeLease takes a lease again for unpublished changes, after an eviction. It gives them up if they may overwrite
 // what another mount has written since. io is held.
 func (f *changeable) retakeLease(ctx context.Context) error {
+	f.endTurn() // the holders that it recalls need one
 	mode := writelease.Write
 	if f.stage != inPlace {
 		mode = writelease.Replace
@@ -293,7 +301,8 @@ func (f *changeable) retakeLease(ctx context.Context) error {
 // checkUnchanged gives the changes up if they conflict with a version that was published without their lease.
 func (f *changeable) checkUnchanged(ctx context.Context) error {
 	newest, err := f.newest(ctx)
-	commutes := f.changes.OnlyAppends() || f.stage == undecided
+	yields := f.stage == undecided && !f.overwrites
+	commutes := f.changes.OnlyAppends() || yields
 	if newest == nil || newest.ID == f.leasedOn || commutes {
 		return err
 	}
@@ -360,27 +369,6 @@ func (f *changeable) notePublished() {
 		return
 	}
 	f.setStage(inPlace)
-}
-
-// takeTurn waits until no other lease holder is publishing the file, and returns the function that ends the turn.
-// Without it, each of n ranks that close at once would repeat its publish up to n times. io is held: the holder of a
-// turn waits for no other mount.
-func (f *changeable) takeTurn() (end func()) {
-	at := f.info().at
-	if err := f.uploadAhead(); err != nil { // the publish sends these bytes itself then
-		f.fs.log.Debug("the changes are not uploaded before the turn", "name", at.name, "err", err)
-	}
-	target := registration.LeaseTarget{Kind: writelease.Turn, Dir: at.dir, Name: at.name, File: f.first}
-	turn := f.fs.writeLeases().NewLease(target, nil)
-	_ = turn.Acquire(f.fs.ctx, writelease.Whole(writelease.Write)) // the link's condition keeps the publish correct
-	return turn.End
-}
-
-// needsTurn reports whether the next try of a publish is worth a turn. io is held.
-func (f *changeable) needsTurn(try int) bool {
-	l := f.lease.Load()
-	isShared := l != nil && f.id != 0 && f.stage == inPlace && !l.State().Rights.IsAll()
-	return isShared && (try >= 2 || f.changes.Bytes() >= minTurnBytes)
 }
 
 // competes reports whether the file is a replacement beside others, and so follows no version. It notices when one of

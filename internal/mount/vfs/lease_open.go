@@ -12,7 +12,8 @@ import (
 )
 
 // One MPI rank creates a file, and tells the others before it has closed it. They open it without O_CREAT. After ENOENT
-// MPICH fails without a hint at the cause, and Open MPI hangs. So such an open asks the mount that is creating the name.
+// MPICH fails without a hint at the cause, and Open MPI hangs. So such an open asks the mount that is creating the
+// name.
 
 const (
 	// maxCreatorWait is how long a mount waits for a program to close or write a file that it has just created.
@@ -39,8 +40,9 @@ func (fs *FS) AwaitCreator(ctx context.Context, c Caller, dir eggs.InodeID, name
 	_ = l.Acquire(ctx, q) // the lookup tells the result
 }
 
-// answerOpen answers AwaitCreator. It publishes an empty file that is open for reading and writing. A write-only one may
-// become a copy, which must not be seen empty, so it only waits for its close. io is held, and is released meanwhile.
+// answerOpen answers AwaitCreator. It publishes an empty file that is open for reading and writing. A write-only one
+// may become a copy, which must not be seen empty, so it only waits for its close. io is held, and is released
+// meanwhile.
 func (f *file) answerOpen() error {
 	isUntouched := func() bool {
 		s := f.info()

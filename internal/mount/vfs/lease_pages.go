@@ -1,14 +1,11 @@
 package vfs
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
-	"eggsfs/eggs"
 	"eggsfs/internal/model/writelease"
 )
 
@@ -31,58 +28,6 @@ func pagesOf(from, to int64) byteRange {
 		return byteRange{from &^ (page - 1), writelease.End}
 	}
 	return byteRange{from &^ (page - 1), (to + page - 1) &^ (page - 1)}
-}
-
-// leaseWaits are the requests that wait for a lease.
-type leaseWaits struct {
-	mu    sync.Mutex
-	all   []*leaseWait
-	added chan struct{} // closed by the next add; nil: nobody waits
-}
-
-type leaseWait struct {
-	node  eggs.InodeID
-	pages byteRange
-}
-
-// add records a request until the function that it returns is called.
-func (t *leaseWaits) add(node eggs.InodeID, pages byteRange) (remove func()) {
-	w := &leaseWait{node, pages}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.all = append(t.all, w)
-	if t.added != nil {
-		close(t.added)
-		t.added = nil
-	}
-	return func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.all = slices.DeleteFunc(t.all, func(x *leaseWait) bool { return x == w })
-	}
-}
-
-// lockedIn returns the parts of a node's range that waiting requests may have locked, in order. added is closed when
-// another request begins to wait.
-func (t *leaseWaits) lockedIn(node eggs.InodeID, r byteRange) (locked []byteRange, added <-chan struct{}) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, w := range t.all {
-		if part := (byteRange{max(r.from, w.pages.from), min(r.to, w.pages.to)}); w.node == node && part.from < part.to {
-			locked = append(locked, part)
-		}
-	}
-	slices.SortFunc(locked, func(a, b byteRange) int { return cmp.Compare(a.from, b.from) })
-	if t.added == nil {
-		t.added = make(chan struct{})
-	}
-	return locked, t.added
-}
-
-func (t *leaseWaits) any() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.all) > 0
 }
 
 // dropLeasedPages drops the pages of bytes that the lease no longer covers. It does not wait for those of requests that
@@ -122,6 +67,7 @@ func (f *changeable) dropLeasedPages(bytes byteRange) {
 func (f *changeable) startDrop(r byteRange, locked []byteRange) <-chan struct{} {
 	drop := func(from, to int64) {
 		if from < to {
+			defer f.inode.pages.refills.beginDrop(byteRange{from, to})()
 			f.fs.kernel.InvalidateRange(f.node, from, to-from)
 		}
 	}

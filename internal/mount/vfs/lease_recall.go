@@ -74,7 +74,7 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	if q.ReadOnly && f.stage != inPlace && f.state.unpublished() {
 		return eggs.Busy
 	}
-	for start := time.Now(); f.awaitsLineEnd(nil, start); {
+	for start := time.Now(); f.awaitsLineEnd(nil, start) || f.awaitsRestOfWrite(byteRange{q.Start, q.End}, start); {
 		pause(&f.io)
 	}
 	if q.Mode == writelease.Replace && f.stage != inPlace && (f.state.unpublished() || f.hasEmptier()) {
@@ -103,6 +103,9 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	}
 	f.setStage(inPlace)
 	l.Restrict(q, until)
+	if f.split.last.to >= q.Start && f.split.last.from < until { // or a stream would pass that request forever
+		f.split.last = byteRange{}
+	}
 	if q.Mode == writelease.Read {
 		return nil
 	}

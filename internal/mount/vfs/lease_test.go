@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -319,5 +321,98 @@ func TestLeaseFollowsDeferredRename(t *testing.T) {
 		for i := range 5 {
 			m.has(fmt.Sprint(i), fmt.Sprint(i))
 		}
+	})
+}
+
+// TestSplitWriteStaysWhole: the kernel ends a request at the end of an uncached page. Another mount's write came between
+// the two requests, and each won a part.
+func TestSplitWriteStaysWhole(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		x, y, page := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR), os.Getpagesize()
+		b.writeAt(y, page, "-") // so that the second request needs a lease, and meets the other write in the queue
+		a.writeAt(x, page-1, "A")
+		time.AfterFunc(splitRecallTime/2, func() { a.writeAt(x, page, "A") })
+		b.writeAt(y, page-1, "BB")
+		time.Sleep(splitRecallTime)
+		a.closeFile(x)
+		b.closeFile(y)
+		a.has("f", strings.Repeat("\x00", page-1)+"BB")
+	})
+}
+
+// TestCanceledLeaseWait: a killed program waited for the eviction of a paused holder, and its write then took effect.
+func TestCanceledLeaseWait(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		x, y := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR)
+		a.writeAt(x, 0, "A")
+		x.file.io.Lock()
+		time.AfterFunc(2*minCancelAge, func() { b.CancelLeaseWaits(func(uint32) bool { return true }) })
+		b.fails("write", tryWrite(y, 0, 1), eggs.Canceled)
+		x.file.io.Unlock()
+		a.closeFile(x)
+		a.has("f", "A")
+	})
+}
+
+// TestEvictedRankEndsTurn: it recalled another rank while it had the turn that the other's publish waited for.
+func TestEvictedRankEndsTurn(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		x, y := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR)
+		a.ok(tryWrite(x, 0, minTurnBytes+1))
+		b.ok(tryWrite(y, minTurnBytes+1, minTurnBytes+1))
+		a.evictMount()
+		start := time.Now()
+		a.fails("close", x.Flush(Caller{}, 0), eggs.Evicted)
+		b.closeFile(y)
+		if took := time.Since(start); took >= a.options.Timeout {
+			t.Errorf("only a timeout has ended the wait, after %v of fake time", took)
+		}
+	})
+}
+
+// TestEvictedTruncation: an evicted mount took the newer file for that of a mount without leases, and emptied it.
+func TestEvictedTruncation(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		a.put("f", 0, 0, "old")
+		h := a.open("f", toCopy)
+		a.evictMount()
+		b.put("f", 0, 0, "newer")
+		a.fails("close", h.Flush(Caller{}, 0), eggs.Evicted)
+		a.has("f", "newer")
+	})
+}
+
+// TestMoveBesideEvictedWriter: the writer waited for the mover's lease with io held, and the mover for its answer.
+func TestMoveBesideEvictedWriter(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		a.put("f", 0, 0, "old")
+		h := a.open("f", unix.O_RDWR)
+		a.writeAt(h, 0, "new")
+		a.second().open("f", unix.O_RDWR)
+		a.evictMount()
+		e, err := a.other.Lookup(a.ctx, eggs.Root, "f")
+		a.ok(err)
+		to := dentry{memcluster.Mkdir(t, a.other, eggs.Root, "d"), "f"}
+		move, synced := b.beginMove(dentry{eggs.Root, "f"}, e.Attr), make(chan error)
+		go func() { synced <- h.Fsync() }()
+		time.Sleep(time.Second)
+		a.ok(a.other.Rename(a.ctx, eggs.Root, "f", to.dir, to.name, false))
+		move.follow(to)
+		move.end()
+		a.ok(errors.Join(move.err, <-synced))
+	})
+}
+
+// TestUndeleteSkipsEmptyFirstVersion: the last deleted version of a name is not the announcement of its next file.
+func TestUndeleteSkipsEmptyFirstVersion(t *testing.T) {
+	runTwo(t, true, func(a, _ *testFS) {
+		a.putElsewhere("f", "deleted")
+		a.ok(a.Unlink(Caller{}, eggs.Root, "f"))
+		h := a.open("f", unix.O_RDWR)
+		a.published("f", "")
+		a.writeAt(h, 0, "next")
+		a.closeFile(h)
+		a.ok(a.other.Restore(a.ctx, "/f", client.Restore{As: "g"}))
+		a.has("g", "deleted")
 	})
 }

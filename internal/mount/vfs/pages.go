@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"math"
 	"sync/atomic"
 
 	"eggsfs/eggs"
@@ -14,6 +15,7 @@ type pageCache struct {
 	dropping    atomic.Bool   // set with mu, before stale is cleared
 	drops       atomic.Uint64 // how often it has
 	sizeIgnored atomic.Bool   // it ignores the answers to requests from before a drop, and so the new size
+	refills     refills
 }
 
 // valid reports whether the pages are neither stale nor being dropped.
@@ -28,6 +30,7 @@ func (fs *FS) invalidateStale(n *inode) {
 	defer n.pages.dropping.Store(false)
 	suspect := n.pages.suspect.Swap(false)
 	if n.pages.stale.Swap(false) || suspect {
+		defer n.pages.refills.beginDrop(byteRange{0, math.MaxInt64})()
 		fs.kernel.InvalidatePages(n.id)
 		n.pages.drops.Add(1)
 		n.pages.sizeIgnored.Store(true)

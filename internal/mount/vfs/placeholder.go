@@ -143,7 +143,8 @@ func (f *file) awaitPlaceholder() (hold client.NameHold, published bool, err err
 		if published, err := f.resolvePlaceholder(f.fs.ctx); published || err != nil {
 			return client.NameHold{}, published, err
 		}
-		waits := f.isChangeable() && f.lease.Load() == nil && hold != client.NameHold{} && time.Since(start) < maxHolderWait
+		isHeld := hold != client.NameHold{} && f.lease.Load() == nil // a lease has recalled the holder
+		waits := f.isChangeable() && isHeld && time.Since(start) < maxHolderWait
 		if !waits || !f.fs.sleep(maxConflictPause) {
 			break
 		}

@@ -129,7 +129,8 @@ type growth struct {
 // so slowly. Without O_APPEND it must have been watched for a whole interval, since any copy is small at first. io is
 // held.
 func (f *changeable) isLog() bool {
-	return (f.id == 0 || f.naming == announced || f.changes.AtEnd()) && f.growth.recent <= logPart && f.hasCheapVersions() &&
+	isNew := f.id == 0 || f.naming == announced
+	return (isNew || f.changes.AtEnd()) && f.growth.recent <= logPart && f.hasCheapVersions() &&
 		(f.changes.Appends() || time.Since(f.growth.begun) >= pollInterval)
 }
 

@@ -112,7 +112,7 @@ func (h *Handle) content(off, n int64) (eggs.InodeID, error) {
 	case f == nil:
 		return h.reader.id, nil
 	default:
-		if err := f.authorizeRead(h, off, int(n)); err != nil {
+		if err := f.authorizeRead(origin{h: h}, off, int(n)); err != nil {
 			return 0, err
 		}
 		f.io.RLock()

@@ -19,6 +19,8 @@ type splitWrite struct {
 	queued atomic.Int32 // requests that wait for file.io, which guards the other fields
 
 	possible bool
+	last     byteRange // of the last request, if possible is set
+	lastAt   time.Time
 	next     chan struct{} // closed by the next request, if a poll waits for it
 
 	// The last request was an append of this handle, and more may follow.
@@ -39,6 +41,9 @@ func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
 	s.end()
 	page := int64(os.Getpagesize())
 	s.possible = (off+n)%page == 0 && (n < page || n > MaxWrite-page)
+	if s.possible {
+		s.last, s.lastAt = byteRange{off, off + n}, time.Now()
+	}
 	if s.possible && appends {
 		s.appender, s.appendedAt = h, time.Now()
 	}
@@ -54,6 +59,22 @@ func (f *changeable) midLine(h *Handle) bool {
 // Requests after the first splitWriteTime do not extend the wait, or a large copy could delay it without limit.
 func (f *changeable) awaitsLineEnd(h *Handle, start time.Time) bool {
 	return f.midLine(h) && f.split.appendedAt.Sub(start) < splitWriteTime
+}
+
+// splitRecallTime is splitWriteTime for a recall, for which another mount's program waits.
+const splitRecallTime = 100 * time.Millisecond
+
+// awaitsRestOfWrite reports whether a recall of bytes that began at start has to wait for the next request of a
+// write(2) to them. Otherwise each of two overlapping writes could win a part. That request may itself wait for a
+// lease.
+func (f *changeable) awaitsRestOfWrite(bytes byteRange, start time.Time) bool {
+	s := &f.split
+	overlaps := s.possible && s.last.from < bytes.to && bytes.from < s.last.to && s.lastAt.Sub(start) < splitRecallTime
+	if !overlaps || time.Since(s.lastAt) >= splitWriteTime {
+		return false
+	}
+	next, _ := f.fs.leaseWaits.lockedIn(f.node, byteRange{s.last.to, s.last.to + MaxWrite})
+	return time.Since(s.lastAt) < splitRecallTime || s.queued.Load() > 0 || len(next) > 0
 }
 
 // awaitWriteEnd waits until no write(2) is incomplete, and reports false if one still may be after splitWriteTime. io

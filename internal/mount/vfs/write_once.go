@@ -206,8 +206,8 @@ func (f writeOnce) isIdle() bool {
 	return f.idle && own.Ctime == own.Mtime
 }
 
-// mergeReplaced merges the attributes of the entry that the publish replaces. sameFile: that is known to be a version of
-// the file that was opened. io is held.
+// mergeReplaced merges the attributes of the entry that the publish replaces. sameFile: that is known to be a version
+// of the file that was opened. io is held.
 func (f writeOnce) mergeReplaced(e client.Entry, sameFile bool) {
 	if e.Target != f.origin() { // its publisher may have resized the link
 		f.counted = linkSize{}

@@ -5,7 +5,8 @@ import (
 	"eggsfs/internal/client/registration"
 )
 
-// Leaseless is a client whose mount takes no write leases, as those of 0.3 do, and all before the switch to protocol 20.
+// Leaseless is a client whose mount takes no write leases, as those of 0.3 do, and all before the switch to protocol
+// 20.
 type Leaseless struct {
 	*Hooked
 	private.Handle

@@ -66,13 +66,18 @@ type World struct {
 	groups  map[eggs.GroupID]*group
 	disks   map[eggs.DiskID]*Disk
 	order   []*Disk
-	faults  []*fault
-	calm    chan struct{} // closed by Calm
-	counts  map[wire.Method]int
-	states  map[eggs.DiskID]string // set by SetDisk
-	making  sync.Mutex
+	injected
+	counts map[wire.Method]int
+	states map[eggs.DiskID]string // set by SetDisk
+	making sync.Mutex
 
 	restarting chan struct{} // see lockRestarts
+}
+
+// injected are the faults of requests. World.mu guards them.
+type injected struct {
+	faults []*fault
+	calm   chan struct{} // closed by Calm
 }
 
 // New starts a cluster. It stops when the test ends.
@@ -97,9 +102,9 @@ func New(tb testing.TB, cfg Config) *World {
 	require.NoError(tb, err)
 	w := &World{
 		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state, keys: cfg.Keys,
-		changed: make(chan struct{}), calm: make(chan struct{}), groups: make(map[eggs.GroupID]*group),
+		changed: make(chan struct{}), groups: make(map[eggs.GroupID]*group),
 		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int), restarting: make(chan struct{}, 1),
-		Protocol: cmp.Or(cfg.Protocol, wire.MaxVersion),
+		Protocol: cmp.Or(cfg.Protocol, wire.MaxVersion), injected: injected{calm: make(chan struct{})},
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for i := range cfg.Nodes {

@@ -24,7 +24,8 @@ var Leases = []patch.Patch{
 	},
 	{
 		Name: "replay-guesses", // a rank that found the file empty replaces the parts of others
-		Cuts: patch.Replace("internal/mount/vfs/conflict.go", "if !f.mergesExactly() {", "if !f.mergesExactly() || OFF {"),
+		Cuts: patch.Replace("internal/mount/vfs/conflict.go", "if !f.mergesExactly() {",
+			"if !f.mergesExactly() || OFF {"),
 	},
 	{
 		Name: "link-needs-no-lease", // the shard accepts the link of an evicted mount
@@ -33,8 +34,8 @@ var Leases = []patch.Patch{
 	},
 	{
 		Name: "evicted-mount-merges", // it takes its lease again although the file has changed
-		Cuts: patch.Replace("internal/mount/vfs/lease_changeable.go", "f.leasedOn || commutes {",
-			"f.leasedOn || commutes || OFF {"),
+		Cuts: patch.Replace("internal/mount/vfs/lease_changeable.go", "commutes := f.changes.OnlyAppends()",
+			"commutes := OFF || f.changes.OnlyAppends()"),
 	},
 	{
 		Name: "last-close-wins", // a publish does not end the replacements that began earlier

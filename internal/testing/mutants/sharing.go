@@ -49,7 +49,8 @@ var Sharing = []SharingBug{
 			"|| f.isGuarded())\n\t\tif OFF {\n\t\t\tnext.Replaces = 0\n\t\t}\n")),
 	// A holder gives up bytes that it has not published.
 	sharingBug("recall-publishes-nothing", "ranks", "a rank reads all earlier writes",
-		patch.Replace("internal/mount/vfs/lease_recall.go", "|| !f.conflictsWith(q) {", "|| !f.conflictsWith(q) || OFF {")),
+		patch.Replace("internal/mount/vfs/lease_recall.go", "|| !f.conflictsWith(q) {",
+			"|| !f.conflictsWith(q) || OFF {")),
 	// A holder gives up bytes, and its kernel keeps their pages.
 	sharingBug("recall-keeps-pages", "ranks", "a rank reads all earlier writes",
 		patch.Skip("internal/mount/vfs/lease_pages.go", "f.fs.kernel.InvalidateRange(f.node, from, to-from)")),
