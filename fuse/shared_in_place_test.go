@@ -14,7 +14,7 @@ import (
 //  2. Appends of different mounts are ordered by their publish.
 //  3. A descriptor that only reads sees what is published.
 //  4. Of two replacements at once, one wins. wholeRun tests that.
-//  5. Mounts do not share a file that has lost its last name.
+//  5. Mounts do not share a file that has lost its last name, and may refuse to write it.
 type inPlaceRun struct {
 	*sharedRun
 	slots [sharedSlots]*pairedFD
@@ -70,8 +70,12 @@ func (r *inPlaceRun) step() {
 		r.openSlot(slot, m, name)
 	case op < 11:
 		r.closeSlot(slot)
-	case r.fstat(r.slots[slot].twin).Nlink > 0 || op < 20: // rule 5
+	case r.fstat(r.slots[slot].twin).Nlink > 0:
 		r.stepOnContent(op, slot)
+	default: // rule 5
+		if _, err := unix.Pwrite(r.slots[slot].fd, r.data(), r.offset()); err != unix.ESTALE {
+			r.expect(r.slots[slot].mount, fmt.Sprintf("#%d pwrite", slot), err, nil)
+		}
 	}
 }
 

@@ -115,6 +115,7 @@ func (s lessor) update(r *registration, sent *wire.WriteLease, returned, gotDele
 	default:
 		return nil, fail(eggs.Invalid, r.dir, sent.Name, "the write lease lacks some of these rights")
 	}
+	l.Update = sent.Update
 	others := l.others(s.a.tx)
 	refusal := s.enqueue(l, sent.Request)
 	if l.Request != nil && !slices.ContainsFunc(others, l.isBlockedBy) {

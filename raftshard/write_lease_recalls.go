@@ -73,7 +73,9 @@ func (s *Shard) advance(r statestore.Reader, l *writeLease, all []*writeLease) {
 	for _, x := range all {
 		if l.waits() && l.competesWith(x) && l.isHeldUpBy(x) {
 			answered = false
-			s.notify(r, x, &wire.WriteRecall{Lease: x.Number, Client: l.client, Waiting: l.Number, Request: l.Request})
+			s.notify(r, x, &wire.WriteRecall{
+				Lease: x.Number, Update: x.Update, Client: l.client, Waiting: l.Number, Request: l.Request,
+			})
 		}
 	}
 	if answered {

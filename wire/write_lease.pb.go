@@ -150,6 +150,7 @@ type WriteLease struct {
 	Rights  *WriteRights  `protobuf:"bytes,8,opt,name=rights,proto3" json:"rights,omitempty"`
 	Request *WriteRequest `protobuf:"bytes,9,opt,name=request,proto3" json:"request,omitempty"` // it stays in the record until it is granted, refused or left out of an update
 	Begun   int64         `protobuf:"varint,10,opt,name=begun,proto3" json:"begun,omitempty"`   // when a replacement began to write; 0: it has not; -1: the shard sets it
+	Update  uint64        `protobuf:"varint,16,opt,name=update,proto3" json:"update,omitempty"` // counts the updates
 	// The shard sets these.
 	Version       uint64 `protobuf:"fixed64,11,opt,name=version,proto3" json:"version,omitempty"`               // the last file that has replaced a write-once file, or has created the name
 	Unleased      bool   `protobuf:"varint,12,opt,name=unleased,proto3" json:"unleased,omitempty"`              // such a file was linked without a lease
@@ -256,6 +257,13 @@ func (x *WriteLease) GetRequest() *WriteRequest {
 func (x *WriteLease) GetBegun() int64 {
 	if x != nil {
 		return x.Begun
+	}
+	return 0
+}
+
+func (x *WriteLease) GetUpdate() uint64 {
+	if x != nil {
+		return x.Update
 	}
 	return 0
 }
@@ -625,6 +633,7 @@ type WriteRecall struct {
 	Client        uint64                 `protobuf:"fixed64,2,opt,name=client,proto3" json:"client,omitempty"`  // that waits
 	Waiting       uint64                 `protobuf:"varint,3,opt,name=waiting,proto3" json:"waiting,omitempty"` // the number of that client's lease
 	Request       *WriteRequest          `protobuf:"bytes,4,opt,name=request,proto3" json:"request,omitempty"`  // without one, the lease's own request has an answer
+	Update        uint64                 `protobuf:"varint,5,opt,name=update,proto3" json:"update,omitempty"`   // of the lease, as the leader has seen it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -685,6 +694,13 @@ func (x *WriteRecall) GetRequest() *WriteRequest {
 		return x.Request
 	}
 	return nil
+}
+
+func (x *WriteRecall) GetUpdate() uint64 {
+	if x != nil {
+		return x.Update
+	}
+	return 0
 }
 
 // WriteRefusal is a holder's answer to a recall.
@@ -822,7 +838,7 @@ var File_wire_write_lease_proto protoreflect.FileDescriptor
 
 const file_wire_write_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x16wire/write_lease.proto\x12\teggs.wire\"\x81\x04\n" +
+	"\x16wire/write_lease.proto\x12\teggs.wire\"\x99\x04\n" +
 	"\n" +
 	"WriteLease\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12.\n" +
@@ -835,7 +851,8 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"\x06rights\x18\b \x01(\v2\x16.eggs.wire.WriteRightsR\x06rights\x121\n" +
 	"\arequest\x18\t \x01(\v2\x17.eggs.wire.WriteRequestR\arequest\x12\x14\n" +
 	"\x05begun\x18\n" +
-	" \x01(\x03R\x05begun\x12\x18\n" +
+	" \x01(\x03R\x05begun\x12\x16\n" +
+	"\x06update\x18\x10 \x01(\x04R\x06update\x12\x18\n" +
 	"\aversion\x18\v \x01(\x06R\aversion\x12\x1a\n" +
 	"\bunleased\x18\f \x01(\bR\bunleased\x12\x19\n" +
 	"\bin_place\x18\r \x01(\rR\ainPlace\x12\x1e\n" +
@@ -876,12 +893,13 @@ const file_wire_write_lease_proto_rawDesc = "" +
 	"\x06target\x18\x03 \x01(\x06R\x06target\x12\x1a\n" +
 	"\brecorded\x18\x04 \x01(\bR\brecorded\x12\x16\n" +
 	"\x06rivals\x18\x05 \x01(\bR\x06rivals\x12\x1c\n" +
-	"\toutranked\x18\x06 \x01(\bR\toutranked\"\x88\x01\n" +
+	"\toutranked\x18\x06 \x01(\bR\toutranked\"\xa0\x01\n" +
 	"\vWriteRecall\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x04R\x05lease\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\x06R\x06client\x12\x18\n" +
 	"\awaiting\x18\x03 \x01(\x04R\awaiting\x121\n" +
-	"\arequest\x18\x04 \x01(\v2\x17.eggs.wire.WriteRequestR\arequest\"R\n" +
+	"\arequest\x18\x04 \x01(\v2\x17.eggs.wire.WriteRequestR\arequest\x12\x16\n" +
+	"\x06update\x18\x05 \x01(\x04R\x06update\"R\n" +
 	"\fWriteRefusal\x12.\n" +
 	"\x06recall\x18\x01 \x01(\v2\x16.eggs.wire.WriteRecallR\x06recall\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\"\x94\x01\n" +

@@ -49,6 +49,13 @@ func (m *WriteLease) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Update != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Update))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.Refusal != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Refusal))
 		i--
@@ -489,6 +496,11 @@ func (m *WriteRecall) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Update != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Update))
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.Request != nil {
 		size, err := m.Request.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -689,6 +701,9 @@ func (m *WriteLease) SizeVT() (n int) {
 	if m.Refusal != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Refusal))
 	}
+	if m.Update != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Update))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -823,6 +838,9 @@ func (m *WriteRecall) SizeVT() (n int) {
 	if m.Request != nil {
 		l = m.Request.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Update != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Update))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1214,6 +1232,25 @@ func (m *WriteLease) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Refusal |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 16:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Update", wireType)
+			}
+			m.Update = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Update |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
@@ -2025,6 +2062,25 @@ func (m *WriteRecall) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Update", wireType)
+			}
+			m.Update = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Update |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

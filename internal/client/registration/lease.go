@@ -58,7 +58,8 @@ type Lease struct {
 	begins         uint64 // counts the calls of SetBegun
 
 	recalls   []*wire.WriteRecall
-	recalling bool // a goroutine passes them to the holder
+	yieldedIn uint64 // the update with the last answer to a recall. The leader repeats the recalls that are left then
+	recalling bool   // a goroutine passes them to the holder
 }
 
 // leaseRequest is a request for rights.

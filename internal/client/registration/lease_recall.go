@@ -69,7 +69,7 @@ func (l *Lease) deliver() {
 	for !l.recalling && l.mayDeliver() {
 		r := l.recalls[0]
 		l.recalls = l.recalls[1:]
-		if l.held.Conflicts(writelease.RequestOf(r.Request)) {
+		if r.Update >= l.yieldedIn && l.held.Conflicts(writelease.RequestOf(r.Request)) {
 			l.recalling = true
 			go l.answer(r) // Close does not wait for it, since the holder may wait for its kernel
 		}
@@ -99,6 +99,7 @@ func (l *Lease) answer(r *wire.WriteRecall) {
 		d.leases.refusals = append(d.leases.refusals, &wire.WriteRefusal{Recall: r, Kind: uint32(kind)})
 	}
 	l.recalling = false
+	l.yieldedIn = l.answered + 1
 	l.send()
 	l.deliver()
 	t.update(d)

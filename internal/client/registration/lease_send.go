@@ -118,6 +118,7 @@ func (b *leaseBatch) add(v *wire.Register, l *Lease) *wire.WriteLease {
 	}
 	delete(l.d.leases.changed, l)
 	l.sent++
+	w.Update = l.sent
 	b.updates, v.Leases = append(b.updates, u), append(v.Leases, w)
 	return w
 }

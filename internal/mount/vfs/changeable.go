@@ -23,7 +23,7 @@ type changeable struct {
 	declined      eggs.InodeID // the newest version, if the readers keep an older one (kept.go)
 
 	turn          *registration.Lease // during a publish; may be nil
-	keepsPages    bool                // during catchUpToLease
+	keepsPages    bool                // the lease covers the cached pages while the content moves to another version
 	grown, shrunk bool                // by other mounts' versions, since the kernel last asked for the end of the file
 
 	lastCommit time.Time

@@ -122,7 +122,7 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 		return nil, err
 	case newest == nil && f.identity() != 0:
 		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
-		return nil, nil
+		return nil, f.checkRank(f.fs.ctx) // a replacement that has lost is not told of moves
 	case !f.info().linked:
 		return nil, nil
 	case !isRegular(newest):

@@ -379,7 +379,7 @@ func (f *file) verifyName(ctx context.Context, at dentry) bool {
 		expected = leased.File
 	}
 	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
-	mayHaveMoved := e.Target == 0 && (!leased.Rights.IsAll() || leased.Version != 0) // after a rival's publish
+	mayHaveMoved := e.Target == 0 && (!leased.Rights.IsAll() || !leased.Creates) // after a rival's publish
 	if ignoreNotExist(err) != nil || e.Target == expected && !mayHaveMoved {
 		return true
 	}

@@ -141,6 +141,8 @@ func (f *changeable) publishFor(q writelease.Request) error {
 	if f.err != nil || !f.state.unpublished() || !f.conflictsWith(q) {
 		return nil
 	}
+	f.keepsPages = f.mappable.Load()
+	defer func() { f.keepsPages = false }()
 	err := f.keepStream()
 	if err == nil {
 		err = f.commit()
