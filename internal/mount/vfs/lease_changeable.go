@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"context"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/internal/client/registration"
@@ -263,6 +264,8 @@ func (f *changeable) secureLease(ctx context.Context) error {
 		return nil
 	}
 	switch s := l.State(); {
+	case s.Superseded && f.stage == undecided: // for an earlier replacement under the same lease
+		return f.transferLease(ctx, f.nextLease(), writelease.Replace)
 	case s.Superseded:
 		f.supersede()
 	case !s.Lost:
@@ -336,7 +339,8 @@ func (f *changeable) checkRank(ctx context.Context) error {
 // supersede ends a replacement that has lost to another mount's. Its programs go on with a file of their own, unless
 // they have closed it. io is held.
 func (f *changeable) supersede() {
-	if f.state.unpublished() || f.unclosed > 0 {
+	isOpen := slices.ContainsFunc(f.writable, func(h *Handle) bool { return h.emptied && h.counted })
+	if f.stage == replacing && (f.state.unpublished() || isOpen) {
 		f.loseName(superseded, causeSuperseded)
 	} else {
 		f.endLease()

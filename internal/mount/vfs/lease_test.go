@@ -416,3 +416,18 @@ func TestUndeleteSkipsEmptyFirstVersion(t *testing.T) {
 		a.has("g", "deleted")
 	})
 }
+
+// TestReplacementAfterOneThatLost: a copy that began before the RELEASE of an earlier one had that one's lease, and lost
+// to a rival that had begun between the two.
+func TestReplacementAfterOneThatLost(t *testing.T) {
+	runTwo(t, true, func(a, b *testFS) {
+		first, second := a.startCopy("f", "first"), b.startCopy("f", "second")
+		a.ok(first.Flush(Caller{}, 0))
+		third := a.open("f", toCopy)
+		first.Release()
+		b.closeFile(second)
+		a.writeAt(third, 0, "third")
+		a.closeFile(third)
+		a.has("f", "third")
+	})
+}
