@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
@@ -27,6 +28,8 @@ type Succession struct {
 
 	// Deprecated: it sets Attr.HardLink.Number, which mounts ignore.
 	Number uint64
+
+	Private *private.Link[Attr] // only the mount can set it
 }
 
 // Successor is a Writer whose file can be the next version of another one. The writers of a Client implement it.
@@ -61,16 +64,14 @@ func (w *writer) Succeed(s Succession) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.succession = s
+	w.lease, w.attrs.base = nil, nil
+	if link := s.Private; link != nil {
+		w.lease = link.Lease
+		link.Inherits = w.inherit(link.Base)
+	}
 	if !w.attrs.HardLink.Shared {
 		w.attrs.HardLink.Number = s.Number
 	}
-}
-
-// SetLease names the write lease of the link.
-func (w *writer) SetLease(l *wire.LinkLease) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lease = l
 }
 
 // Pin prevents reuse of the id.

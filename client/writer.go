@@ -56,11 +56,6 @@ type FileWriter interface {
 	Successor
 	share.Provider
 	share.Writer
-	// SetLease names the write lease under which Close links the file, or none. The writer takes ownership of l.
-	SetLease(l *wire.LinkLease)
-	// Inherit has Close take over the changes of mode, owner and extended attributes that the replaced version has got
-	// since it was base. Call it after Succeed. It reports false if the cluster can't, or another file is replaced.
-	Inherit(base Attr) bool
 	// WriteZeros appends n zeros. A long run of them is not sent and becomes a hole.
 	WriteZeros(n int64) error
 	// WriteShared is Write without a copy, for the first bytes of a file. If it reports false, it has done nothing.

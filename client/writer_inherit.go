@@ -18,11 +18,8 @@ func (a *Attr) heritable() inherit.Heritable {
 	}
 }
 
-// Inherit has the link take over what has changed of the replaced version's attributes since base.
-func (w *writer) Inherit(base Attr) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.attrs.base = nil
+// inherit has the link take over what has changed of the replaced version's attributes since base. mu is held.
+func (w *writer) inherit(base Attr) bool {
 	s := &w.succession
 	if base.ID == 0 || s.New || w.c.rpc.Map().Protocol < wire.InheritVersion {
 		return false

@@ -40,6 +40,7 @@ var confinedRequests = map[wire.Method][]string{
 		"verbs{undelete{dir:$dir name:'deleted$n' time:$deletedtime target:$deleted to:'x$n'}}",
 		"verbs{register{id{$registration} create:true delegation:WANT}}", "verbs{unregister{id{$registration}}}",
 		"verbs{register{id{$registration} delegation:RETURN locks{name:'x' ranges{end:1}}}}",
+		"verbs{register{id{$registration} leases{number:1 name:'file$n' file:$file by_name:true}}}",
 		"verbs{set_locks{id{$registration} locks{name:'file$n' ranges{end:1 write:true}}}}",
 		"registrations{$registration} verbs{lease_ids{count:1}}", "verbs{lease_blocks{count:1 d:1}}",
 		"verbs{add_leased_span{span{file:$open $span} lease:$lease $slot}}", "verbs{end_block_lease{lease:$lease}}",
@@ -80,8 +81,9 @@ var idKinds = map[string]string{
 	"id ids target":                         "root dir other removed anchor file deleted symlink open dirty stub ended leased",
 
 	"file files scratch source stub after first replaces follows": "file deleted symlink open dirty scratch stub ended",
-	"lease":   "lease",
-	"session": "session",
+	"origin version former_successor":                             "file deleted",
+	"lease":                                                       "lease",
+	"session":                                                     "session",
 	// A client's id is no secret (docs/adr/0051), but it reaches nothing outside the volume.
 	"client": "client",
 
@@ -91,7 +93,8 @@ var idKinds = map[string]string{
 // otherNumbers are the 64-bit fields of those requests that are not ids.
 const otherNumbers = "sequence lowest if_version offset offsets size sizes source_offset length after number start end " +
 	"max_size max_bytes max_files mtime atime ctime life_ns free_since origin dir_time time until newest at before " +
-	"since keep_for_ns epoch removals expire_after_ns unless_version from to moves stamp"
+	"since keep_for_ns epoch removals expire_after_ns unless_version from to moves stamp mode uid gid " +
+	"registration limit begun update ended_leases lease waiting"
 
 // foreignFixtures returns the names of the fixtures for a field, and fails for a new one.
 func foreignFixtures(t *testing.T, f protoreflect.FieldDescriptor) []string {

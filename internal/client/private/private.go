@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
+	"eggsfs/wire"
 )
 
 // Methods are the private methods of a client.
@@ -45,3 +46,14 @@ type Handle struct{ m Methods }
 func NewHandle(m Methods) Handle { return Handle{m} }
 
 func (h Handle) methods() Methods { return h.m }
+
+// Link is the private part of a client.Succession. Attr is client.Attr.
+type Link[Attr any] struct {
+	// Lease is the write lease under which the file is linked, or nil. The writer takes ownership of it.
+	Lease *wire.LinkLease
+	// Base is the replaced version as last seen. The link takes over later changes of its mode, owner and extended
+	// attributes.
+	Base Attr
+	// Inherits is set by Succeed, unless the cluster cannot do that, or another file than Base is replaced.
+	Inherits bool
+}

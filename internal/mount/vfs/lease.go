@@ -292,7 +292,7 @@ func (f *file) leaseLostError() error {
 	return &eggs.Error{Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Evicted, Err: errLeaseLost}
 }
 
-// nameLease tells the writer under which lease it links the file. Write-behind skips the fence, so it needs a lease
+// nameLease adds to next the lease under which the file is linked. Write-behind skips the fence, so it needs a lease
 // that is trusted and has no rivals. io is held.
 func (f *file) nameLease(next *client.Succession) {
 	var link *writelease.Link
@@ -306,7 +306,7 @@ func (f *file) nameLease(next *client.Succession) {
 	} else if f.renamed && f.fs.writeLeases() != nil {
 		link = &writelease.Link{}
 	}
-	f.writer.SetLease(link)
+	next.Private = &private.Link[client.Attr]{Lease: link}
 }
 
 // afterLostRace follows a link that was refused. If its condition holds, the lease may have ended. io is held.

@@ -107,11 +107,12 @@ func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err 
 	f.pin(f.writer) // the file may outlive a close that fails
 	next = cmp.Or(next, &client.Succession{})
 	f.nameLease(next)
+	next.Private.Base = f.base
 	if !f.isChangeable() {
 		f.noteSending(f.writer.ID())
 	}
 	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
-	f.inherits = f.writer.Inherit(f.base)
+	f.inherits = next.Private.Inherits
 	if replaced, err = f.writer.Close(f.fs.ctx); err != nil {
 		f.sent = f.writer
 	}
