@@ -431,3 +431,18 @@ func TestReplacementAfterOneThatLost(t *testing.T) {
 		a.has("f", "third")
 	})
 }
+
+// TestJoinOfPublishedFile: a file was published, and replaced by another mount, while an open with O_TRUNC was joining
+// it. That open failed with EROFS.
+func TestJoinOfPublishedFile(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		first := a.startCopy("f", "first")
+		f, h := a.inodes.retain(first.node), &Handle{fs: a.FS, flags: toCopy, publishes: true}
+		a.closeFile(first)
+		b.closeFile(b.startCopy("f", "second"))
+		a.ok(f.truncateAndAttach(origin{h: h}, true))
+		a.writeAt(h, 0, "third")
+		a.closeFile(h)
+		a.has("f", "third")
+	})
+}

@@ -354,11 +354,13 @@ func (f writeOnce) notePublished() {
 	f.endLease()
 }
 
-// leaseReopened gives a published file that is opened for writing its lease. io is held.
+// leaseReopened gives a published file that is opened for writing its lease. It counts the handle, so that no other
+// program's close publishes the file and ends the lease before the open has returned. io is held.
 func (f *file) leaseReopened(by origin, isEmpty bool) error {
-	if f.isChangeable() {
+	if f.isChangeable() || f.fs.writeLeases() == nil {
 		return nil
 	}
+	f.countOpen(by.h)
 	if err := (writeOnce{f}).leaseByName(f.fs.ctx); err != nil {
 		return f.accessError(f.fs.ctx, access{kind: accessOpen}, err)
 	}

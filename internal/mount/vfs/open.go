@@ -82,7 +82,13 @@ func (f *file) attach(h *Handle) {
 func (f *file) truncateAndAttach(by origin, truncates bool) error {
 	if truncates {
 		by.ClearSetID = true
-		if err := f.truncate(by, 0); err != nil {
+		f.io.Lock()
+		err := f.leaseReopened(by, false)
+		f.io.Unlock()
+		if err == nil {
+			err = f.truncate(by, 0)
+		}
+		if err != nil {
 			f.release(by.h)
 			return err
 		}
