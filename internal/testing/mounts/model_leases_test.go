@@ -109,6 +109,22 @@ func (w *world) showAnnounced() {
 	}
 }
 
+// syncBeforeMove precedes the move of a file to another directory or to its anchor. That makes other mounts publish
+// their changes unless they are a replacement, which the model does not tell apart. It reports whether they had any, so
+// that what the caller has looked up is out of date.
+func (w *world) syncBeforeMove(by *mount, t target) (synced bool) {
+	for _, m := range w.mounts {
+		for _, d := range m.descriptors {
+			isMoved := d.open.base != nil && d.open.base == w.files[t.path]
+			if w.leases && m != by && isMoved && d.open.changeable && d.open.dirty {
+				w.fsync(m, d)
+				synced = true
+			}
+		}
+	}
+	return synced
+}
+
 // closeOnly closes a descriptor that has no duplicate. It injects no outage, and leaves the model to the caller.
 func (w *world) closeOnly(m *mount, d *descriptor) error {
 	w.logf(m, "close %d", d.pid)

@@ -134,7 +134,7 @@ func (w *world) linkSome(m *mount) {
 		}
 	}
 	to := w.someName(m)
-	if !from.exists() || to.exists() || w.avoidLink(m, from, to) {
+	if !from.exists() || to.exists() || w.avoidLink(m, from, to) || w.syncBeforeMove(m, from) {
 		return
 	}
 	w.logf(m, "link %s %s", from.path, to.path)

@@ -335,6 +335,9 @@ func (w *world) renameSome(m *mount) {
 	if !from.exists() || from.node == to.node || w.avoidRename(m, from, to) {
 		return
 	}
+	if from.dir != to.dir && w.syncBeforeMove(m, from) {
+		return
+	}
 	w.showAnnounced()
 	w.logf(m, "rename %s %s, flags %d", from.path, to.path, flags)
 	// An outage may leave such a rename half done.
