@@ -118,6 +118,8 @@ func (f *fileSystem) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gof
 		return nil, refused
 	case err != nil:
 		return nil, statusOf(f.explain(h, err))
+	case view == nil && in.Flags&unix.O_DIRECT == 0 && h.file.RejectsReadAhead(int64(in.Offset), len(buf), n):
+		return nil, gofuse.EIO
 	}
 	f.measures.read.Add(uint64(result.Size()))
 	return result, gofuse.OK

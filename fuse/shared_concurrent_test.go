@@ -77,3 +77,24 @@ func helpNeighbor(args []string) error {
 	}
 	return errors.Join(err, f.Close())
 }
+
+// TestReadAheadAfterTruncation: a read ends where another mount has cut the file, in whichever order the mount answers
+// the kernel's read-ahead requests.
+func TestReadAheadAfterTruncation(t *testing.T) {
+	r := newChangeable(t)
+	content := bytes.Repeat([]byte{1}, 197_739)
+	for i := range 40 {
+		name, size := fmt.Sprint(i), []int{61_412, 65_536}[i%2]
+		r.ok(os.WriteFile(filepath.Join(r.otherDir, name), content, 0o644))
+		f, err := os.OpenFile(r.path(name), os.O_RDWR, 0)
+		r.ok(err)
+		_, err = f.ReadAt(make([]byte, 79), 2043)
+		r.ok(errors.Join(err, os.Truncate(filepath.Join(r.otherDir, name), int64(size))))
+		got := make([]byte, 69_342)
+		n, err := unix.Pread(int(f.Fd()), got, 0)
+		r.ok(errors.Join(err, f.Close()))
+		if !bytes.Equal(got[:n], content[:size]) {
+			t.Errorf("round %d: read %d bytes, want the first %d", i, n, size)
+		}
+	}
+}

@@ -25,6 +25,7 @@ type changeable struct {
 	turn          *registration.Lease // during a publish; may be nil
 	keepsPages    bool                // the lease covers the cached pages while the content moves to another version
 	grown, shrunk bool                // by other mounts' versions, since the kernel last asked for the end of the file
+	rejectedReads map[byteRange]bool  // by RejectsReadAhead, since the content last moved
 
 	lastCommit time.Time
 	commitTook time.Duration

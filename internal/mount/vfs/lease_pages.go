@@ -111,7 +111,7 @@ func (f *changeable) contentMoved(oldSize int64) {
 	}
 	f.grown = f.grown || f.body.Size() > oldSize
 	f.shrunk = f.shrunk || f.body.Size() < oldSize
-	f.behind = false
+	f.behind, f.rejectedReads = false, nil
 }
 
 // GetAttr is FS.GetAttr for a read(2) or lseek(2) that asks where the file ends. Through a descriptor for reading and
