@@ -17,8 +17,11 @@ const (
 	maxScheduled = 512
 	// maxAllScheduled snapshots are retained by all schedules together: as maxSnapshots.
 	maxAllScheduled = 100_000
-	// maxSchedules are in one answer, at some 130 bytes each.
+	// maxSchedules are in one answer, at some 130 bytes each, and their paths.
 	maxSchedules = 10_000
+	// maxSchedulePathBytes keeps the paths in that answer below 5 MiB. A schedule works without its path, so a longer
+	// one is left out.
+	maxSchedulePathBytes = 512
 )
 
 const scheduleOp = "cdc.ScheduleSnapshots"
@@ -79,6 +82,9 @@ func (a *applier) schedule(op *wire.SnapshotSchedule) *wire.Error {
 			"all schedules together would keep %d snapshots, and the limit is %d", total, maxAllScheduled))
 	}
 	s := &wire.SnapshotSchedule{Root: op.Root, Volume: a.volumeOf(op.Root)}
+	if a.version >= wire.SchedulePathVersion && len(op.Path) <= maxSchedulePathBytes {
+		s.Path = op.Path
+	}
 	for _, name := range retention.Periods {
 		if p := findPeriod(op.Periods, name); p != nil {
 			period := &wire.ScheduledPeriod{Name: name, Keep: p.Keep, Since: int64(a.now)}

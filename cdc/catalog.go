@@ -140,9 +140,13 @@ func listSnapshots(
 	for _, s := range all.Schedules {
 		_, asked := slices.BinarySearch(roots, s.Root)
 		if (asked || len(roots) == 0) && (only == 0 || s.Volume == only) {
-			out.Schedules = append(out.Schedules, &wire.SnapshotSchedule{
+			listed := &wire.SnapshotSchedule{
 				Root: s.Root, Periods: s.Periods, Volume: s.Volume, Suspended: !known(r, s.Root),
-			})
+			}
+			if only == 0 { // the path names directories outside the volume
+				listed.Path = s.Path
+			}
+			out.Schedules = append(out.Schedules, listed)
 		}
 	}
 	return out

@@ -14,6 +14,9 @@ type SnapshotSchedule struct {
 	Root      eggs.InodeID
 	Periods   []SnapshotPeriod // from the shortest
 	Suspended bool             // the directory is removed
+	// Path is where the directory was when the schedule was set. The schedule follows the directory, not this path.
+	// It is empty if that was before protocol 21, if it has more than 512 bytes, and for a confined key.
+	Path string
 }
 
 // SnapshotPeriod is a part of a schedule. It creates a snapshot at once, and then at each of its boundaries in UTC.
@@ -34,6 +37,15 @@ func (c *Client) ScheduleSnapshots(ctx context.Context, dir eggs.InodeID, period
 		keep := uint32(min(max(p.Keep, 0), math.MaxInt32))
 		s.Periods = append(s.Periods, &wire.ScheduledPeriod{Name: p.Name, Keep: keep})
 	}
+	if len(periods) > 0 && dir.IsDir() && c.protocol() >= wire.SchedulePathVersion {
+		roots, err := c.snapshotRoots(ctx, []eggs.InodeID{dir}, false)
+		if err != nil {
+			return fail("ScheduleSnapshots", dir, "", err)
+		}
+		if root := roots[dir]; root.Path != root.IDPath() {
+			s.Path = root.Path
+		}
+	}
 	_, err := c.changeSnapshots(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_ScheduleSnapshots{ScheduleSnapshots: s}})
 	return fail("ScheduleSnapshots", dir, "", err)
 }
@@ -46,7 +58,7 @@ func (c *Client) SnapshotSchedules(ctx context.Context, roots ...eggs.InodeID) (
 	}
 	all := make([]SnapshotSchedule, len(catalog.Schedules))
 	for i, s := range catalog.Schedules {
-		all[i] = SnapshotSchedule{Root: eggs.InodeID(s.Root), Suspended: s.Suspended}
+		all[i] = SnapshotSchedule{Root: eggs.InodeID(s.Root), Suspended: s.Suspended, Path: s.Path}
 		for _, p := range s.Periods {
 			all[i].Periods = append(all[i].Periods, SnapshotPeriod{
 				Name: p.Name, Keep: int(p.Keep), Last: eggs.Time(p.Last), Due: retention.Due(p),

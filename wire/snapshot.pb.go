@@ -248,8 +248,10 @@ type SnapshotSchedule struct {
 	Root    uint64                 `protobuf:"fixed64,1,opt,name=root,proto3" json:"root,omitempty"`
 	Periods []*ScheduledPeriod     `protobuf:"bytes,2,rep,name=periods,proto3" json:"periods,omitempty"` // a request without any removes the schedule
 	// Only in answers.
-	Volume        uint64 `protobuf:"fixed64,3,opt,name=volume,proto3" json:"volume,omitempty"`
-	Suspended     bool   `protobuf:"varint,4,opt,name=suspended,proto3" json:"suspended,omitempty"` // root is removed
+	Volume    uint64 `protobuf:"fixed64,3,opt,name=volume,proto3" json:"volume,omitempty"`
+	Suspended bool   `protobuf:"varint,4,opt,name=suspended,proto3" json:"suspended,omitempty"` // root is removed
+	// The path that root had when the schedule was set, or empty. Confined keys do not get it. Since version 21.
+	Path          string `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -310,6 +312,13 @@ func (x *SnapshotSchedule) GetSuspended() bool {
 		return x.Suspended
 	}
 	return false
+}
+
+func (x *SnapshotSchedule) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
 }
 
 type ScheduledPeriod struct {
@@ -891,12 +900,13 @@ const file_wire_snapshot_proto_rawDesc = "" +
 	"\x04NONE\x10\x00\x12\n" +
 	"\n" +
 	"\x06BY_KEY\x10\x01\x12\x0f\n" +
-	"\vBY_OPERATOR\x10\x02\"\x92\x01\n" +
+	"\vBY_OPERATOR\x10\x02\"\xa6\x01\n" +
 	"\x10SnapshotSchedule\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\x06R\x04root\x124\n" +
 	"\aperiods\x18\x02 \x03(\v2\x1a.eggs.wire.ScheduledPeriodR\aperiods\x12\x16\n" +
 	"\x06volume\x18\x03 \x01(\x06R\x06volume\x12\x1c\n" +
-	"\tsuspended\x18\x04 \x01(\bR\tsuspended\"c\n" +
+	"\tsuspended\x18\x04 \x01(\bR\tsuspended\x12\x12\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\"c\n" +
 	"\x0fScheduledPeriod\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04keep\x18\x02 \x01(\rR\x04keep\x12\x12\n" +

@@ -71,6 +71,7 @@ import (
 //	20 2026-12-31  write leases (since fb0765c0). A registration has leases on the files that its mount writes, and a
 //	               link names its lease: see packages writelease, raftshard and vfs.
 //	               A link inherits the attributes of the version that it replaces: see packages inherit and cdc
+//	21 2026-12-31  recovery (since 19a76cc4). A snapshot schedule records the path for which it was set: see package cdc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -84,7 +85,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 20
+const newest = 21
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -138,6 +139,8 @@ const (
 
 	WriteLeaseVersion = 20 // mounts have leases on the files that they write
 	InheritVersion    = 20 // a link inherits the attributes of the version that it replaces
+
+	SchedulePathVersion = 21 // a snapshot schedule records the path for which it was set
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -29,6 +29,10 @@ func keyFields(r request) protocols {
 	return needs(wire.VolumesVersion, r.GetPutKey().GetKey().GetVolume() != 0)
 }
 
+func scheduleFields(r request) protocols {
+	return needs(wire.SchedulePathVersion, r.GetScheduleSnapshots().GetPath() != "")
+}
+
 // The column touches.
 
 func noNames(request) (touches, bool) { return nil, true }

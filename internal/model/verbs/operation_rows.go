@@ -58,7 +58,7 @@ var operationRows = []Operation{
 		noNames, noOpSpace, noLimit, anyone,
 	},
 	{
-		&wire.CdcRequest_ScheduleSnapshots{}, Catalog, byLeader(wire.SnapshotsVersion), noOpFields,
+		&wire.CdcRequest_ScheduleSnapshots{}, Catalog, byLeader(wire.SnapshotsVersion), scheduleFields,
 		noNames, addsSchedule, noLimit, anyone,
 	},
 	{
