@@ -76,6 +76,7 @@ func timeUnlessZero(t eggs.Time) *time.Time {
 type snapshotListing struct {
 	Snapshots []snapshotRow `json:"snapshots"` // by directory, from the oldest
 	Schedules []scheduleRow `json:"schedules"`
+	Total     *totalSpace   `json:"total,omitempty"` // with --size
 }
 
 func snapshotListCommand(o *options) *cobra.Command {
@@ -85,7 +86,8 @@ func snapshotListCommand(o *options) *cobra.Command {
 		Long: `list shows the snapshots and schedules of DIR and of the directories above and below it, or
 all that the key can see. OWNER is the key that created a snapshot. Times are in UTC.
 
---size adds the space that only each snapshot holds.
+--size adds the space that only each snapshot holds. A file that snapshots share counts only in
+the totals that follow, for each directory and for the whole list.
 ` + snapshotSizeHelp + "\n\n" + snapshotDirHelp + "\n\n" + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			l, err := listSnapshots(ctx, c, orRoot(a)[0])
@@ -104,13 +106,13 @@ all that the key can see. OWNER is the key that created a snapshot. Times are in
 			return l.print(stdout)
 		}),
 	}
-	cmd.Flags().BoolVar(&size, "size", false, "show the space that only each snapshot holds")
+	cmd.Flags().BoolVar(&size, "size", false, "show the space that only each snapshot holds, and the totals")
 	return cmd
 }
 
 // listSnapshots returns the snapshots and schedules at, above and below a path, which need not exist any more.
 func listSnapshots(ctx context.Context, c *client.Client, p string) (snapshotListing, error) {
-	l := snapshotListing{[]snapshotRow{}, []scheduleRow{}}
+	l := snapshotListing{Snapshots: []snapshotRow{}, Schedules: []scheduleRow{}}
 	paths, err := spellings(ctx, c, p)
 	if err != nil {
 		return l, err
@@ -144,9 +146,18 @@ func listSnapshots(ctx context.Context, c *client.Client, p string) (snapshotLis
 			l.Snapshots = append(l.Snapshots, snapshotRowOf(s, roots[s.Root]))
 		}
 	}
+	unscheduled, err := unscheduledPaths(ctx, c, schedules, roots)
+	if err != nil {
+		return l, err
+	}
 	for _, s := range schedules {
-		if related(roots[s.Root]) {
-			l.Schedules = append(l.Schedules, scheduleRowOf(s, roots[s.Root]))
+		row := scheduleRowOf(s, roots[s.Root])
+		former, left := unscheduled[s.Root]
+		if left {
+			row.Unscheduled = new(fieldOf(former.Path))
+		}
+		if related(roots[s.Root]) || left && related(former) {
+			l.Schedules = append(l.Schedules, row)
 		}
 	}
 	slices.SortStableFunc(l.Snapshots, func(a, b snapshotRow) int { return strings.Compare(a.Path, b.Path) })
@@ -178,7 +189,11 @@ func spellings(ctx context.Context, c *client.Client, p string) ([]string, error
 
 func (l snapshotListing) print(out io.Writer) error {
 	if len(l.Snapshots) > 0 {
-		if err := printSnapshots(out, l.Snapshots); err != nil || len(l.Schedules) == 0 {
+		err := printSnapshots(out, l.Snapshots)
+		if err == nil && l.Total != nil {
+			err = l.Total.print(out)
+		}
+		if err != nil || len(l.Schedules) == 0 {
 			return err
 		}
 		fmt.Fprintln(out)

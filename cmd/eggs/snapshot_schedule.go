@@ -21,6 +21,8 @@ import (
 type scheduleRow struct {
 	rootFields
 	Periods []periodRow `json:"periods"`
+	// Unscheduled is the path for which the schedule was set, if a directory without a schedule is there now.
+	Unscheduled *pathField `json:"unscheduled,omitempty"`
 }
 
 type periodRow struct {
@@ -52,7 +54,16 @@ func printSchedules(out io.Writer, rows []scheduleRow) error {
 			fmt.Fprintf(w, "%s=%d\t%s\t%s\t%s\n", p.Name, p.Keep, formatSeconds(p.Last), next, r.label())
 		}
 	}
-	return w.Flush()
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		if r.Unscheduled != nil {
+			p := movedScheduleProblem(r.Unscheduled.Path, r.Path)
+			fmt.Fprintf(out, "! %s\n  %s\n", p.What, p.Doing)
+		}
+	}
+	return nil
 }
 
 func snapshotScheduleCommand(o *options) *cobra.Command {
@@ -65,7 +76,8 @@ and COUNT is how many of its snapshots are kept, not counting held ones. It need
 Each period creates a snapshot at once, and then at the start of each hour, day or Monday in
 UTC, with a name such as daily-20261229-0000. Only then does it remove its oldest ones, so the
 snapshots of a period that is no longer scheduled stay until you remove them. A schedule is
-suspended while its directory is removed.
+suspended while its directory is removed. It follows the directory when that is moved: if one
+without a schedule takes the path, 'eggs status' and 'eggs snapshot list' report that.
 
 ` + snapshotDirHelp + "\n\n" + exitCodes,
 		Example: "  eggs snapshot schedule /data hourly=24 daily=30 weekly=8\n  eggs snapshot schedule /data none",

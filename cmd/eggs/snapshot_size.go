@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -69,17 +70,68 @@ func exclusiveSpace(ctx context.Context, c *client.Client, sets [][]client.Named
 	return result, nil
 }
 
-// addSizes sets the space that each listed snapshot holds by itself.
-func (l snapshotListing) addSizes(ctx context.Context, c *client.Client, p string) error {
-	sets := make([][]client.NamedSnapshot, len(l.Snapshots))
-	for i, row := range l.Snapshots {
-		sets[i] = []client.NamedSnapshot{row.snapshot}
+// directorySpace is the space that only the snapshots of one directory hold.
+type directorySpace struct {
+	rootFields
+	Snapshots int `json:"snapshots"`
+	spaceFields
+}
+
+// totalSpace is the space that the listed snapshots hold together. It includes the files that several of them share,
+// which count for no single one.
+type totalSpace struct {
+	spaceFields
+	Directories []directorySpace `json:"directories"`
+}
+
+// addSizes sets the space that each listed snapshot holds by itself, and the totals.
+func (l *snapshotListing) addSizes(ctx context.Context, c *client.Client, p string) error {
+	var single, byDir [][]client.NamedSnapshot
+	dirs, index := []directorySpace{}, map[eggs.InodeID]int{}
+	for _, row := range l.Snapshots {
+		i, known := index[row.root.ID]
+		if !known {
+			i = len(dirs)
+			index[row.root.ID] = i
+			dirs = append(dirs, directorySpace{rootFields: row.rootFields})
+			byDir = append(byDir, nil)
+		}
+		dirs[i].Snapshots++
+		byDir[i] = append(byDir[i], row.snapshot)
+		single = append(single, []client.NamedSnapshot{row.snapshot})
 	}
-	spaces, err := exclusiveSpace(ctx, c, sets)
-	for i := range spaces {
-		l.Snapshots[i].Exclusive = &spaces[i]
+	ofSingle, err := exclusiveSpace(ctx, c, single)
+	ofDirs := ofSingle
+	if err == nil && len(byDir) != len(single) {
+		ofDirs, err = exclusiveSpace(ctx, c, byDir)
 	}
-	return comparisonError(ctx, p, err)
+	ofAll := ofDirs
+	if err == nil && len(byDir) != 1 {
+		ofAll, err = exclusiveSpace(ctx, c, [][]client.NamedSnapshot{slices.Concat(byDir...)})
+	}
+	if err != nil {
+		return comparisonError(ctx, p, err)
+	}
+	for i := range ofSingle {
+		l.Snapshots[i].Exclusive = &ofSingle[i]
+	}
+	for i := range dirs {
+		dirs[i].spaceFields = ofDirs[i]
+	}
+	l.Total = &totalSpace{ofAll[0], dirs}
+	return nil
+}
+
+// print prints the totals below the table of the snapshots.
+func (t *totalSpace) print(out io.Writer) error {
+	fmt.Fprintln(out, "\nSIZE leaves out the files that snapshots share. Removing them together would free at most:")
+	w, snapshots := newTable(out, "TOGETHER\tFILES\tSNAPSHOTS\tDIRECTORY"), 0
+	for _, d := range t.Directories {
+		fmt.Fprintf(w, "%s\t%d\t%d\t%s\n", d.size(), d.Files, d.Snapshots, d.label())
+		snapshots += d.Snapshots
+	}
+	fmt.Fprintf(w, "%s\t%d\t%d\t(total)\n", t.size(), t.Files, snapshots)
+	return w.Flush()
 }
 
 // printRemovalSize is `eggs snapshot remove --dry-run`.

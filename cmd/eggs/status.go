@@ -45,6 +45,7 @@ Otherwise: ` + exitCodes,
 			var paths map[uint64]string // of the roots of snapshots, schedules and replicas
 			if !st.NoMajority() {
 				addLeavingDisks(ctx, c, st)
+				addMovedSchedules(ctx, c, st)
 				paths = usage.DisplayPaths(ctx, c, health.Directories(st.Nodes))
 			}
 			if o.json() {
