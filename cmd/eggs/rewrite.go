@@ -27,7 +27,7 @@ const (
 )
 
 func rewriteCommand(o *options) *cobra.Command {
-	var dryRun bool
+	var cfg repair.RewriteConfig
 	var limit int64
 	cmd := &cobra.Command{
 		Use: "rewrite PATH…", Short: "give existing files the redundancy of their policy",
@@ -45,6 +45,11 @@ Blocks that copies or versions share are rewritten if all these files are within
 and have the same policy. Otherwise the blocks can only gain parity, and a file that needs
 another change fails. The same applies to the names of a file with hard links.
 
+The files of named snapshots keep their redundancy, wherever they are now. Such a file fails if
+it would get less parity, or more data blocks with the same parity, or would survive the loss
+of fewer nodes or failure domains. --weaken-snapshots allows that for all snapshots, also held
+ones. Any client key can change a policy, so read a dry run without that flag first.
+
 rewrite leaves 5 % of each disk to clients. It first compares the total with the free space,
 and fails the files that would need more. Old blocks take space until the nodes erase them,
 a minute or two later, and rewrite waits for that if it must.
@@ -61,11 +66,13 @@ not rewritten; the others as in 'eggs help'.`,
 				}
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-				return rewrite(ctx, o, c, paths, limit, dryRun)
+				return rewrite(ctx, o, c, paths, limit, cfg)
 			})(cmd, a)
 		},
 	}
-	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "count what would be rewritten, and change nothing")
+	cmd.Flags().BoolVarP(&cfg.DryRun, "dry-run", "n", false, "count what would be rewritten, and change nothing")
+	cmd.Flags().BoolVar(&cfg.WeakenSnapshots, "weaken-snapshots", false,
+		"let the files of named snapshots lose redundancy, too")
 	addRateFlag(cmd, &limit, "write")
 	return cmd
 }
@@ -96,20 +103,22 @@ type rewriteFailure struct {
 	Error    string `json:"error"`
 }
 
-func rewrite(ctx context.Context, o *options, c *client.Client, paths []string, limit int64, dryRun bool) error {
+func rewrite(
+	ctx context.Context, o *options, c *client.Client, paths []string, limit int64, cfg repair.RewriteConfig,
+) error {
 	if err := checkMajority(ctx, c); err != nil {
 		return err
 	}
+	dryRun := cfg.DryRun
 	report := rewriteReport{DryRun: dryRun, Changes: []rewriteChange{}, Failures: []rewriteFailure{}}
 	var mu sync.Mutex
-	onFailure := func(p string, snapshot bool, err error) {
+	cfg.Client, cfg.Parallel = c, rewriteParallel
+	cfg.Failed = func(p string, snapshot bool, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		report.addFailure(p, snapshot, err)
 	}
-	r := repair.NewRewriter(repair.NewWorker(c, repair.WorkerConfig{Rate: limit}), repair.RewriteConfig{
-		Client: c, Parallel: rewriteParallel, DryRun: dryRun, Failed: onFailure,
-	})
+	r := repair.NewRewriter(repair.NewWorker(c, repair.WorkerConfig{Rate: limit}), cfg)
 	stop := logProgress(ctx, o, func(took time.Duration) string {
 		st := r.Stats()
 		if activity := r.Activity(); activity != "" {

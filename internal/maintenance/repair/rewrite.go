@@ -23,6 +23,8 @@ type RewriteConfig struct {
 	DryRun   bool // count what would be done, and change nothing
 	// Provisional limits the work to provisional spans, and to changes that make them safer.
 	Provisional bool
+	// WeakenSnapshots lets the files of named snapshots lose redundancy. Otherwise such a file fails.
+	WeakenSnapshots bool
 	// Failed is called for each file that fails, from several goroutines. snapshot: only a snapshot keeps it.
 	Failed func(path string, snapshot bool, err error)
 }
@@ -133,6 +135,7 @@ func (r *Rewriter) RunAll(ctx context.Context, paths []string) []error {
 	w := rewriteWalk{
 		worker: r.worker, facts: r.facts, yield: r.yield, c: r.cfg.Client, cfg: r.cfg, totals: r.totals,
 		maxDeferred: r.maxDeferred, space: r.space, start: NewPlacement(r.cfg.Client.Routes()),
+		retained: &retainedFiles{c: r.cfg.Client},
 	}
 	if !r.cfg.Provisional {
 		dry := w

@@ -93,10 +93,11 @@ func (p *Placement) checkReadable(b *client.BlockSpan) error {
 		"reachable: see 'eggs status'", b.Offset, b.Parity.D, good))
 }
 
-// checkHarmless fails if a span that gains parity would survive the loss of fewer nodes or failure domains on the
-// candidate disks than it does now. The shard checks the same for the disks that it chooses, but only after the upload.
-func checkHarmless(topology safety.Topology, b *client.BlockSpan, to eggs.Parity, candidates []*wire.RouteDisk) error {
-	before, after := safety.Protection{Parity: b.Parity}, safety.Protection{Parity: to}
+// protections returns the protection of a span now, and with another parity on the best of some candidate disks.
+func protections(topology safety.Topology, b *client.BlockSpan, to eggs.Parity, candidates []*wire.RouteDisk) (
+	before, after safety.Protection,
+) {
+	before, after = safety.Protection{Parity: b.Parity, Want: b.Want}, safety.Protection{Parity: to}
 	for _, block := range b.Blocks {
 		before.Places = append(before.Places, topology.Place(eggs.DiskID(block.Disk)))
 	}
@@ -111,9 +112,15 @@ func checkHarmless(topology safety.Topology, b *client.BlockSpan, to eggs.Parity
 		onNode[d.Node]++
 		after.Places = append(after.Places, topology.Place(eggs.DiskID(d.Id)))
 	}
+	return before, after
+}
+
+// checkHarmless fails if a span that gains parity would survive the loss of fewer nodes or failure domains than it does
+// now. The shard checks the same for the disks that it chooses, but only after the upload.
+func checkHarmless(before, after safety.Protection) error {
 	if harm := before.HarmOf(after); harm != "" {
 		return eggs.E("", eggs.NoSpace, fmt.Sprintf("other files or versions share its blocks, and as %s %s, because "+
-			"disks are full or unavailable: see 'eggs status'", to, harm))
+			"disks are full or unavailable: see 'eggs status'", after.Parity, harm))
 	}
 	return nil
 }

@@ -145,7 +145,7 @@ func (s *sharedSpan) choose(ctx context.Context, w *rewriteWalk, b *client.Block
 			return other.ByDefault && sameLayout(other, t)
 		})
 	}
-	s.plan = spanPlan{t, s.holder, contested}
+	s.plan = spanPlan{SpanTarget: t, files: s.holder.filesAt(b.Offset), holder: s.holder, contested: contested}
 	return nil
 }
 

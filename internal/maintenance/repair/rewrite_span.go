@@ -17,8 +17,9 @@ const rewriteTries = 3
 // spanPlan is what a span is to become.
 type spanPlan struct {
 	client.SpanTarget
-	holder    *sharedHolder // nil: the span is not shared
-	contested bool          // a file that shares it may need another layout, so it only gains parity
+	files     []*rewriteFile // that the walk has found to have the span
+	holder    *sharedHolder  // nil: the span is not shared
+	contested bool           // a file that shares it may need another layout, so it only gains parity
 }
 
 // retry calls attempt, and again if repair or another rewriter has replaced the span's blocks meanwhile.
@@ -70,6 +71,9 @@ func addsParity(b *client.BlockSpan, t client.SpanTarget) bool {
 }
 
 func (w *rewriteWalk) relabel(ctx context.Context, b *client.BlockSpan, t spanPlan) error {
+	if err := w.checkStaysNarrow(ctx, b, t.files); err != nil {
+		return err
+	}
 	if !w.cfg.DryRun {
 		o := client.RewriteOptions{ReferencesEver: t.holder.proof()}
 		if err := w.c.RelabelWith(ctx, b, t.SpanTarget, o); err != nil {
@@ -100,9 +104,8 @@ func (w *rewriteWalk) rewrite(ctx context.Context, b *client.BlockSpan, t spanPl
 		return false, err
 	}
 	need := newSpaceNeed(w.start, b, t.SpanTarget, perDomain)
-	if t.contested {
-		topology := safety.NewTopology(facts, w.c.Routes())
-		need.accept = func(disks []*wire.RouteDisk) error { return checkHarmless(topology, b, t.Parity, disks) }
+	if need.accept, err = w.protectOthers(ctx, facts, b, t); err != nil {
+		return false, err
 	}
 	if err := w.checkSpace(need); err != nil {
 		return false, err
@@ -122,6 +125,22 @@ func (w *rewriteWalk) rewrite(ctx context.Context, b *client.BlockSpan, t spanPl
 		Spans: 1, Bytes: uint64(t.size()), Changes: map[ParityChange]uint64{{b.Parity, t.Parity}: 1},
 	})
 	return true, nil
+}
+
+// protectOthers returns the spaceNeed.accept that protects other files and named snapshots, or nil if none has the span.
+func (w *rewriteWalk) protectOthers(ctx context.Context, facts *wire.Facts, b *client.BlockSpan, t spanPlan) (
+	func([]*wire.RouteDisk) error, error,
+) {
+	check := checkHarmless
+	if !t.contested { // a contested span only gains parity
+		reason, err := w.retainedBy(ctx, t.files)
+		if reason == "" || err != nil {
+			return nil, err
+		}
+		check = func(before, after safety.Protection) error { return checkKeepsRedundancy(reason, before, after) }
+	}
+	topology := safety.NewTopology(facts, w.c.Routes())
+	return func(disks []*wire.RouteDisk) error { return check(protections(topology, b, t.Parity, disks)) }, nil
 }
 
 // checkSpace judges a span by the free space at the start, so that the order of the spans does not matter.

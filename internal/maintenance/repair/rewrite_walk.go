@@ -33,6 +33,7 @@ type rewriteWalk struct {
 	demand   *spaceDemand  // if not nil, it collects what the spans need
 	shortage spaceShortage // what an earlier walk has found not to fit
 	space    *rewriteSpace
+	retained *retainedFiles
 }
 
 // rewriteFile is a file that a walk has found, and what became of its spans.
@@ -162,7 +163,7 @@ func (w *rewriteWalk) ownSpans(ctx context.Context, f *rewriteFile) error {
 			if err != nil {
 				return false, err
 			}
-			return w.attempt(ctx, b, spanPlan{SpanTarget: t})
+			return w.attempt(ctx, b, spanPlan{SpanTarget: t, files: []*rewriteFile{f}})
 		})
 		if f.record(rewritten, err); endsWalk(ctx, err) {
 			return err

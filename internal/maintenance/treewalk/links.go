@@ -23,6 +23,7 @@ func (w Walker) link(ctx context.Context, e Entry, anchor eggs.InodeID) error {
 	counted := e.Attr.ID != stub // otherwise the link is removed, and its stub is an independent file
 	if counted {
 		e.ID, e.Anchor, e.Stub, e.Ended = e.Attr.ID, anchor, stub, e.Snapshot
+		e.Since = 0
 	}
 	if err := w.Visit(e); err != nil || !w.Snapshots {
 		return err
@@ -42,7 +43,7 @@ func (w Walker) anchorVersions(ctx context.Context, e Entry, visited eggs.InodeI
 		if v.Target == visited || v.Attr == nil || !Keeps(e.Anchor, v) {
 			continue
 		}
-		e.ID, e.Attr, e.Snapshot = v.Target, v.Attr, v.To != 0
+		e.ID, e.Attr, e.Snapshot, e.Since = v.Target, v.Attr, v.To != 0, v.From
 		if err := w.Visit(e); err != nil {
 			return err
 		}

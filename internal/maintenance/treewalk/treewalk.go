@@ -24,9 +24,14 @@ const pageSize = 1000
 type Entry struct {
 	ID       eggs.InodeID
 	Dir      eggs.InodeID // the directory that has the entry
+	Name     string       // in Dir; may be empty if Anchor is set
 	Path     string
 	Attr     *client.Attr // set for snapshots and links, and with Walker.Attrs unless the inode was removed meanwhile
 	Snapshot bool         // the entry is deleted or replaced, and only a snapshot keeps its inode
+
+	// Since is when the edge began that owns ID: in Anchor if that is set, else in Dir. It is 0 for an anchor's current
+	// version that was found through a link.
+	Since eggs.Time
 
 	ObjectLock eggs.ObjectLock
 
@@ -56,7 +61,10 @@ func (w Walker) Below(ctx context.Context, dir eggs.InodeID, path string) error 
 		}
 		for i := 0; err == nil && i < len(page); i++ {
 			e := page[i]
-			found := Entry{ID: e.Target, Dir: dir, Path: prefix + e.Name, Attr: e.Attr, ObjectLock: e.ObjectLock}
+			found := Entry{
+				ID: e.Target, Dir: dir, Name: e.Name, Path: prefix + e.Name, Attr: e.Attr, Since: e.Time,
+				ObjectLock: e.ObjectLock,
+			}
 			err = w.name(ctx, found, e.Anchor)
 		}
 		if err != nil {
@@ -76,7 +84,10 @@ func (w Walker) Below(ctx context.Context, dir eggs.InodeID, path string) error 
 func (w Walker) Versions(ctx context.Context, dir eggs.InodeID, path string, versions []client.Version) error {
 	for _, v := range versions {
 		if Keeps(dir, v) {
-			e := Entry{ID: v.Target, Dir: dir, Path: path, Attr: v.Attr, Snapshot: v.To != 0, ObjectLock: v.ObjectLock}
+			e := Entry{
+				ID: v.Target, Dir: dir, Name: v.Name, Path: path, Attr: v.Attr, Snapshot: v.To != 0, Since: v.From,
+				ObjectLock: v.ObjectLock,
+			}
 			if err := w.name(ctx, e, v.Anchor); err != nil {
 				return err
 			}

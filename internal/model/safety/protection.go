@@ -1,6 +1,7 @@
 package safety
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -34,6 +35,25 @@ func (p Protection) HarmOf(next Protection) string {
 		return "they would no longer gain parity when the cluster grows"
 	case p.Parity == next.Parity && p.CellSize != next.CellSize:
 		return "their cell size would change"
+	}
+	return p.lostTolerance(next)
+}
+
+// LossOf says what redundancy a span loses by a change from p to next, or returns "". Unlike HarmOf it accepts another
+// storage class or cell size, fewer data blocks, and more of them along with more parity. A narrow span counts with the
+// layout to which it will be widened.
+func (p Protection) LossOf(next Protection) string {
+	from, to := cmp.Or(p.Want, p.Parity), next.Parity
+	diluted := to.P == from.P && to.D > from.D
+	if to.P < from.P || diluted {
+		return fmt.Sprintf("they would change from %s to %s", from, to)
+	}
+	return p.lostTolerance(next)
+}
+
+// lostTolerance is the part of HarmOf and LossOf that concerns the places of the blocks.
+func (p Protection) lostTolerance(next Protection) string {
+	switch {
 	case next.tolerated(Place.domain) < p.tolerated(Place.domain):
 		return "they would survive the loss of fewer failure domains"
 	case next.tolerated(Place.node) < p.tolerated(Place.node):

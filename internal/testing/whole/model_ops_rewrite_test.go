@@ -91,8 +91,8 @@ func (m *model) rewrite() {
 		}
 	}
 	for _, failed := range real.failed {
-		if !m.sharedBetweenDirectories(failed) {
-			m.failf("no file in another directory shares blocks with %s, and its rewrite failed: %v", failed, real.errs)
+		if !m.sharedBetweenDirectories(failed) && !m.sharedWithSnapshot(failed) {
+			m.failf("no snapshot or other directory shares blocks with %s, and its rewrite failed: %v", failed, real.errs)
 		}
 	}
 	if again := m.runRewrite(p, true); len(real.failed) == 0 && again.spans > 0 {
@@ -114,12 +114,42 @@ func (m *model) checkRewritten(v version, names []version, p string) {
 	}
 }
 
+// checkKeepsRedundancy checks a version that a snapshot shows, whichever path the step was about. It may get another
+// storage class, and more data blocks along with more parity.
+func (m *model) checkKeepsRedundancy(v version, was, now observed) {
+	if len(now.spans) != len(was.spans) {
+		return
+	}
+	for i, s := range now.spans {
+		least := was.spans[i]
+		least.class = eggs.ClassAny
+		if s.parity.P > least.parity.P {
+			least.parity.D = s.parity.D
+		}
+		if s.weaker(least, m.touched != nil) {
+			m.failf("an operation on %q has taken redundancy from %s (%v) of the snapshots %q: %+v, and before %+v",
+				m.touched, v.path, v.id, v.snapshots, s, was.spans[i])
+		}
+	}
+}
+
 // sharedBetweenDirectories reports whether a version of a name may share blocks with a file of another directory.
 func (m *model) sharedBetweenDirectories(p string) bool {
+	return m.sharedWith(p, func(x version) bool { return !m.reaches(path.Dir(p), x) })
+}
+
+// sharedWithSnapshot reports whether a version of a name may have blocks that a snapshot retains. Any snapshot may
+// retain a file with hard links.
+func (m *model) sharedWithSnapshot(p string) bool {
+	return m.sharedWith(p, func(x version) bool { return isRetained(x) || x.anchor != 0 && len(m.snapshots) > 0 })
+}
+
+// sharedWith reports whether a version of a name may have the blocks of a version that a filter accepts.
+func (m *model) sharedWith(p string, accept func(version) bool) bool {
 	at := func(v version) bool {
 		return v.path == p || !hasPath(v) && strings.HasSuffix(p, v.anchor.String()) // no name leads to it
 	}
 	return slices.ContainsFunc(m.all(at), func(v version) bool {
-		return len(m.all(func(x version) bool { return x.family == v.family && !m.reaches(path.Dir(p), x) })) > 0
+		return len(m.all(func(x version) bool { return x.family == v.family && accept(x) })) > 0
 	})
 }

@@ -19,6 +19,7 @@ import (
 //
 //   - Every name has the versions that the model has, and they have its content (checkFiles).
 //   - An operation never makes a path that it is not about less safe (checkFiles).
+//   - No operation takes redundancy from a file of a named snapshot (checkKeepsRedundancy).
 //   - The status is not healthy while a block is missing, and all damage is repaired (settle).
 //   - Nothing leaks (checkNothingLeaks).
 //
@@ -83,6 +84,9 @@ func (m *model) checkFiles(readAll bool) {
 		was, known := before[v.id]
 		if m.seen[v.id] = now; readAll || !known || !slices.Equal(now.blocks, was.blocks) {
 			m.checkContent(v)
+		}
+		if known && isRetained(v) {
+			m.checkKeepsRedundancy(v, was, now)
 		}
 		if !known || slices.ContainsFunc(m.touched, func(p string) bool { return m.reaches(p, v) }) {
 			continue
