@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -19,24 +20,46 @@ holes and special files. With DIR/. the destination gets the attributes of DIR. 
 kept is reported as an error, and the rest is still copied.
 
 --verify then reads both sides again, including skipped files, and reports each difference in
-content or, with --preserve, in attributes.`
+content or, with --preserve, in attributes. It warns of names that only the destination has.
+
+--delete removes those names before the copy. It needs -r and one source directory, and refuses
+an empty one. It removes nothing below a source directory that it cannot read, and no volume or
+mount point. With --dry-run it lists the names, and neither removes nor copies anything.`
 
 // copyFlags are the flags that put, get and cp have in common.
-type copyFlags struct{ recursive, preserve, verify bool }
+type copyFlags struct{ recursive, preserve, verify, delete, dryRun bool }
 
 func (f *copyFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVarP(&f.recursive, "recursive", "r", false, "copy directories recursively")
 	flags.BoolVar(&f.preserve, "preserve", false, "keep owners, all attributes, hard links, holes and special files")
 	flags.BoolVar(&f.verify, "verify", false, "compare the copy with its source afterwards")
+	flags.BoolVar(&f.delete, "delete", false, "remove the names that only the destination has")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "list what --delete would remove, and change nothing")
 }
 
-// words returns --preserve and --verify, as far as they are set.
+// check refuses flags that don't fit each other or the arguments. keeps: a flag forbids replacing files.
+func (f copyFlags) check(command string, arguments []string, keeps bool) error {
+	switch {
+	case f.dryRun && !f.delete:
+		return usageError{fmt.Errorf("%s: --dry-run needs --delete", command)}
+	case f.delete && (!f.recursive || len(arguments) != 2):
+		return usageError{fmt.Errorf("%s: --delete needs -r and exactly one source directory", command)}
+	case f.delete && keeps:
+		return usageError{fmt.Errorf("%s: --delete cannot be combined with a flag that keeps existing files", command)}
+	}
+	return nil
+}
+
+// words returns --preserve, --verify and --delete, as far as they are set.
 func (f copyFlags) words() (words []string) {
 	if f.preserve {
 		words = append(words, "--preserve")
 	}
 	if f.verify {
 		words = append(words, "--verify")
+	}
+	if f.delete {
+		words = append(words, "--delete")
 	}
 	return words
 }
@@ -49,7 +72,9 @@ func (f copyFlags) isStream(sources int) bool { return sources == 1 && f == copy
 func (o *options) copyOptions(ctx context.Context, f copyFlags, sources []string, at atFlag) (
 	opts transfer.Options, done func(), err error,
 ) {
-	opts = transfer.Options{Preserve: f.preserve, Overwrite: len(sources) == 1 && !f.recursive}
+	opts = transfer.Options{
+		Preserve: f.preserve, Overwrite: len(sources) == 1 && !f.recursive, Delete: f.delete, DryRun: f.dryRun,
+	}
 	if !f.verify {
 		return opts, func() {}, nil
 	}
@@ -77,8 +102,8 @@ func (o *options) putAll(
 		return err
 	}
 	defer done()
-	put.Options, put.Count = opts, o.onTerminal()
-	early, err := o.runCopy(ctx, len(sources), put.Run)
+	put.Options, put.Count = opts, o.onTerminal() && !f.dryRun
+	early, err := o.runCopy(ctx, f, len(sources), put.Run)
 	if early {
 		o.sayHowToResume("put", f, sources, p, put.IntoDir)
 	}
@@ -106,7 +131,7 @@ func (o *options) getAll(
 	}
 	defer done()
 	get.Options = opts
-	early, err := o.runCopy(ctx, len(sources), get.Run)
+	early, err := o.runCopy(ctx, f, len(sources), get.Run)
 	if early && !errors.Is(err, client.ErrSnapshotRemoved) {
 		command := "get"
 		if at != (atFlag{}) {
@@ -120,19 +145,24 @@ func (o *options) getAll(
 // runCopy runs a copy of so many sources, and prints its progress and its errors. It also reports whether the copy
 // ended early.
 func (o *options) runCopy(
-	ctx context.Context, sources int, run func(context.Context, transfer.Reporter) (missing []error),
+	ctx context.Context, f copyFlags, sources int, run func(context.Context, transfer.Reporter) (missing []error),
 ) (early bool, err error) {
+	if f.dryRun {
+		return false, o.listDeletions(ctx, run)
+	}
 	shown := newTally(o)
 	ctx, failed := failuresIn(ctx)
 	if shown.bars != nil {
 		failed.out = shown.bars
 	}
-	missing := run(ctx, transfer.Reporter{Failures: failed, Progress: shown, LeftOut: func(p string) {
+	surplus := &surplusNames{removed: f.delete, print: failed.print}
+	missing := run(ctx, transfer.Reporter{Failures: failed, Progress: shown, Surplus: surplus.add, LeftOut: func(p string) {
 		if !o.quiet && !o.json() {
 			failed.print(quoted(p) + ": left out, since it is a socket, pipe or device")
 		}
 	}})
 	shown.stop()
+	surplus.summarize(o)
 	early = failed.Ended(ctx) // before end, which cancels ctx
 	return early, failed.end(ctx, sources, missing)
 }

@@ -27,6 +27,7 @@ contents of DIR, without DIR itself. Errors are reported, and the copy continues
 
 ` + copyHelp + "\n\n" + atHelp + "\n\n" + exitCodes,
 		Example: "  eggs cp -r /runs/42/checkpoint /models/best",
+		PreRunE: func(_ *cobra.Command, a []string) error { return flags.check("cp", a, noReplace) },
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			last := len(a) - 1
 			from, err := at.tree(ctx, c, a[:last]...)
@@ -42,7 +43,7 @@ contents of DIR, without DIR itself. Errors are reported, and the copy continues
 			if clone.Options = opts; at != (atFlag{}) {
 				clone.Past = from
 			}
-			_, err = o.runCopy(ctx, last, clone.Run)
+			_, err = o.runCopy(ctx, flags, last, clone.Run)
 			return err
 		}),
 	}

@@ -37,6 +37,7 @@ To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOC
 ` + copyHelp + "\n\n" + atHelp + "\n\n" + exitCodes,
 		Example: `  eggs get -r /home/ann/photos .
   eggs get -r --at 3d /home/ann/photos/. old`,
+		PreRunE: func(_ *cobra.Command, a []string) error { return flags.check("get", a, false) },
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			if last := len(a) - 1; !flags.isStream(last) {
 				if last == 1 && !flags.recursive {

@@ -38,8 +38,9 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 ` + copyHelp + "\n\n" + exitCodes,
 		Example: `  eggs put -r photos /home/ann           creates or updates /home/ann/photos
   eggs put -r photos/. /home/ann/old
-  eggs put -r --preserve --verify /srv/lab/. /lab
+  eggs put -r --preserve --delete --verify /srv/lab/. /lab
   tar c src | eggs put - /backup/src.tar`,
+		PreRunE: func(_ *cobra.Command, a []string) error { return flags.check("put", a, exclusive) },
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if last := len(a) - 1; !flags.isStream(last) {
 				if err := checkSources(a[:last], flags); err != nil {

@@ -182,7 +182,7 @@ func TestSnapshotRemovedDuringWalk(t *testing.T) {
 		"get": func(tree client.API) error {
 			get, err := transfer.NewGet(eggsfs.NewView(tree), tree, []string{"/d"}, t.TempDir(), true)
 			require.NoError(t, err)
-			_, err = (&options{quiet: true}).runCopy(ctx, 1, get.Run)
+			_, err = (&options{quiet: true}).runCopy(ctx, copyFlags{}, 1, get.Run)
 			return err
 		},
 		"find": func(tree client.API) error {

@@ -246,6 +246,23 @@ func (n *clusterNode) open(ctx context.Context, name string) (node, error) {
 	return n.side.node(e.Attr, n.pathOf(name)), nil
 }
 
+func (n *clusterNode) lookup(ctx context.Context, name string) (entry, error) {
+	found, err := n.open(ctx, name)
+	if err != nil {
+		return entry{}, err
+	}
+	return n.entry(name, found.(*clusterNode).stored), nil
+}
+
+func (n *clusterNode) removeEntry(ctx context.Context, e entry) error {
+	if e.isDir {
+		return fspath.ErrorAt(n.pathOf(e.name), n.side.c.Rmdir(ctx, n.stored.ID, e.name))
+	}
+	return fspath.ErrorAt(n.pathOf(e.name), n.side.c.Unlink(ctx, n.stored.ID, e.name, 0))
+}
+
+func (n *clusterNode) isBoundary(node) bool { return n.stored.IsVolume() }
+
 func (n *clusterNode) read(ctx context.Context) (content, error) {
 	r, err := n.side.tree.Open(ctx, n.stored.ID)
 	if err != nil {

@@ -24,6 +24,10 @@ type Options struct {
 	VerifyWith client.API
 	// Overwrite also copies the files whose size and modification time match.
 	Overwrite bool
+	// Delete first removes the names that only the destination has. There must be only one source.
+	Delete bool
+	// DryRun, with Delete, only reports these names. Nothing is copied or verified.
+	DryRun bool
 }
 
 // direction is what distinguishes Put, Get and Clone once their arguments are resolved.
@@ -76,8 +80,14 @@ func (t *copier) run(
 	var plans []plan
 	for _, source := range sources {
 		p, err := resolve(source)
+		if err == nil && t.Delete {
+			err = t.deleteSurplus(ctx, p(s))
+		}
 		if err != nil {
 			missing = append(missing, err)
+			continue
+		}
+		if t.DryRun {
 			continue
 		}
 		plans = append(plans, p)

@@ -305,9 +305,7 @@ func (n *localNode) list(context.Context) iter.Seq2[[]entry, error] {
 			all, err := n.f.ReadDir(pageSize)
 			page := make([]entry, len(all))
 			for i, e := range all {
-				page[i] = entry{e.Name(), e.IsDir(), func(ctx context.Context) (node, error) {
-					return n.open(ctx, e.Name())
-				}}
+				page[i] = n.entry(e.Name(), e.IsDir())
 			}
 			if !yield(page, nil) || err == io.EOF {
 				return
@@ -321,6 +319,35 @@ func (n *localNode) list(context.Context) iter.Seq2[[]entry, error] {
 }
 
 func (n *localNode) open(_ context.Context, name string) (node, error) { return asNode(n.child(name)) }
+
+func (n *localNode) entry(name string, isDir bool) entry {
+	return entry{name, isDir, func(ctx context.Context) (node, error) { return n.open(ctx, name) }}
+}
+
+func (n *localNode) lookup(_ context.Context, name string) (entry, error) {
+	var st unix.Stat_t
+	err := retry(func() error { return unix.Fstatat(n.fd, name, &st, unix.AT_SYMLINK_NOFOLLOW) })
+	return n.entry(name, st.Mode&unix.S_IFMT == unix.S_IFDIR), pathError("stat", n.pathOf(name), err)
+}
+
+func (n *localNode) removeEntry(ctx context.Context, e entry) error {
+	if err := n.allowWrites(ctx); err != nil {
+		return err
+	}
+	flags := 0
+	if e.isDir {
+		flags = unix.AT_REMOVEDIR
+	}
+	return pathError("remove", n.pathOf(e.name), retry(func() error { return unix.Unlinkat(n.fd, e.name, flags) }))
+}
+
+// isBoundary recognizes a bind mount of the same file system only since Linux 5.8.
+func (n *localNode) isBoundary(parent node) bool {
+	var st unix.Statx_t
+	err := retry(func() error { return unix.Statx(n.fd, "", unix.AT_EMPTY_PATH, 0, &st) })
+	mounted := err == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+	return mounted || n.a.id.device != parent.attrs().id.device
+}
 
 func (n *localNode) child(name string) (*localNode, error) {
 	c, err := n.side.open(n.fd, name, n.pathOf(name), unix.O_NOFOLLOW)

@@ -74,6 +74,12 @@ type node interface {
 	pathOf(name string) string
 	// open fails with an error that matches fs.ErrNotExist if the name is free.
 	open(ctx context.Context, name string) (node, error)
+	// lookup fails like open, but needs no permission on the inode.
+	lookup(ctx context.Context, name string) (entry, error)
+	// removeEntry removes a file or an empty directory.
+	removeEntry(ctx context.Context, e entry) error
+	// isBoundary reports whether the directory is the root of a volume or a mount point.
+	isBoundary(parent node) bool
 	// mkdir returns the directory that has a name, and creates it if necessary.
 	mkdir(ctx context.Context, name string, like *attrs) (dir node, created bool, err error)
 	// inheritedMode returns the mode of a plain copy in the directory, which a default ACL may restrict.

@@ -33,6 +33,7 @@ type scene struct {
 	c        *client.Client
 	dir      string
 	preserve bool
+	delete   bool
 	progress Progress
 }
 
@@ -61,7 +62,7 @@ func (s *scene) must(errs ...error) {
 
 // copy runs put, get or cp recursively, and returns the errors.
 func (s *scene) copy(command, from, to string, verify bool) error {
-	o := Options{Preserve: s.preserve}
+	o := Options{Preserve: s.preserve, Delete: s.delete}
 	if verify {
 		o.VerifyWith = s.w.Client()
 	}
@@ -80,7 +81,7 @@ func (s *scene) copy(command, from, to string, verify bool) error {
 		clone.Options, run = o, clone.Run
 	}
 	return runCopy(s.T, func(ctx context.Context, r Reporter) []error {
-		r.Progress = s.progress
+		r.Progress, r.Surplus = s.progress, func(string) {}
 		return run(ctx, r)
 	})
 }

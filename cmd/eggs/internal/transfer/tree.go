@@ -26,6 +26,9 @@ type Reporter struct {
 	Failures Failures
 	Progress Progress
 	LeftOut  func(path string) // gets the sockets, pipes and devices that are not copied
+	// Surplus gets the names that only the destination has. With Options.Delete these are all that are removed, or would
+	// be. Otherwise they are the topmost ones that the verification finds.
+	Surplus func(path string)
 }
 
 // Failures collects the results of the files and directories of a copy, and decides when to give up.

@@ -13,15 +13,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// verify reads the sources and their copies again, and reports each file that differs. A copy removes nothing, so names
-// that only the destination has are no difference.
+// verify reads the sources and their copies again, and reports each file that differs. Names that only the destination
+// has are failures only with Options.Delete.
 func (t *copier) verify(ctx context.Context, plans []plan) {
 	t.files.SetLimit(copyFiles) // each holds two buffers
 	s := &cluster{tree: t.VerifyWith, verifies: true}
+	var jobs []job
 	for _, p := range plans {
 		j := p(s)
+		jobs = append(jobs, j)
 		t.verifyEntry(ctx, j.from, j.name, target{dir: j.to})
 	}
+	t.reportSurplus(ctx, jobs)
 	t.wait()
 }
 

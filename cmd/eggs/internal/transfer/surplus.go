@@ -1,0 +1,214 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/internal/model/fileattr"
+)
+
+// surplusWalk finds the names that only the destination has. It lists the destination, and looks each name up in the
+// source. So a source that cannot be read, or whose listing is cut short, makes no name a surplus one.
+type surplusWalk struct {
+	*copier
+	deletes bool // otherwise it reports the topmost surplus names
+	source  node // the top directory
+}
+
+// deleteSurplus runs before the copy: a name may have changed its type, and removals change link counts and the times
+// of directories. It returns an error if the copy must not begin.
+func (t *copier) deleteSurplus(ctx context.Context, j job) error {
+	if err := checkDeletes(ctx, j); err != nil {
+		return err
+	}
+	(&surplusWalk{copier: t, deletes: true}).enter(ctx, j.from, j.name, target{dir: j.to})
+	t.wait()
+	return nil
+}
+
+// checkDeletes refuses a source that is no directory, or that would empty the destination.
+func checkDeletes(ctx context.Context, j job) error {
+	from, err := j.from.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer from.close()
+	if !from.attrs().isDir() {
+		return fmt.Errorf("%s: not a directory, which --delete needs", quote(from.attrs().path))
+	}
+	if empty, err := isEmpty(ctx, from); err != nil || !empty {
+		return err
+	}
+	dir, err := openDir(ctx, j.to, j.name)
+	if dir == nil {
+		return err
+	}
+	defer dir.close()
+	if empty, err := isEmpty(ctx, dir); err != nil || empty {
+		return err
+	}
+	return fmt.Errorf("%s: the source is empty, so --delete would remove everything in %s: check that it is mounted",
+		quote(from.attrs().path), quote(dir.attrs().path))
+}
+
+func isEmpty(ctx context.Context, dir node) (bool, error) {
+	for page, err := range dir.list(ctx) {
+		if err != nil || len(page) > 0 {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// openDir opens a directory of the destination. It returns nil if the name is free, or has something else.
+func openDir(ctx context.Context, parent node, name string) (node, error) {
+	dir, err := parent.open(ctx, name)
+	if err != nil {
+		return nil, fspath.UnlessGone(err)
+	}
+	if !dir.attrs().isDir() {
+		dir.close()
+		return nil, nil
+	}
+	return dir, nil
+}
+
+// reportSurplus reports the surplus names of the jobs that have their destination to themselves.
+func (t *copier) reportSurplus(ctx context.Context, jobs []job) {
+	names := map[string]int{}
+	for _, j := range jobs {
+		names[j.name]++
+	}
+	if names["."] > 0 && len(jobs) > 1 {
+		return
+	}
+	for _, j := range jobs {
+		if j.from.isDir && names[j.name] == 1 {
+			(&surplusWalk{copier: t}).enter(ctx, j.from, j.name, target{dir: j.to})
+		}
+	}
+}
+
+// enter compares a directory of the source with the one that has a name in the destination.
+func (w *surplusWalk) enter(ctx context.Context, source entry, name string, in target) {
+	w.folder(ctx, in.d, func(d *copiedDir) (func() error, error) {
+		dir, err := openDir(ctx, in.dir, name)
+		if dir == nil {
+			return nil, err
+		}
+		d.hold(dir)
+		from, err := openSource(ctx, source)
+		if from == nil {
+			if !w.DryRun { // the copy and the comparison report it
+				err = nil
+			}
+			return nil, err
+		}
+		d.hold(from)
+		if in.d == nil {
+			w.source = from
+		} else if w.deletes && isSameDir(dir, w.source) {
+			return nil, errKept(dir, isTheSource)
+		}
+		to := target{dir: dir, d: d}
+		return nil, w.eachEntry(ctx, dir, func(e entry) {
+			if e.isDir {
+				w.Failures.Add(ctx, w.compare(ctx, from, e, to))
+			} else {
+				w.file(ctx, d, func() error { return w.compare(ctx, from, e, to) })
+			}
+		})
+	})
+}
+
+// compare handles an entry of the destination by what has its name in the source.
+func (w *surplusWalk) compare(ctx context.Context, from node, e entry, in target) error {
+	source, err := from.lookup(ctx, e.name)
+	absent := errors.Is(err, fs.ErrNotExist) && !errors.Is(err, client.ErrSnapshotRemoved)
+	switch {
+	case err != nil && !absent:
+		return err
+	case !absent && e.name == fileattr.SnapshotDir: // a mount has this name in every directory
+	case !absent && source.isDir == e.isDir:
+		if e.isDir {
+			w.enter(ctx, source, e.name, in)
+		}
+	case w.deletes && e.isDir:
+		w.deleteTree(ctx, e, in)
+	case w.deletes:
+		return w.delete(ctx, e, in.dir)
+	case absent && w.Delete:
+		return fmt.Errorf("%s: only the destination has it, despite --delete", quote(in.dir.pathOf(e.name)))
+	case absent:
+		w.Surplus(in.dir.pathOf(e.name))
+	}
+	return nil
+}
+
+// deleteTree removes a directory after all that is in it.
+func (w *surplusWalk) deleteTree(ctx context.Context, e entry, in target) {
+	w.folder(ctx, in.d, func(d *copiedDir) (func() error, error) {
+		dir, err := openDir(ctx, in.dir, e.name)
+		if dir == nil {
+			return nil, err
+		}
+		d.hold(dir)
+		switch {
+		case dir.isBoundary(in.dir):
+			return nil, errKept(dir, "it is a volume or a mount point")
+		case isSameDir(dir, w.source):
+			return nil, errKept(dir, isTheSource)
+		case e.name == fileattr.GatewayDir && isInCluster(dir):
+			return nil, errKept(dir, "it has the accounts, settings or uploads of an S3 gateway")
+		}
+		finish := func() error { return w.delete(ctx, e, in.dir) }
+		return finish, w.eachEntry(ctx, dir, func(below entry) {
+			if below.isDir {
+				w.deleteTree(ctx, below, target{dir: dir, d: d})
+			} else {
+				w.file(ctx, d, func() error { return w.delete(ctx, below, dir) })
+			}
+		})
+	})
+}
+
+// delete removes a file or an empty directory.
+func (w *surplusWalk) delete(ctx context.Context, e entry, dir node) error {
+	if !w.DryRun {
+		if err := dir.removeEntry(ctx, e); err != nil {
+			return fspath.UnlessGone(err)
+		}
+	}
+	w.Surplus(dir.pathOf(e.name))
+	return nil
+}
+
+const isTheSource = "it is the source of the copy"
+
+func errKept(dir node, why string) error {
+	return fmt.Errorf("%s: --delete leaves it alone, since %s", quote(dir.attrs().path), why)
+}
+
+// isInCluster reports whether a node is in EggsFS, also by way of a mount.
+func isInCluster(n node) bool {
+	local, ok := n.(*localNode)
+	return !ok || isEggsMount(local.a.id.device)
+}
+
+// isSameDir reports whether two directories are the same, of which at most one is local. That may be on a mount.
+func isSameDir(a, b node) bool {
+	if _, ok := a.(*localNode); ok {
+		a, b = b, a
+	}
+	local, ok := b.(*localNode)
+	if !ok {
+		return a.attrs().id == b.attrs().id
+	}
+	var one destinations
+	one.add(a.(*clusterNode).stored.ID)
+	return one.hasLocal(local.info)
+}
