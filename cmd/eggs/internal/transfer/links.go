@@ -28,6 +28,8 @@ type linkGroup struct {
 	path string     // of the first name in the destination
 	copy fileID     // zero until a name is done
 	link linkFunc
+	// unmatched counts the earlier names of the claimed file that have not turned out to be names of this group.
+	unmatched uint64
 }
 
 // enter returns the locked group of a source file. The caller calls leave when it is done with the name.
@@ -49,7 +51,9 @@ func (t *linkTable) enter(source *attrs, path string) (g *linkGroup, leave func(
 		defer t.mu.Unlock()
 		if g.done++; g.done == g.seen && g.seen >= g.names {
 			delete(t.groups, source.id)
-			delete(t.kept, g.claimed)
+			if g.unmatched == 0 { // otherwise another group could take the file by one of these names
+				delete(t.kept, g.claimed)
+			}
 		}
 	}
 }
@@ -65,6 +69,7 @@ func (t *linkTable) claim(have, source *attrs) bool {
 	}
 	delete(t.kept, g.claimed)
 	g.claimed, t.kept[have.id] = have.id, g
+	g.unmatched = max(have.links, 1) - 1
 	return true
 }
 
@@ -102,6 +107,7 @@ func (t *copier) linked(ctx context.Context, from node, name string, to target) 
 	if have != nil {
 		have.close()
 		if have.attrs().id == g.copy {
+			g.unmatched -= min(g.unmatched, 1)
 			t.Progress.Skip(want.size)
 			return nil
 		}
