@@ -49,15 +49,49 @@ func (c *CDC) checkVersionsPolicy(ctx context.Context, r *wire.CdcRequest) (*wir
 	if err == nil && c.policies != nil {
 		p, err = c.policies(ctx, eggs.InodeID(dir))
 	}
+	allowed := p.Versions.Deletable
+	if err == nil && !allowed && remove != nil && p.Snapshot == retention.UntilDeleted {
+		allowed, err = c.isDeletableByAge(ctx, remove)
+	}
 	switch {
 	case eggs.KindOf(err) == eggs.NotExist:
 		return refusal(op, eggs.NotExist, dir, name, ""), nil
 	case err != nil:
 		return nil, &eggs.Error{Op: op, Kind: eggs.Unavailable, Err: err}
-	case !p.Versions.Deletable:
+	case !allowed:
 		return refusal(op, eggs.Permission, dir, name, "the directory does not have the policy versions=deletable"), nil
 	}
 	return nil, nil
+}
+
+// isDeletableByAge reports whether retention.UntilDeleted lets clients delete a version, by the clock of its shard. Any
+// client key can set that policy, so it bypasses no object lock. Kind NotExist if the version is gone.
+func (c *CDC) isDeletableByAge(ctx context.Context, op *wire.DeleteVersion) (bool, error) {
+	if op.BypassGovernance || c.query == nil {
+		return false, nil
+	}
+	page, err := c.edgesFrom(ctx, op)
+	if err != nil {
+		return false, err
+	}
+	edges := page.GetEdges()
+	for i, e := range edges {
+		if e.Time == op.Edge.Time {
+			return i+1 < len(edges) && retention.IsDeletable(eggs.Time(edges[i+1].Time), eggs.Time(page.Now)), nil
+		}
+	}
+	return false, eggs.NotExist
+}
+
+// edgesFrom lists the edge of a version with its presences, and the edge that has ended it.
+func (c *CDC) edgesFrom(ctx context.Context, op *wire.DeleteVersion) (*wire.SnapshotEdges, error) {
+	ans, err := c.query(ctx, &wire.ShardQuery{
+		Shard: uint32(eggs.InodeID(op.Dir).Shard()),
+		Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
+			Dir: op.Dir, Name: op.Name, Since: op.Edge.Time, Limit: 2, Presences: true,
+		}},
+	})
+	return ans.GetListSnapshots(), err
 }
 
 // withClearance returns a request as it is logged: a DeleteVersion has the leader's clearance instead of its sender's.
@@ -94,16 +128,11 @@ func (c *CDC) checkVersion(ctx context.Context, op *wire.DeleteVersion) (retenti
 	if catalog.Version == 0 || op.Edge.Target == 0 || c.query == nil {
 		return retention.Verdict{}, nil
 	}
-	ans, err := c.query(ctx, &wire.ShardQuery{
-		Shard: uint32(eggs.InodeID(op.Dir).Shard()),
-		Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-			Dir: op.Dir, Name: op.Name, Since: op.Edge.Time, Limit: 2, Presences: true,
-		}},
-	})
+	page, err := c.edgesFrom(ctx, op)
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return retention.Verdict{}, err
 	}
-	for _, e := range ans.GetListSnapshots().GetEdges() {
+	for _, e := range page.GetEdges() {
 		if e.Time == op.Edge.Time && e.Target == op.Edge.Target {
 			return retention.NewChecker(catalog, c.query).Check(ctx, e.Presences)
 		}

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/policytags"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
@@ -58,6 +59,7 @@ func policySetCommand(o *options) *cobra.Command {
 
   snapshot=DURATION   retain deleted and replaced content for this long (0: delete immediately)
   snapshot=30d+5      also retain the newest 5 versions of each name, including the current one
+  snapshot=until-deleted  retain it until an S3 client or a lifecycle rule deletes it
   span=SIZE:D+P,…     store spans of up to SIZE as D data and P parity blocks, each on its own disk;
                       the largest SIZE is the span size of large files
   span=SIZE:D+P:flash use only disks of this class (hdd or flash)
@@ -178,8 +180,12 @@ func lossWarning(p *wire.SpanPolicy, disks []*wire.RouteDisk) string {
 
 func printPolicies(p eggs.Policies, quotas []quotaLine) error {
 	w := newTable(stdout, "")
-	fmt.Fprintf(w, "snapshot\tkeep for %s, at least %s\n", display.Duration(p.Snapshot.KeepFor),
-		display.Count(int(p.Snapshot.KeepVersions), "version"))
+	if p.Snapshot == retention.UntilDeleted {
+		fmt.Fprintln(w, "snapshot\tkeep until an S3 client or a lifecycle rule deletes the version")
+	} else {
+		fmt.Fprintf(w, "snapshot\tkeep for %s, at least %s\n", display.Duration(p.Snapshot.KeepFor),
+			display.Count(int(p.Snapshot.KeepVersions), "version"))
+	}
 	fmt.Fprintf(w, "inline\tup to %s\n", humanize.IBytes(uint64(p.Inline.MaxSize)))
 	for _, s := range p.Span {
 		class := ""

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,31 +32,26 @@ created on a mount has no owner: only --admin accounts can use it until it is as
 	return cmd
 }
 
-// bucketRow is a line of `eggss3 bucket list`.
-type bucketRow struct {
-	Name  string `json:"name"`
-	Owner string `json:"owner"` // an access key; "": none
-}
-
 func bucketListCommand(s *settings) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "list buckets and their owners", Args: args(cobra.NoArgs), Long: exitCodes,
+		Use: "list", Short: "list buckets, their owners and how long they keep versions", Args: args(cobra.NoArgs),
+		Long: `RETENTION is the snapshot policy of the bucket's directory: how long noncurrent versions stay.
+With until-deleted they stay until a client or a lifecycle rule deletes them.
+
+` + exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, _ []string) error {
-			all, err := gateway.New(c, s.dir, s.log).ListBucketsAndOwners(ctx)
+			rows, err := gateway.DescribeBuckets(ctx, gateway.New(c, s.dir, s.log))
 			if err != nil {
 				return plain(err)
-			}
-			rows := []bucketRow{}
-			for _, b := range all {
-				rows = append(rows, bucketRow{b.Name, b.Owner})
 			}
 			if s.output == "json" {
 				return printJSON(rows)
 			}
 			w := tabwriter.NewWriter(display.NewWriter(os.Stdout), 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "BUCKET\tOWNER")
+			fmt.Fprintln(w, "BUCKET\tOWNER\tVERSIONING\tRETENTION")
 			for _, r := range rows {
-				fmt.Fprintf(w, "%s\t%s\n", r.Name, r.Owner)
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Name, cmp.Or(r.Owner, "-"), cmp.Or(r.Versioning, "-"),
+					r.Retention)
 			}
 			return w.Flush()
 		}),

@@ -99,6 +99,7 @@ func (s *settings) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	go gateway.WarnOfExpiringVersions(ctx, g)
 	go g.Clean(ctx)
 	s.ready()
 	err = server.Serve(ctx, listeners, cert)

@@ -129,19 +129,20 @@ func (g *Gateway) createBucket(ctx context.Context, name string, owner auth.Acco
 		err = g.writeSettings(ctx, dir, a.ID, s, 0)
 	}
 	if err == nil && s.versioningNow() != "" {
-		err = g.ObjectLocks().store(ctx, a.ID, lockConfiguration{})
+		err = cmp.Or(keepVersions(ctx, g.c, a.ID), g.ObjectLocks().store(ctx, a.ID, lockConfiguration{}))
 	}
 	if err == nil {
 		err = g.c.Rename(ctx, dir, made, top, name, true)
 	}
 	if err != nil && eggs.KindOf(err) != eggs.Indeterminate {
-		err = errors.Join(err, g.c.Rmdir(ctx, dir, made), g.dropSettings(ctx, a.ID))
+		err = errors.Join(err, removeBucketDir(ctx, g.c, dir, made, a.ID), g.dropSettings(ctx, a.ID))
 	}
 	return err
 }
 
 // DeleteBucket removes a bucket in which there is nothing but unfinished uploads and empty directories, and these with
-// it. Versions keep it only if it has object lock: otherwise eggs undelete brings the directory back with them.
+// it. Versions keep it only if it has object lock, or by checkNoKeptVersions: otherwise eggs undelete brings the
+// directory back with them.
 func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 	bucket, err := g.bucket(ctx, name)
 	if err != nil {
@@ -154,6 +155,9 @@ func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 		return err
 	}
 	left, err := leftoversOf(ctx, g.c, bucket)
+	if err == nil {
+		err = checkNoKeptVersions(ctx, g, bucket, localTime())
+	}
 	if err == nil && left.uploads != 0 {
 		err = g.removeUploads(ctx, name, bucket, left.uploads)
 	}
@@ -167,7 +171,7 @@ func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 	}
 	top, err := g.topDir(ctx)
 	if err == nil {
-		err = g.c.Rmdir(ctx, top, name)
+		err = removeBucketDir(ctx, g.c, top, name, bucket)
 	}
 	switch {
 	case errors.Is(err, eggs.NotEmpty):

@@ -42,14 +42,15 @@
 // # Versions
 //
 // Where versioning was switched on, a bucket shows what the cluster keeps of names that were replaced or deleted, be it
-// by S3 or a mount. How long that is, the directory's snapshot policy says, which versioning does not change. The id of
+// by S3 or a mount. How long that is, the directory's snapshot policy says: see versions_retention.go. The id of
 // a version is the time at which the key first got it, which its edge keeps when it is restored.
 // Of the time before versioning, and of pauses, a key has one version at
 // most, "null", as in S3; a mount sees all. Attributes, such as tags, are those of now. A directory that is an object
 // has no old versions.
 //
-// The cluster deletes a version only where the operator has set the policy versions=deletable, so that a stolen key of
-// S3 can't destroy snapshots. Object locks are stored with the edges, and the shards enforce them: see docs/adr/0046.
+// The cluster deletes a version only where the operator has set the policy versions=deletable, or a day after its end
+// under snapshot=until-deleted. So a stolen key of S3 can't destroy what it has just replaced.
+// Object locks are stored with the edges, and the shards enforce them: see docs/adr/0046.
 // A version that a named snapshot retains cannot be deleted. No other request destroys a file, so no other one fails.
 //
 // # Volumes

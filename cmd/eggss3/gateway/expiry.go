@@ -197,7 +197,7 @@ func (x *expiry) warnOfConflicts(ctx context.Context) {
 }
 
 // expireNoncurrent deletes the expired versions of the keys with a prefix. Versions that are locked, or that a named
-// snapshot retains, stay until a later day. Without the policy versions=deletable it leaves all to the collector, which
+// snapshot retains, stay until a later day. Where the policies forbid deletions it leaves all to the collector, which
 // Lifecycles.Put has checked to be as fast.
 func (x *expiry) expireNoncurrent(ctx context.Context, prefix string) (failed error) {
 	if s, _, err := x.g.settings(ctx, x.bucket); err != nil || s.versioningNow() == "" {

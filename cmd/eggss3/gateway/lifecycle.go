@@ -25,10 +25,13 @@ var errNoLifecycle = s3err.APIError{
 }
 
 // Lifecycles stores the lifecycle configurations of buckets. Its methods return S3 errors.
-type Lifecycles struct{ g *Gateway }
+type Lifecycles struct {
+	g        *Gateway
+	enabling bool // rules are checked against the policy that keepVersions is about to set
+}
 
 // Lifecycles returns the lifecycle configurations of the gateway's buckets.
-func (g *Gateway) Lifecycles() Lifecycles { return Lifecycles{g} }
+func (g *Gateway) Lifecycles() Lifecycles { return Lifecycles{g: g} }
 
 // file returns the file with the configuration of a bucket. Kind NotExist.
 func (l Lifecycles) file(ctx context.Context, bucket eggs.InodeID) (client.Entry, error) {

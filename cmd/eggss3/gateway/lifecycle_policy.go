@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggss3/lifecycle"
 	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
 )
 
 // Limits of comparing lifecycle rules with snapshot policies.
@@ -96,9 +97,15 @@ func (l Lifecycles) checkDir(
 	if len(rules) == 0 {
 		return nil
 	}
-	p, err := l.g.c.FreshPolicies(ctx, dir.id)
+	p, err := l.policiesOf(ctx, dir.id)
 	if err != nil {
 		return err
+	}
+	if p.Snapshot == retention.UntilDeleted {
+		if p.Versions.Deletable || l.g.c.History().DeletesByAge() {
+			return nil
+		}
+		return errCannotExpireYet
 	}
 	for _, r := range rules {
 		if fix := policyFix(p, r.Noncurrent); fix != "" {
@@ -111,6 +118,25 @@ func (l Lifecycles) checkDir(
 		}
 	}
 	return nil
+}
+
+var errCannotExpireYet = s3err.APIError{
+	Code: "InvalidBucketState", HTTPStatusCode: http.StatusConflict,
+	Description: "Lifecycle rules cannot expire the noncurrent versions of this bucket until all nodes of the " +
+		"cluster are upgraded. Its operator can allow it earlier: eggs policy set DIR versions=deletable",
+}
+
+// policiesOf returns the policies under which the rules will run in a directory.
+func (l Lifecycles) policiesOf(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
+	p, err := l.g.c.FreshPolicies(ctx, dir)
+	if err != nil || !l.enabling {
+		return p, err
+	}
+	chosen, err := hasChosenRetention(ctx, l.g.c, dir)
+	if !chosen {
+		p.Snapshot = retention.UntilDeleted
+	}
+	return p, err
 }
 
 // policyFix returns the setting that a directory needs to expire versions as a rule says, or "" if it does that.

@@ -170,7 +170,9 @@ func TestLifecycleFile(t *testing.T) {
 // TestNoncurrentExpiry: a rule deletes old versions by age and number, except locked ones, and is refused where the
 // directory's policy would not do as it says.
 func TestNoncurrentExpiry(t *testing.T) {
-	s := versioned(t)
+	s := newStore(t)
+	s.setPolicy(memcluster.Policy(9*lifecycle.Day, 0))
+	s.enableVersioning()
 	const rule = "<NoncurrentVersionExpiration><NoncurrentDays>3</NoncurrentDays>" +
 		"<NewerNoncurrentVersions>1</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
 	c, err := lifecycle.Parse([]byte("<LifecycleConfiguration><Rule><Status>Enabled</Status>" + rule +

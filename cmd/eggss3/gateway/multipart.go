@@ -169,7 +169,10 @@ func (g *Gateway) beginUpload(
 	if err != nil {
 		return err
 	}
-	if err = setUploadPolicy(ctx, g.c, bucket, at, dir); err == nil {
+	if err = limitUploadsRetention(ctx, g.c, bucket); err == nil {
+		err = setUploadPolicy(ctx, g.c, bucket, at, dir)
+	}
+	if err == nil {
 		err = g.writeSmall(ctx, dir, uploadHead, nil, x)
 	}
 	if err == nil {

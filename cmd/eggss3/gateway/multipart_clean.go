@@ -37,7 +37,8 @@ func (g *Gateway) clean(ctx context.Context, now eggs.Time) error {
 	buckets, err := g.c.Subdirectories(ctx, top)
 	for _, b := range buckets {
 		if isBucketName(b.Name) {
-			err = errors.Join(err, g.cleanBucket(ctx, b.Target, now), g.Lifecycles().apply(ctx, b, now.Std()))
+			err = errors.Join(err, g.cleanBucket(ctx, b.Target, now), g.Lifecycles().apply(ctx, b, now.Std()),
+				sweepNullVersions(ctx, g, b, now))
 		}
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/maintenance/history"
+	"eggsfs/internal/model/retention"
 )
 
 // versionTries is how often a change of a key's versions is tried while other requests change them. One of these
@@ -25,8 +26,8 @@ const versionTries = 100
 // errProtected is the error of what needs the policy versions=deletable.
 var errProtected = s3err.APIError{
 	Code: "AccessDenied", HTTPStatusCode: http.StatusForbidden,
-	Description: "Versions cannot be deleted here, and object locks cannot be released. The operator of the cluster " +
-		"can allow it: eggs policy set DIR versions=deletable",
+	Description: "Versions cannot be deleted here, or only a day after they became noncurrent, and object locks " +
+		"cannot be released. The operator of the cluster can allow it: eggs policy set DIR versions=deletable",
 }
 
 // errRetained is the error of deleting a version that a named snapshot retains.
@@ -185,7 +186,7 @@ func (k *keyVersions) deleteEdges(ctx context.Context, v *version, o history.Con
 		}
 	}
 	for _, e := range slices.Backward(v.older) {
-		err := h.DeleteVersion(ctx, e, history.Conditions{BypassGovernance: k.bypass})
+		err := h.DeleteVersion(ctx, e, history.Conditions{BypassGovernance: k.bypasses(&e)})
 		if err != nil && !(history.IsRetained(err) && slices.Contains(v.replaced, e.Time)) {
 			return k.refusal(ctx, &e, err)
 		}
@@ -196,9 +197,13 @@ func (k *keyVersions) deleteEdges(ctx context.Context, v *version, o history.Con
 	if o.Latest != nil && (o.Latest.Dir != v.Dir || o.Latest.Time == 0) {
 		o.Latest = nil
 	}
-	o.BypassGovernance = k.bypass
+	o.BypassGovernance = k.bypasses(&v.Edge)
 	return k.refusal(ctx, &v.Edge, h.DeleteVersion(ctx, v.Edge, o))
 }
+
+// bypasses reports whether the deletion of an edge bypasses governance mode, which needs versions=deletable. Some tools
+// ask for that with every deletion.
+func (k *keyVersions) bypasses(e *history.Edge) bool { return k.bypass && e.ObjectLock.Until != 0 }
 
 // mayDelete fails before the first of several steps if the cluster would refuse the last.
 func (k *keyVersions) mayDelete(ctx context.Context, v *version) error {
@@ -213,7 +218,8 @@ func (k *keyVersions) mayDelete(ctx context.Context, v *version) error {
 		return s3err.GetAPIError(s3err.ErrObjectLocked)
 	}
 	p, err := k.g.c.FreshPolicies(ctx, v.Dir)
-	if err == nil && !p.Versions.Deletable {
+	byAge := p.Snapshot == retention.UntilDeleted && v.ended != 0 && retention.IsDeletable(v.ended, localTime())
+	if err == nil && !p.Versions.Deletable && !byAge {
 		return errProtected
 	}
 	return err

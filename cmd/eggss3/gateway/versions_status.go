@@ -78,8 +78,22 @@ func checkKeepsVersions(ctx context.Context, c cluster, dir eggs.InodeID) error 
 	return err
 }
 
-// PutBucketVersioning switches versions on, or pauses them. How long they are kept is the directory's policy, which
-// stays as it is: it says what the cluster has space for.
+// prepareVersioning checks that a bucket can have versioning, and sets its retention. One that has versioning already
+// keeps its policy, since tools repeat the request.
+func prepareVersioning(ctx context.Context, g *Gateway, name string, bucket eggs.InodeID) error {
+	s, _, err := g.settings(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	rules := Lifecycles{g: g, enabling: s.versioningNow() != types.BucketVersioningStatusEnabled}
+	err = cmp.Or(checkKeepsVersions(ctx, g.c, bucket), rules.checkVersioning(ctx, name, bucket))
+	if err != nil || !rules.enabling {
+		return err
+	}
+	return keepVersions(ctx, g.c, bucket)
+}
+
+// PutBucketVersioning switches versions on, or pauses them. How long they are kept is the directory's policy.
 func (g *Gateway) PutBucketVersioning(ctx context.Context, name string, status types.BucketVersioningStatus) error {
 	bucket, err := g.bucket(ctx, name)
 	if err != nil {
@@ -89,7 +103,7 @@ func (g *Gateway) PutBucketVersioning(ctx context.Context, name string, status t
 	switch {
 	case err != nil:
 	case status == types.BucketVersioningStatusEnabled && locks == nil:
-		err = cmp.Or(checkKeepsVersions(ctx, g.c, bucket), g.Lifecycles().checkVersioning(ctx, name, bucket))
+		err = prepareVersioning(ctx, g, name, bucket)
 	case status != types.BucketVersioningStatusEnabled && locks != nil:
 		refusal := s3err.GetAPIError(s3err.ErrSuspendedVersioningNotAllowed)
 		refusal.HTTPStatusCode = http.StatusConflict // as for every InvalidBucketState

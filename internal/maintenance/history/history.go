@@ -190,8 +190,8 @@ type Conditions struct {
 }
 
 // DeleteVersion removes an edge, and destroys the file that it owns. Except for a deletion marker, that needs the
-// policy Versions.Deletable. Kinds: Permission without it, if an object lock is in force or if a named snapshot retains
-// the edge, and Conflict if an edge has changed.
+// policy Versions.Deletable, or retention.IsDeletable. Kinds: Permission without these, if an object lock is in force
+// or if a named snapshot retains the edge, and Conflict if an edge has changed.
 func (h History) DeleteVersion(ctx context.Context, e Edge, o Conditions) error {
 	if o.Restore && o.Latest != nil {
 		if err := h.freeze(ctx, o.Latest); err != nil {
@@ -246,3 +246,7 @@ func (h History) transact(ctx context.Context, op string, dir eggs.InodeID, name
 	}
 	return fail(op, dir, name, err)
 }
+
+// DeletesByAge reports whether all nodes let clients delete the old versions of retention.UntilDeleted. That came with
+// the same protocol as the paths of schedules.
+func (h History) DeletesByAge() bool { return h.c.Routes().GetProtocol() >= wire.SchedulePathVersion }

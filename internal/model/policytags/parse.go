@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/retention"
 	"eggsfs/internal/settings/units"
 	"eggsfs/wire"
 )
@@ -65,8 +66,12 @@ func Parse(list []string) (p *wire.Policies, clear uint32, limit Limits, err err
 	return p, clear, limit, nil
 }
 
-// parseSnapshot reads DURATION[+VERSIONS].
+// parseSnapshot reads DURATION[+VERSIONS] or until-deleted.
 func parseSnapshot(p *wire.Policies, value string) error {
+	if value == retention.UntilDeletedName {
+		p.Snapshot = retention.Tags(retention.UntilDeleted).Snapshot
+		return nil
+	}
 	keep, versions, more := strings.Cut(value, "+")
 	d, err := units.ParseDuration(keep)
 	if err != nil {

@@ -1,0 +1,69 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+
+	"eggsfs/cmd/eggss3/lifecycle"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/model/retention"
+)
+
+// BucketInfo describes a bucket to its operator.
+type BucketInfo struct {
+	Name       string `json:"name"`
+	Owner      string `json:"owner"`      // an access key; "": none
+	Versioning string `json:"versioning"` // Enabled, Suspended, or "" if it was never set
+	Retention  string `json:"retention"`  // the snapshot policy of its directory, as `eggs policy set` takes it
+}
+
+// DescribeBuckets lists all buckets by name.
+func DescribeBuckets(ctx context.Context, g *Gateway) ([]BucketInfo, error) {
+	buckets, err := g.buckets(ctx, "")
+	if err != nil {
+		return nil, g.fail(err)
+	}
+	all := []BucketInfo{}
+	for _, b := range buckets {
+		s, _, err := g.settings(ctx, b.Target)
+		if err != nil {
+			return nil, g.fail(err)
+		}
+		p, err := g.c.FreshPolicies(ctx, b.Target)
+		if err != nil {
+			return nil, g.fail(err)
+		}
+		all = append(all, BucketInfo{b.Name, b.owner, string(s.versioningNow()), retentionText(p.Snapshot)})
+	}
+	return all, nil
+}
+
+func retentionText(p eggs.SnapshotPolicy) string {
+	if p == retention.UntilDeleted {
+		return retention.UntilDeletedName
+	}
+	text := display.Duration(p.KeepFor)
+	if p.KeepFor%lifecycle.Day == 0 {
+		text = fmt.Sprintf("%dd", p.KeepFor/lifecycle.Day)
+	}
+	if p.KeepVersions > 0 {
+		text += fmt.Sprintf("+%d", p.KeepVersions)
+	}
+	return text
+}
+
+// WarnOfExpiringVersions logs each versioned bucket whose noncurrent versions expire without a lifecycle rule. S3
+// cannot tell its clients that.
+func WarnOfExpiringVersions(ctx context.Context, g *Gateway) {
+	all, err := DescribeBuckets(ctx, g)
+	if err != nil && ctx.Err() == nil {
+		g.log.Warn("the retention of versioned buckets could not be checked", "err", err)
+	}
+	for _, b := range all {
+		if b.Versioning != "" && b.Retention != retention.UntilDeletedName {
+			g.log.Warn("noncurrent versions expire with the directory's snapshot policy", "bucket", b.Name,
+				"retention", b.Retention, "to_keep_them", "eggs policy set DIR snapshot="+retention.UntilDeletedName)
+		}
+	}
+}
