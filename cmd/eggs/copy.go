@@ -156,11 +156,12 @@ func (o *options) runCopy(
 		failed.out = shown.bars
 	}
 	surplus := &surplusNames{removed: f.delete, print: failed.print}
-	missing := run(ctx, transfer.Reporter{Failures: failed, Progress: shown, Surplus: surplus.add, LeftOut: func(p string) {
+	leftOut := func(p string) {
 		if !o.quiet && !o.json() {
 			failed.print(quoted(p) + ": left out, since it is a socket, pipe or device")
 		}
-	}})
+	}
+	missing := run(ctx, transfer.Reporter{Failures: failed, Progress: shown, Surplus: surplus.add, LeftOut: leftOut})
 	shown.stop()
 	surplus.summarize(o)
 	early = failed.Ended(ctx) // before end, which cancels ctx

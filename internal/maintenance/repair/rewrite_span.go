@@ -127,7 +127,7 @@ func (w *rewriteWalk) rewrite(ctx context.Context, b *client.BlockSpan, t spanPl
 	return true, nil
 }
 
-// protectOthers returns the spaceNeed.accept that protects other files and named snapshots, or nil if none has the span.
+// protectOthers returns the spaceNeed.accept that protects other files and snapshots, or nil if none has the span.
 func (w *rewriteWalk) protectOthers(ctx context.Context, facts *wire.Facts, b *client.BlockSpan, t spanPlan) (
 	func([]*wire.RouteDisk) error, error,
 ) {

@@ -15,8 +15,8 @@ var UntilDeleted = eggs.SnapshotPolicy{KeepFor: 100 * 365 * 24 * time.Hour, Keep
 // UntilDeletedName is how commands spell UntilDeleted.
 const UntilDeletedName = "until-deleted"
 
-// DeletableAfter is how long UntilDeleted protects an old version from clients. It is the default retention, so a stolen
-// S3 key can destroy nothing that a directory without a policy would have.
+// DeletableAfter is how long UntilDeleted protects an old version from clients. It is the default retention, so a
+// stolen S3 key can destroy nothing that a directory without a policy would have.
 const DeletableAfter = 24 * time.Hour
 
 // IsDeletable reports whether UntilDeleted lets clients delete a version that was replaced or removed at ended.

@@ -26,8 +26,8 @@ type Reporter struct {
 	Failures Failures
 	Progress Progress
 	LeftOut  func(path string) // gets the sockets, pipes and devices that are not copied
-	// Surplus gets the names that only the destination has. With Options.Delete these are all that are removed, or would
-	// be. Otherwise they are the topmost ones that the verification finds.
+	// Surplus gets the names that only the destination has. With Options.Delete these are all that are removed, or
+	// would be. Otherwise they are the topmost ones that the verification finds.
 	Surplus func(path string)
 }
 
