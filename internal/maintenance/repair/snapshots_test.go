@@ -30,11 +30,11 @@ func TestRetainedFiles(t *testing.T) {
 	memcluster.Empty(t, c, eggs.Root)
 	collected(t, c)
 
-	setParity(t, c, eggs.Root, 7, 2)
+	setParity(t, c, eggs.Root, 7, 3)
 	if _, failed := rewrite(t, repair.RewriteConfig{Client: c}, "/"); len(failed) > 0 {
 		t.Errorf("the rewrite has failed: %v", failed)
 	}
-	wantParity(t, c, "7+2", ids...)
+	wantParity(t, c, "7+3", ids...)
 	disk := eggs.DiskID(spansOf(t, c, part)[0].Blocks[0].Disk)
 	w.SetDisk(bg, c, disk, "draining")
 	_, err = newCommand(c).once([]eggs.DiskID{disk})
