@@ -1,0 +1,72 @@
+package storecopy
+
+import (
+	"context"
+	"io"
+
+	"eggsfs/internal/maintenance/storecopy/manifest"
+	"eggsfs/internal/maintenance/storecopy/objects"
+)
+
+// skipEqual finds the files of a resync that the store has already.
+func (u *uploader) skipEqual(ctx context.Context, files []*file) error {
+	if !u.resync {
+		return nil
+	}
+	for _, f := range files {
+		if f.old.HasObject() && f.old.Type() == f.Type() {
+			f.Place, f.Run = f.old.Place, f.old.Run
+		} else if f.FitsTree() {
+			f.Place = manifest.Tree
+		}
+	}
+	return u.compare(ctx, selected(files, (*file).HasObject), func(f *file) string { return f.Keys()[0] })
+}
+
+// compare clears wanted for each file whose content is at its key. It downloads only the objects for which the store
+// knows no MD5.
+func (u *uploader) compare(ctx context.Context, files []*file, key func(*file) string) error {
+	infos := map[*file]objects.Info{}
+	err := isolate(ctx, u.Store, files, func(files []*file) error {
+		keys := make([]string, len(files))
+		for i, f := range files {
+			keys[i] = key(f)
+		}
+		found, err := u.Store.Stat(ctx, keys)
+		for i, f := range files {
+			if info, ok := found[keys[i]]; ok {
+				infos[f] = info
+				f.occupied = true
+			}
+		}
+		return err
+	}, func(f *file, _ error) { f.occupied = true })
+	if err != nil {
+		return err
+	}
+	files = selected(files, func(f *file) bool {
+		info, ok := infos[f]
+		return ok && info.Size == f.Size
+	})
+	err = objects.Parallel(ctx, len(files), func(i int) int64 { return files[i].Size }, func(i int) {
+		if files[i].SHA256 == "" {
+			_ = u.read(ctx, files[i], io.Discard) // it sets readErr
+		}
+	})
+	if err != nil {
+		return err
+	}
+	var downloads []*download
+	for _, f := range selected(files, func(f *file) bool { return f.readErr == nil }) {
+		if sum := infos[f].MD5; sum != "" {
+			f.wanted = sum != f.md5
+			continue
+		}
+		downloads = append(downloads, &download{entry: f.Entry, keys: []string{key(f)}, use: func(r io.Reader) error {
+			err := discard(r)
+			f.wanted = err != nil
+			return err
+		}})
+	}
+	return u.fetch(ctx, downloads)
+}

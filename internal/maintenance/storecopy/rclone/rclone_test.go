@@ -1,0 +1,99 @@
+package rclone
+
+import (
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"eggsfs/internal/maintenance/storecopy/objects"
+	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/require"
+)
+
+func TestOldRcloneIsRefusedByName(t *testing.T) {
+	if err := checkVersion("rclone v1.53.3-DEV\n- os"); err == nil || !strings.Contains(err.Error(), "v1.53.3-DEV is too old") {
+		t.Error(err)
+	}
+	require.NoError(t, errors.Join(checkVersion("rclone v1.60.1-DEV"), checkVersion("rclone 2.0.0")))
+}
+
+// newStore returns a directory, in which objects from 100 bytes pass through a pipe.
+func newStore(t *testing.T) *Store {
+	needs.Programs(t, "rclone")
+	t.Setenv("RCLONE_CONFIG", "/dev/null")
+	s, err := New(t.Context(), Config{Remote: t.TempDir() + "/store", Temp: t.TempDir()})
+	require.NoError(t, err)
+	s.pipeBytes = 100
+	return s
+}
+
+func expectKeys(t *testing.T, s *Store, want ...string) {
+	t.Helper()
+	var got []string
+	require.NoError(t, s.List(t.Context(), "", func(key string) error {
+		got = append(got, key)
+		return nil
+	}))
+	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		t.Fatalf("the store has %q, want %q", got, want)
+	}
+}
+
+// rclone took names in two Unicode forms for one, and left out the second with exit code 0.
+func TestNamesSurviveEveryCall(t *testing.T) {
+	ctx, s := t.Context(), newStore(t)
+	var names, keys []string
+	var uploads []objects.Upload
+	var wanted []objects.Object
+	for _, path := range []string{
+		"caf\u00e9/f", "cafe\u0301/f", "a\n\r\x7f", " s ", "#;", "-x", "*[a]{", "\xff", "／", "l.rclonelink",
+		strings.Repeat("n", 255), "piped\n\xff／/ :\r" + strings.Repeat("p", 100),
+	} {
+		name := objects.Key(path)
+		names, keys = append(names, name), append(keys, "to/"+name)
+		uploads = append(uploads, objects.Bytes("from/"+name, []byte(name)))
+		wanted = append(wanted, objects.Object{Key: "to/" + name, Size: int64(len(name))})
+	}
+	require.NoError(t, s.Put(ctx, uploads))
+	for range 2 {
+		require.NoError(t, s.Move(ctx, "from/", "to/", names))
+		require.NoError(t, s.Prune(ctx, "from/"))
+	}
+	require.NoError(t, s.Copy(ctx, keys[len(keys)-1], "copy"))
+	expectKeys(t, s, append(keys, "copy")...)
+	infos, err := s.Stat(ctx, append(keys, "absent"))
+	require.NoError(t, err)
+	got := make([][]byte, len(names))
+	wanted = append(wanted, objects.Object{Key: "absent"}, objects.Object{Key: "absent", Size: 100})
+	require.NoError(t, s.Get(ctx, wanted, func(i int, r io.Reader) { got[i], _ = io.ReadAll(r) }))
+	for i, name := range names {
+		want := objects.Info{Size: int64(len(name)), MD5: fmt.Sprintf("%x", md5.Sum([]byte(name)))}
+		if string(got[i]) != name || infos[keys[i]] != want {
+			t.Errorf("%q has %q and %v", name, got[i], infos[keys[i]])
+		}
+	}
+	require.NoError(t, s.Delete(ctx, append(keys, "absent")))
+	expectKeys(t, s, "copy")
+}
+
+func TestFailedUploadsAreErrors(t *testing.T) {
+	s := newStore(t)
+	for _, size := range []int64{1, 100} {
+		bad := objects.Upload{Object: objects.Object{Key: "bad", Size: size}}
+		bad.Write = func(io.Writer) error { return io.ErrNoProgress }
+		if err := s.Put(t.Context(), []objects.Upload{bad, objects.Bytes("good", nil)}); !errors.Is(err, io.ErrNoProgress) {
+			t.Errorf("an unreadable file of %d bytes: %v", size, err)
+		}
+		if found, err := s.Stat(t.Context(), []string{"good"}); len(found) != 1 {
+			t.Errorf("the other file is missing: %v", err)
+		}
+	}
+	t.Setenv("RCLONE_EXCLUDE", "skipped")
+	if err := s.Put(t.Context(), []objects.Upload{objects.Bytes("skipped", nil)}); err == nil {
+		t.Error("a file that rclone has left out counts as uploaded")
+	}
+}

@@ -1,0 +1,176 @@
+package rclone
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"eggsfs/internal/maintenance/storecopy/objects"
+)
+
+const (
+	// pipeBytes is the size from which an object gets a process of its own, whose start then hardly counts.
+	pipeBytes = 128 << 20
+	// stageBytes bounds the temporary files of one call.
+	stageBytes = 512 << 20
+)
+
+// divide passes the indexes of large objects to piped, and those of the others to staged, in groups that fit into an
+// empty temporary directory. It goes on after an error, and returns the first.
+func (s *Store) divide(n int, size func(int) int64, piped func(int) error, staged func(string, []int) error) error {
+	var first error
+	var group []int
+	var bytes int64
+	flush := func() {
+		dir, err := os.MkdirTemp(s.cfg.Temp, "objects-")
+		if err == nil {
+			err = cmp.Or(staged(dir, group), os.RemoveAll(dir))
+		}
+		first = cmp.Or(first, err)
+		group, bytes = nil, 0
+	}
+	for i := range n {
+		if size(i) >= s.pipeBytes {
+			first = cmp.Or(first, piped(i))
+			continue
+		}
+		if bytes+size(i) > stageBytes {
+			flush()
+		}
+		group = append(group, i)
+		bytes += size(i)
+	}
+	if len(group) > 0 {
+		flush()
+	}
+	return first
+}
+
+// Put implements objects.Store.
+func (s *Store) Put(ctx context.Context, all []objects.Upload) error {
+	return s.divide(len(all), func(i int) int64 { return all[i].Size },
+		func(i int) error { return s.putPiped(ctx, all[i]) },
+		func(dir string, group []int) error { return s.putStaged(ctx, dir, all, group) })
+}
+
+func (s *Store) putStaged(ctx context.Context, dir string, all []objects.Upload, group []int) error {
+	failures := make([]error, len(group))
+	err := objects.Parallel(ctx, len(group), func(i int) int64 { return all[group[i]].Size },
+		func(i int) { failures[i] = stage(dir, all[group[i]]) })
+	staged := 0
+	for _, failure := range failures {
+		if failure == nil {
+			staged++
+		}
+	}
+	if err != nil || staged == 0 {
+		return cmp.Or(err, cmp.Or(failures...))
+	}
+	overwrite := "--no-check-dest" // saves a request for each object
+	if len(all) == 1 {
+		overwrite = "--ignore-times" // leaves no second record in a store that allows duplicate names
+	}
+	p := s.command(ctx, "copy", dir, s.at(""), "--no-traverse", overwrite, "--stats=1000h", "--stats-log-level=ERROR")
+	if err := p.run(); err != nil {
+		return err
+	}
+	if p.log.transfers != staged {
+		return p.explain(fmt.Errorf("it has uploaded %d of %d files", p.log.transfers, staged))
+	}
+	return cmp.Or(failures...)
+}
+
+// stage writes the temporary file of an upload, completely or not at all.
+func stage(dir string, u objects.Upload) error {
+	path := filepath.Join(dir, objects.Path(u.Key))
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(u.Write(f), f.Close(), os.Chtimes(path, u.Mtime, u.Mtime)); err != nil {
+		return cmp.Or(os.Remove(path), err)
+	}
+	return nil
+}
+
+func (s *Store) putPiped(ctx context.Context, u objects.Upload) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	p := s.command(ctx, "rcat", s.at(u.Key), fmt.Sprint("--size=", u.Size))
+	in, err := p.StdinPipe()
+	if err == nil {
+		err = p.Start()
+	}
+	if err != nil {
+		return p.explain(err)
+	}
+	err = u.Write(in)
+	if err != nil && !errors.Is(err, syscall.EPIPE) {
+		stop() // with the pipe still open, or rclone would take the part for the whole
+		_ = p.Wait()
+		return err
+	}
+	in.Close()
+	return p.explain(cmp.Or(p.Wait(), err))
+}
+
+// Get implements objects.Store.
+func (s *Store) Get(ctx context.Context, all []objects.Object, read func(int, io.Reader)) error {
+	return s.divide(len(all), func(i int) int64 { return all[i].Size },
+		func(i int) error { return s.getPiped(ctx, all[i].Key, func(r io.Reader) { read(i, r) }) },
+		func(dir string, group []int) error { return s.getStaged(ctx, dir, all, group, read) })
+}
+
+func (s *Store) getStaged(
+	ctx context.Context, dir string, all []objects.Object, group []int, read func(int, io.Reader),
+) error {
+	keys := make([]string, len(group))
+	for i, index := range group {
+		keys[i] = all[index].Key
+	}
+	// The callers have stronger checksums. After a failure any file may be incomplete, so none is read.
+	p := s.commandFor(ctx, keys, "copy", s.at(""), dir, "--no-check-dest", "--ignore-checksum", "--metadata=false")
+	if err := ignoreAbsent(p.run()); err != nil {
+		return err
+	}
+	failures := make([]error, len(group))
+	err := objects.Parallel(ctx, len(group), func(i int) int64 { return all[group[i]].Size }, func(i int) {
+		f, err := os.Open(filepath.Join(dir, objects.Path(keys[i])))
+		if err == nil {
+			read(group[i], f)
+			f.Close()
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			failures[i] = err
+		}
+	})
+	return cmp.Or(err, cmp.Or(failures...))
+}
+
+var errUnread = errors.New("the rest of the object is not needed")
+
+func (s *Store) getPiped(ctx context.Context, key string, read func(io.Reader)) error {
+	err := s.commandFor(ctx, []string{key}, "cat", s.at("")).read(func(out io.Reader) error {
+		content := bufio.NewReader(out)
+		if _, err := content.Peek(1); err == nil { // rclone prints nothing for a missing object
+			read(content)
+		}
+		if _, err := content.Peek(1); err == nil {
+			return errUnread
+		}
+		return nil
+	})
+	if errors.Is(err, errUnread) {
+		return nil
+	}
+	return ignoreAbsent(err)
+}

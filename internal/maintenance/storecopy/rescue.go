@@ -1,0 +1,123 @@
+package storecopy
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"io"
+
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/storecopy/manifest"
+	"eggsfs/internal/maintenance/storecopy/objects"
+)
+
+// rescue gives each file that could not be copied its problem, and the best object that the store has for it.
+func (u *uploader) rescue(ctx context.Context, files []*file) error {
+	moved, err := u.findMoved(ctx, files)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		f.Content = manifest.Content{Size: f.Size}
+		if from := moved[f.Inode]; from != nil && u.sameFile(f, from) && !u.sameFile(f, f.old) {
+			err = u.keepMoved(ctx, f, from)
+		} else if u.resync && len(u.base) == 0 && f.occupied {
+			err = u.keepUnlisted(ctx, f)
+		}
+		if err != nil {
+			return err
+		}
+		if !f.HasObject() && f.IsRegular() && f.old.HasObject() && f.old.IsRegular() {
+			u.keep(f, f.old)
+		}
+		if f.readErr != nil {
+			f.Problem = "the source cannot read it: " + display.ErrorText(f.readErr)
+		} else {
+			f.Problem = "the upload has failed: " + display.ErrorText(f.putErr)
+		}
+	}
+	return nil
+}
+
+// sameFile reports whether an entry of the base is of the file's inode. In a resync it may be of another cluster.
+func (u *uploader) sameFile(f *file, e *manifest.Entry) bool {
+	if e == nil || e.Inode != f.Inode {
+		return false
+	}
+	alike := e.Size == f.Size && e.Mtime == f.Mtime
+	return !u.resync || alike || e.Outdated
+}
+
+// keep gives a file the object of an entry of the base. Earlier content keeps its own attributes, since the present
+// ones may let more users read it.
+func (u *uploader) keep(f *file, e *manifest.Entry) {
+	if u.sameFile(f, e) && !e.Outdated {
+		f.Content = e.Content
+		return
+	}
+	kept := *e
+	kept.Path, kept.Inode, kept.Outdated = f.Path, f.Inode, true
+	f.Entry = &kept
+}
+
+// findMoved searches the base for the inodes of the files that are new at their paths. A rename or a link has touched
+// the part with the other name.
+func (u *uploader) findMoved(ctx context.Context, files []*file) (map[uint64]*manifest.Entry, error) {
+	found := map[uint64]*manifest.Entry{}
+	for _, f := range files {
+		if !u.sameFile(f, f.old) {
+			found[f.Inode] = nil
+		}
+	}
+	if len(found) == 0 {
+		return found, nil
+	}
+	for e, err := range u.touched.Entries(ctx, u.Store) {
+		if err != nil {
+			return nil, err
+		}
+		if best, sought := found[e.Inode]; sought && e.HasObject() && (best == nil || best.Outdated) {
+			found[e.Inode] = e
+		}
+	}
+	return found, nil
+}
+
+// keepMoved copies the object of a file's former path, which the run is going to delete.
+func (u *uploader) keepMoved(ctx context.Context, f *file, from *manifest.Entry) error {
+	keys := from.Keys()
+	if from.Place == manifest.Next { // other/ has it only if tree/ has not taken it
+		keys = []string{from.KeyIn(manifest.Other), from.KeyIn(manifest.Tree)}
+	}
+	for _, key := range keys {
+		found, err := u.Store.Stat(ctx, []string{key})
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 {
+			u.keep(f, from)
+			f.Place, f.Run = manifest.Other, u.pending.Run
+			return u.Store.Copy(ctx, key, f.KeyIn(manifest.Other))
+		}
+	}
+	return nil
+}
+
+// keepUnlisted takes the object at a file's path in a store without a manifest. Nothing tells which version that is.
+func (u *uploader) keepUnlisted(ctx context.Context, f *file) error {
+	object := objects.Object{Key: f.KeyIn(manifest.Tree), Size: f.Size}
+	found := manifest.Content{Place: manifest.Tree}
+	return isolate(ctx, u.Store, []objects.Object{object}, func(wanted []objects.Object) error {
+		var readErr error
+		err := u.Store.Get(ctx, wanted, func(_ int, r io.Reader) {
+			hash := sha256.New()
+			found.Size, readErr = io.Copy(hash, r)
+			found.SHA256 = hex.EncodeToString(hash.Sum(nil))
+		})
+		if err = cmp.Or(err, readErr); err == nil && found.SHA256 != "" {
+			f.Content, f.Outdated = found, true
+		}
+		return err
+	}, func(objects.Object, error) {}) // the file is listed as not copied, and so findStrays leaves its object
+}

@@ -1,0 +1,194 @@
+package storecopy
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"eggsfs/internal/maintenance/storecopy/manifest"
+	"eggsfs/internal/maintenance/storecopy/objects"
+	"eggsfs/internal/maintenance/storecopy/target"
+	"eggsfs/internal/spill"
+)
+
+// restorer is the state of one call of Restore.
+type restorer struct {
+	*reading
+	to      target.Target
+	resumed bool
+	temp    *spill.Dir
+	// Entries for later, each after a sort key and a newline.
+	linked, dirs *spill.Strings
+	files        batch[names]
+}
+
+// names are the entries of one file.
+type names []*manifest.Entry
+
+// Restore writes the copy into an empty directory, or continues an interrupted restore of the same manifest. It writes
+// nothing unless the whole manifest is intact, and no file whose checksum is wrong. It goes on after a problem with one
+// file: see the Report.
+func Restore(ctx context.Context, o Options, to target.Target) (Report, error) {
+	read, err := beginReading(ctx, o)
+	if err != nil {
+		return Report{}, err
+	}
+	r := &restorer{reading: read, to: to, temp: spill.New(ctx, o.Spill)}
+	r.linked, r.dirs = r.temp.Strings(), r.temp.Strings()
+	defer r.linked.Close()
+	defer r.dirs.Close()
+	r.files = batch[names]{limit: r.BatchFiles, process: func(files []names) error { return r.write(ctx, files) }}
+	r.Progress.begin("restoring", r.report.Entries)
+	r.resumed, err = to.Begin(ctx, ".eggs-restore-"+r.sum[:16])
+	for _, pass := range []func(context.Context) error{r.createEntries, r.createLinked, r.finishDirs} {
+		if err == nil {
+			err = pass(ctx)
+		}
+	}
+	err = r.explain(ctx, err)
+	return r.report, err
+}
+
+// check reports a target.Difference, and returns any other error.
+func (r *restorer) check(e *manifest.Entry, err error) error {
+	if errors.As(err, new(target.Difference)) {
+		r.note(&r.report.Failures, e.Path, err)
+	} else if err != nil {
+		return fmt.Errorf("restore %q: %w", cmp.Or(e.Path, "."), err)
+	}
+	return nil
+}
+
+func postpone(to *spill.Strings, key string, e *manifest.Entry) {
+	text, _ := json.Marshal(e) // no field can fail
+	to.Add(key + "\n" + string(text))
+}
+
+func (r *restorer) eachPostponed(from *spill.Strings, visit func(key string, e *manifest.Entry) error) error {
+	for record := range from.Sorted() {
+		key, text, _ := strings.Cut(record, "\n")
+		e := &manifest.Entry{}
+		if err := cmp.Or(r.temp.Err(), json.Unmarshal([]byte(text), e)); err != nil {
+			return err
+		}
+		if err := visit(key, e); err != nil {
+			return err
+		}
+	}
+	return r.temp.Err()
+}
+
+// createEntries creates the directories, and the files that have one name.
+func (r *restorer) createEntries(ctx context.Context) error {
+	for e, err := range r.parts.Entries(ctx, r.Store) {
+		if err != nil {
+			return err
+		}
+		r.noteException(e)
+		switch {
+		case e.IsDir():
+			postpone(r.dirs, fmt.Sprintf("%016x", ^uint64(r.dirs.Len())), e) // the root comes last
+			err = r.check(e, r.to.Mkdir(ctx, e))
+		case e.IsRegular() && !e.HasObject():
+			r.Progress.advance()
+		case e.Linked:
+			postpone(r.linked, fmt.Sprintf("%d %d %q", e.Inode, e.Mtime, e.SHA256), e)
+		default:
+			r.files.weigh(e)
+			err = r.files.add(names{e})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createLinked creates the files that have several names. It holds the names of each in memory.
+func (r *restorer) createLinked(context.Context) error {
+	var file names
+	var fileKey string
+	err := r.eachPostponed(r.linked, func(key string, e *manifest.Entry) (err error) {
+		if key != fileKey && file != nil {
+			err = r.files.add(file)
+			file = nil
+		}
+		r.files.weigh(e)
+		file, fileKey = append(file, e), key
+		return err
+	})
+	if err == nil && file != nil {
+		err = r.files.add(file)
+	}
+	if err != nil {
+		return err
+	}
+	return r.files.flush()
+}
+
+func (r *restorer) finishDirs(ctx context.Context) error {
+	return r.eachPostponed(r.dirs, func(_ string, e *manifest.Entry) error {
+		r.Progress.advance()
+		return r.check(e, r.to.FinishDir(ctx, e))
+	})
+}
+
+// write creates a batch of files. The object of any name of a file will do.
+func (r *restorer) write(ctx context.Context, files []names) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	eachFile := func(do func(i int)) {
+		_ = objects.Parallel(ctx, len(files), func(int) int64 { return 0 }, do) // the cause is returned below
+	}
+	downloads := make([]*download, len(files))
+	eachFile(func(i int) {
+		e := files[i][0]
+		d := &download{entry: e, use: func(content io.Reader) error { return r.to.Create(ctx, e, content) }}
+		downloads[i] = d
+		switch {
+		case r.resumed && r.to.Has(ctx, e):
+			d.used = true
+		case !e.IsRegular() || e.Size == 0:
+			d.used, d.err = true, d.use(strings.NewReader(""))
+		}
+		for _, name := range files[i] {
+			d.keys = append(d.keys, name.Keys()...)
+		}
+	})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err := r.fetch(ctx, downloads); err != nil {
+		return err
+	}
+	eachFile(func(i int) {
+		if err := r.finishFile(ctx, files[i], downloads[i]); err != nil {
+			stop(err)
+		}
+	})
+	return context.Cause(ctx)
+}
+
+// finishFile reports the result of a file's download, and adds its further names.
+func (r *restorer) finishFile(ctx context.Context, file names, d *download) error {
+	for i, e := range file {
+		var err error
+		switch {
+		case !d.used:
+			r.note(&r.report.Failures, e.Path, fmt.Errorf("not restored: %w", d.err))
+		case i == 0:
+			err = d.err
+		default:
+			err = r.to.Link(ctx, file[0], e)
+		}
+		if err := r.check(e, err); err != nil {
+			return err
+		}
+		r.Progress.advance()
+	}
+	return nil
+}

@@ -1,0 +1,214 @@
+package storecopy
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"eggsfs/internal/maintenance/storecopy/manifest"
+	"eggsfs/internal/maintenance/storecopy/objects"
+)
+
+// file is a path on its way into the new manifest.
+type file struct {
+	*manifest.Entry                 // an outline until describe. It is old if nothing has changed
+	old             *manifest.Entry // nil: the base lacks the path
+	occupied        bool            // its key in tree/ may be in use, or below one that is
+	wanted          bool            // its content has yet to get into the store
+	md5             string
+	readErr, putErr error
+}
+
+// uploader is the state of step 3 of a run.
+type uploader struct {
+	*run
+	*plan
+	pending        *Pending
+	writer         *manifest.Writer
+	lastCheckpoint time.Time
+}
+
+// upload stores the new content and the new manifest.
+func (r *run) upload(ctx context.Context, p *plan) (sum string, t manifest.Totals, err error) {
+	r.Progress.begin("copying", p.paths)
+	u := &uploader{run: r, plan: p, pending: r.record.Pending, lastCheckpoint: time.Now()}
+	done, err := manifest.Open(ctx, r.Store, u.pending.Checkpoint)
+	if err != nil {
+		return "", t, err
+	}
+	u.writer = manifest.NewWriter(r.Store, slices.Concat(done, p.base.Without(p.touched).Without(done)))
+	u.writer.Share(r.record.Manifest, p.base)
+	u.writer.Share(u.pending.Checkpoint, done)
+
+	described := batch[*file]{limit: r.BatchFiles, process: func(files []*file) error { return u.store(ctx, files) }}
+	outlined := batch[*file]{limit: statInodes}
+	outlined.process = func(files []*file) error { return u.describe(ctx, files, &described) }
+	if err := u.eachFile(ctx, outlined.add); err != nil {
+		return "", t, err
+	}
+	if err := outlined.flush(); err != nil {
+		return "", t, err
+	}
+	if err := described.flush(); err != nil {
+		return "", t, err
+	}
+	return u.writer.Finish(ctx)
+}
+
+// eachFile visits the paths of the parts that have to be written, from the checkpoint on.
+func (u *uploader) eachFile(ctx context.Context, visit func(*file) error) error {
+	resumed, reached := u.pending.Checkpoint != "", u.pending.Reached
+	var lastObject manifest.Text // the path in the base
+	return join(u.touched.Entries(ctx, u.Store), u.changed, func(old, outline *manifest.Entry) error {
+		if old.HasObject() {
+			lastObject = old.Path
+		}
+		f := &file{Entry: outline, old: old}
+		switch {
+		case outline == nil && u.resync, outline != nil && outline.Inode == 0:
+			return nil
+		case outline == nil && old.Problem != "":
+			f.Entry = &manifest.Entry{Path: old.Path, Inode: old.Inode}
+			u.Progress.Total.Add(1)
+		case outline == nil:
+			f.Entry = old
+		}
+		if resumed && manifest.Compare(f.Path, reached) <= 0 {
+			u.count(f)
+			return nil
+		}
+		f.occupied = old != nil || manifest.Below(f.Path, lastObject)
+		return visit(f)
+	})
+}
+
+func (u *uploader) count(f *file) {
+	if f.Entry != f.old {
+		u.Progress.advance()
+	}
+}
+
+// describe replaces outlines by entries, and passes all files on.
+func (u *uploader) describe(ctx context.Context, files []*file, next *batch[*file]) error {
+	var outlines []*manifest.Entry
+	for _, f := range files {
+		if f.Entry != f.old {
+			outlines = append(outlines, f.Entry)
+		}
+	}
+	attrs, err := u.stat(ctx, outlines)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if f.Entry != f.old {
+			if f.Entry, err = u.entryOf(ctx, f.Path, &attrs[0]); err != nil {
+				return err
+			}
+			attrs = attrs[1:]
+			// An inode's content never changes.
+			if !u.resync && f.old.HasObject() && f.old.Inode == f.Inode && f.old.Problem == "" {
+				f.Content = f.old.Content
+			} else if f.IsRegular() || f.IsSymlink() {
+				f.wanted = true
+				next.contentBytes += f.Size
+			}
+			next.weigh(f.Entry)
+		}
+		next.weigh(f.old)
+		if err := next.add(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// store gets the content of a batch into the store, and adds its entries to the manifest.
+func (u *uploader) store(ctx context.Context, files []*file) error {
+	for _, attempt := range []func(context.Context, []*file) error{u.skipEqual, u.putByPath, u.putByHash} {
+		left := selected(files, func(f *file) bool { return f.wanted && f.readErr == nil })
+		if err := attempt(ctx, left); err != nil {
+			return err
+		}
+		for _, f := range left {
+			if f.readErr != nil && !isLoss(f.readErr) {
+				return fmt.Errorf("read %q in the snapshot %s: %w", f.Path, u.snapshot.Name, f.readErr)
+			}
+		}
+	}
+	if err := u.rescue(ctx, selected(files, func(f *file) bool { return f.wanted })); err != nil {
+		return err
+	}
+	for _, f := range files {
+		if err := u.writer.Add(ctx, f.Entry); err != nil {
+			return err
+		}
+		u.count(f)
+	}
+	if time.Since(u.lastCheckpoint) < u.CheckpointEvery {
+		return nil
+	}
+	sum, err := u.writer.Checkpoint(ctx)
+	if err != nil {
+		return err
+	}
+	u.pending.Checkpoint, u.pending.Reached = sum, files[len(files)-1].Path
+	u.lastCheckpoint = time.Now()
+	return u.save(ctx)
+}
+
+func selected[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !keep(item) })
+}
+
+func (u *uploader) putByPath(ctx context.Context, files []*file) error {
+	files = selected(files, (*file).FitsTree)
+	for _, f := range files {
+		f.Place, f.Run = manifest.Tree, ""
+		if f.occupied {
+			f.Place, f.Run = manifest.Next, u.pending.Run
+		}
+	}
+	return u.put(ctx, files)
+}
+
+// putByHash is for the paths that cannot be keys, or that this store has refused.
+func (u *uploader) putByHash(ctx context.Context, files []*file) error {
+	for _, f := range files {
+		f.Place, f.Run = manifest.Other, u.pending.Run
+	}
+	return u.put(ctx, files)
+}
+
+// put uploads files to their places. Those that fail stay wanted.
+func (u *uploader) put(ctx context.Context, files []*file) error {
+	key := func(f *file) string { return f.KeyIn(f.Place) }
+	uploads := make([]objects.Upload, len(files))
+	for i, f := range files {
+		uploads[i] = objects.Upload{
+			Object: objects.Object{Key: key(f), Size: f.Size}, Mtime: time.Unix(0, f.Mtime),
+			Write: func(w io.Writer) error { return u.read(ctx, f, w) },
+		}
+	}
+	putErr := u.Store.Put(ctx, uploads)
+	if putErr != nil {
+		// A store that takes the record has not failed as a whole.
+		if err := u.save(ctx); err != nil {
+			return err
+		}
+		if err := u.compare(ctx, selected(files, func(f *file) bool { return f.SHA256 != "" }), key); err != nil {
+			return err
+		}
+	}
+	for _, f := range files {
+		if putErr != nil && f.wanted {
+			f.putErr = putErr
+			continue
+		}
+		f.wanted = false
+		u.uploaded++
+	}
+	return nil
+}

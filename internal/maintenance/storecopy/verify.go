@@ -1,0 +1,128 @@
+package storecopy
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"eggsfs/internal/maintenance/storecopy/manifest"
+)
+
+// Report is the result of Verify or Restore.
+type Report struct {
+	Snapshot Snapshot `json:"snapshot"`
+	Entries  int64    `json:"entries"` // of the manifest: directories, and names of files of all types
+	Bytes    int64    `json:"bytes"`
+	// Exceptions counts what the runs could not copy, and Failures all other problems.
+	Exceptions int64 `json:"exceptions"`
+	Failures   int64 `json:"failures"`
+}
+
+// reading is the state of a pass over a whole copy.
+type reading struct {
+	Options
+	record Record
+	sum    string // of the manifest
+	parts  manifest.Parts
+
+	mu     sync.Mutex
+	report Report
+}
+
+func (o *Options) openChecked(ctx context.Context, sum string) (manifest.Parts, error) {
+	parts, err := manifest.Open(ctx, o.Store, sum)
+	if err != nil {
+		return nil, err
+	}
+	o.Progress.begin("checking the manifest", parts.Totals().Entries)
+	return parts, parts.Check(ctx, o.Store, o.Progress.advance)
+}
+
+// beginReading checks the whole manifest. Until a first run has finished, that is its last checkpoint.
+func beginReading(ctx context.Context, o Options) (r *reading, err error) {
+	r = &reading{Options: o.withDefaults()}
+	if r.record, err = ReadRecord(ctx, o.Store); err != nil {
+		return nil, err
+	}
+	switch pending := r.record.Pending; {
+	case r.record.Manifest != "":
+		r.sum, r.report.Snapshot = r.record.Manifest, *r.record.Snapshot
+	case r.record.Format == 0:
+		return nil, fmt.Errorf("%s has no copy: %s is missing", o.Store, recordKey)
+	case pending == nil || pending.Checkpoint == "" || pending.Resync:
+		return nil, fmt.Errorf("%s has no manifest yet: the next complete run adds one. If the source is lost, "+
+			"see \"Without a manifest\" in docs/runbook/restore-object-store.md", o.Store)
+	default:
+		r.sum, r.report.Snapshot = pending.Checkpoint, pending.Snapshot
+		r.note(&r.report.Exceptions, "",
+			fmt.Errorf("the first run has not finished: all paths after %q are missing", pending.Reached))
+	}
+	r.parts, err = r.openChecked(ctx, r.sum)
+	totals := r.parts.Totals()
+	r.report.Entries, r.report.Bytes = totals.Entries, totals.Bytes
+	return r, r.explain(ctx, err)
+}
+
+func (r *reading) note(counter *int64, path manifest.Text, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	*counter++
+	r.Problem(string(path), err)
+}
+
+// noteException reports a file whose content in the snapshot the store does not have.
+func (r *reading) noteException(e *manifest.Entry) {
+	if e.IsRegular() && (e.Outdated || !e.HasObject()) {
+		r.note(&r.report.Exceptions, e.Path, fmt.Errorf("%s: %s", exceptionOf(e), e.Problem))
+	}
+}
+
+// explain keeps the work of a concurrent run from being taken for damage.
+func (r *reading) explain(ctx context.Context, err error) error {
+	if err == nil && r.report.Failures == 0 {
+		return nil
+	}
+	now, readErr := ReadRecord(ctx, r.Store)
+	moved := r.record.Cleanup != nil && now.Cleanup == nil
+	if readErr == nil && (now.Manifest != r.record.Manifest || moved) {
+		return fmt.Errorf("read %s: a run has changed the copy meanwhile: stop the job, and try again", r.Store)
+	}
+	return err
+}
+
+// Verify downloads every object, and compares it with the manifest. It needs no cluster, and changes nothing.
+func Verify(ctx context.Context, o Options) (Report, error) {
+	r, err := beginReading(ctx, o)
+	if err != nil {
+		return Report{}, err
+	}
+	err = r.explain(ctx, r.verifyObjects(ctx))
+	return r.report, err
+}
+
+func (r *reading) verifyObjects(ctx context.Context) error {
+	r.Progress.begin("verifying", r.report.Entries)
+	downloads := batch[*download]{limit: r.BatchFiles, process: func(all []*download) error {
+		if err := r.fetch(ctx, all); err != nil {
+			return err
+		}
+		for _, d := range all {
+			if d.err != nil {
+				r.note(&r.report.Failures, d.entry.Path, d.err)
+			}
+			r.Progress.advance()
+		}
+		return nil
+	}}
+	for e, err := range r.parts.Entries(ctx, r.Store) {
+		if err != nil {
+			return err
+		}
+		r.noteException(e)
+		downloads.weigh(e)
+		if err := downloads.add(&download{entry: e, keys: e.Keys(), use: discard}); err != nil {
+			return err
+		}
+	}
+	return downloads.flush()
+}
