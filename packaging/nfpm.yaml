@@ -32,8 +32,6 @@ overrides:
       - sed
 suggests:
   - rclone
-  - jq
-  - attr
 contents:
   - src: ${STAGE}/usr
     dst: /usr

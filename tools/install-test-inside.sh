@@ -269,11 +269,10 @@ start_slow_run() { # FILE
   head -c 1M /dev/urandom >slow
   eggs put slow "/data/$1"
   systemctl start --no-block $job.service
-  await sh -c "systemctl status --full $job.service | grep 'rclone copy --files-from-raw'"
+  await sh -c "ls /var/lib/eggs-rclone/data/plan/*/*/tree/$1"
   sed -i '$d' /etc/eggsfs/rclone-data.conf
 }
 start_slow_run interrupted
-not grep eggs-rclone /proc/mounts
 commands runbook/restore-object-store.md '^systemctl disable'
 has $job.service MainPID=0
 has $job.timer ActiveState=inactive UnitFileState=disabled

@@ -260,8 +260,8 @@ long-samba: needs #- SMB clients use a mount through smbd, with the share of doc
 	@/usr/bin/python3 -c 'import impacket' 2>/dev/null || tools/needs.sh python3-impacket
 	$(GO) test -tags programs ./fuse -run TestSamba -count=1 -timeout=1800s -v
 
-long-object-store: build #- copy a tree to an S3 gateway with eggs-rclone and restic, interrupt it, and restore it (90 seconds, as root)
-	@tools/needs.sh fusermount3 rclone restic jq setfacl setfattr
+long-object-store: build #- copy a tree to an S3 gateway with eggs-rclone and restic, interrupt it, and restore it (4 minutes, as root)
+	@tools/needs.sh fusermount3 rclone restic rsync git jq setfacl setfattr
 	packaging/tests/object-store.sh $(BIN)
 
 long-programs-sharing: build #- SQLite, filelock, git, tail and others share files between two and three mounts (3 minutes, as root)

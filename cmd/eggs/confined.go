@@ -24,7 +24,7 @@ func worksInVolume(cmd *cobra.Command) bool {
 	if cmd.GroupID == "files" {
 		return cmd.Name() != "transient-files"
 	}
-	return slices.Contains([]string{"policy", "explain", "locks", "bench"}, cmd.Name())
+	return slices.Contains([]string{"policy", "explain", "locks", "bench", "store"}, cmd.Name())
 }
 
 // checkKeyScope fails if the client's key is confined, and the command concerns the whole cluster.

@@ -1,7 +1,8 @@
 #!/bin/bash
 # object-store.sh BIN [PORT]: checks eggs-rclone, and the commands of docs/guide/object-store.md and
 # docs/runbook/restore-object-store.md, with the programs in BIN. It starts a source cluster, and a second one whose
-# gateway is the object store, on loopback ports from PORT. Needs root.
+# gateway is the object store, on loopback ports from PORT. With S3_ENDPOINT it uses that empty store instead, which
+# must accept the key "dev" with S3_SECRET. Needs root, and the repository's history.
 set -euo pipefail
 repo=$(realpath "$(dirname "$0")/../..") port=${2:-23000} work=$(mktemp -d)
 PATH=$(realpath "$1"):$repo/packaging:$PATH
@@ -32,7 +33,7 @@ await() {
 }
 record() { rclone cat "$DESTINATION/copy.json" | jq -r "$1"; }
 snapshots() { eggs -o json snapshot list | jq -c '[.snapshots[] | .held]'; }
-objects() { rclone lsf -R --files-only "$DESTINATION/tree" | sort; }
+objects() { rclone lsf -R --files-only "$DESTINATION" | sed -n 's,^tree/,,p; /^other\//p' | sort; }
 
 # run CODE TEXT [FLAG...] runs the job, and expects an exit code and a message.
 run() {
@@ -54,11 +55,13 @@ commands() {
   local script
   script=$(sed -n 's/^    \+//p' "$repo/docs/$1" | grep -E -- "$2" |
     sed "s,/etc/eggsfs/rclone-data.conf,$conf,; s,10.0.0.1/,$EGGS_CLUSTER/," |
-    sed "s,/mnt/eggs,$mnt,g; s,/mnt/restic,$work/restic,g")
+    sed "s,/mnt/eggs,$mnt,g; s,/mnt/restic,$work/restic,g" |
+    sed "s,/srv/data,$work/plain,; s,^eggs-rclone \(.*\) data\$,eggs-rclone --config $conf \1 job,")
+  [[ $script ]] || fail "$1 has no command that matches $2"
   bash -euo pipefail -c "$script" >"$work/out" 2>&1 || fail "$script: $(<"$work/out")"
 }
 
-# manifest DIR prints what rclone keeps: content, owners, permissions and mtimes of files, and targets of symlinks.
+# manifest DIR prints what restic is compared by: content, owners, permissions and mtimes of files, and targets of symlinks.
 manifest() (
   cd "$1"
   find . -path ./odd -prune -o -type f -printf '%p %U:%G %m %T@\0' -o -type l -printf '%p -> %l\0' | sort -z
@@ -66,12 +69,23 @@ manifest() (
 )
 same() { diff -a <(manifest "$1" | tr '\0' '\n') <(manifest "$2" | tr '\0' '\n') || fail "$2 differs from $1"; }
 
-# restore lowers the size from which rclone would download a file in several streams, and lose its metadata.
+identical() { equal "$(rsync -naHAXci --delete "$1/" "$2/" 2>&1)" ""; }
+
 restore() {
-  rm -rf "$mnt/restore"
-  RCLONE_MULTI_THREAD_CUTOFF=1M commands runbook/restore-object-store.md '^(set -a|rclone |mkdir |find )'
-  same "$data" "$mnt/restore/data"
-  equal "$(cd "$mnt/restore/data" && getfattr -hRd . | sort -u | xargs)" "# file: attrs user.colour=blue"
+  rm -rf "$work/plain"
+  commands runbook/restore-object-store.md '^eggs-rclone --restore-local'
+  identical "$data" "$work/plain"
+}
+
+# start_source DIR starts three nodes, and mounts them.
+start_source() {
+  eggs dev --nodes 3 --data "$1" --port "$port" --http-port $((port + 10)) >"$1.log" 2>&1 &
+  source_pid=$!
+  pids+=($!)
+  await grep -q "nodes ready" "$1.log"
+  cp "$(find "$1" -name cluster.key -print -quit)" "$EGGS_KEY_FILE"
+  await eggs ls /
+  eggsfuse --allow-dev --allow-suid "$EGGS_CLUSTER" "$mnt"
 }
 
 # kept DIR prints the properties in the guide's table that a restored tree has in common with the source.
@@ -100,25 +114,26 @@ END
 
 step "start two clusters"
 mkdir "$mnt"
-eggs dev --nodes 1 --data "$work/source" --port "$port" --http-port $((port + 10)) >"$work/source.log" 2>&1 &
-pids+=($!)
-eggs dev --nodes 1 --data "$work/store" --port $((port + 20)) --http-port $((port + 30)) --s3 >"$work/store.log" 2>&1 &
-pids+=($!)
-await grep -q AWS_SECRET "$work/store.log"
+if [[ -z ${S3_ENDPOINT:-} ]]; then
+  eggs dev --nodes 1 --data "$work/store" --port $((port + 20)) --http-port $((port + 30)) --s3 >"$work/store.log" 2>&1 &
+  pids+=($!)
+  await grep -q AWS_SECRET "$work/store.log"
+  S3_ENDPOINT=http://127.0.0.1:$((port + 21)) S3_SECRET=$(<"$work/store/s3.secret")
+fi
 cat "$repo/packaging/rclone-example.conf" - >"$conf" <<END
 EGGS_CLUSTER=127.0.0.1:$port
-EGGS_KEY_FILE=$(find "$work/source" -name cluster.key -print -quit)
-RCLONE_CONFIG_STORE_ENDPOINT=http://127.0.0.1:$((port + 21))
+EGGS_KEY_FILE=$work/cluster.key
+RCLONE_CONFIG_STORE_ENDPOINT=$S3_ENDPOINT
 RCLONE_CONFIG_STORE_ACCESS_KEY_ID=dev
-RCLONE_CONFIG_STORE_SECRET_ACCESS_KEY=$(<"$work/store/s3.secret")
+RCLONE_CONFIG_STORE_SECRET_ACCESS_KEY=$S3_SECRET
 STATE_DIR=$work/state
 END
 set -a
 # shellcheck source=/dev/null
 . "$conf"
 set +a
-await eggs mkdir /data
-eggsfuse --allow-dev --allow-suid "$EGGS_CLUSTER" "$mnt"
+start_source "$work/source"
+eggs mkdir /data
 
 cd "$data"
 mkdir many private empty odd to-file moved
@@ -152,13 +167,22 @@ with DESTINATION=store:backups/used run 3 "is not empty"
 with $'DESTINATION=store:backups/crlf\r' run 1 "carriage returns"
 run 1 "no complete copy" --status
 
-step "the first run copies everything"
-run 0 "68 uploaded, 0 deleted"
+step "a copy of format 1 gets a manifest, and only the name with a backslash is uploaded again"
+mkdir "$work/format1"
+git -C "$repo" show ffd98f8c:packaging/eggs-rclone | install /dev/stdin "$work/format1/eggs-rclone"
+PATH=$work/format1:$PATH run 0 "68 uploaded, 0 deleted"
+run 0 age_seconds --status
+run 1 "no manifest yet" --verify
+commands runbook/restore-object-store.md '^(set -a|rclone |mkdir )'
+cmp large "$mnt/restore/data/large"
+run 0 ": 1 uploaded, 1 deleted"
+PATH=$work/format1:$PATH run 3 "not of this program"
+run 0 verified --verify
 equal "$(record '[.complete, .files] | @csv') $(snapshots)" "true,68 [true]"
 run 0 age_seconds --status
 with MAX_AGE_HOURS=0 run 1 "minutes old" --status
 
-step "the second run sends only the changes, and lists nothing"
+step "the second run sends only the changes"
 echo two >same-size
 touch -d '2020-01-02 03:04:05.123456789' same-size
 rm -r to-file to-dir to-link link-to-file $'tab\tcr\r'
@@ -167,67 +191,77 @@ echo two | tee to-file to-dir/f link-to-file $'new\nline' $'bad\xff' >/dev/null
 ln -s target to-link
 mv moved renamed
 chmod 600 hard1
-mkdir "$work/spy"
-cat >"$work/spy/rclone" <<END
-#!/bin/sh
-case "\$*" in *--files-from-raw*) ;; *) exec $(command -v rclone) "\$@" ;; esac
-[ -z "\$UNMOUNT" ] || fusermount3 -uz "\$UNMOUNT"
-$(command -v rclone) "\$@" --dump headers -vv 2>"$work/stderr"
-code=\$?
-cat "$work/stderr" >>"$work/requests"
-grep '"stats"' "$work/stderr" >&2
-[ ! -p "$work/pause" ] || ! grep -q vanishes1 "\$3" || { touch "$work/paused"; cat "$work/pause"; }
-exit \$code
-END
-chmod +x "$work/spy/rclone"
-PATH=$work/spy:$PATH run 0 "10 uploaded, 6 deleted"
-requests() { grep -acE "$1 /backups[^ ]* HTTP" "$work/requests" || true; }
-equal "$(grep -acE 'PUT /backups/' "$work/requests") $(requests DELETE) $(requests GET)" "10 6 0"
+run 0 ": 8 uploaded, 6 deleted"
 equal "$(record .files)" "$(objects | wc -l)"
 restore
 
-step "a killed run is finished first, and runs do not overlap"
-for lose_plan in false true; do
-  echo three | tee vanishes{1,2} >/dev/null
-  if $lose_plan; then # so that these changes of type are repeated
-    mv to-dir swap && mv to-file to-dir && mv swap to-file
-  fi
-  mkfifo "$work/pause"
-  PATH=$work/spy:$PATH BATCH_FILES=1 setsid eggs-rclone --config "$conf" job &>/dev/null &
-  killed=$!
-  await test -e "$work/paused"
-  run 1 "another run"
-  kill -9 -- -$killed
-  wait $killed 2>/dev/null || true
-  rm "$work"/pause{,d} vanishes{1,2}
-  await flock -n "$work/state/lock" true
-  equal "$(record .complete) $(snapshots) $(objects | grep vanishes)" "false [true,true] vanishes1"
-  if $lose_plan; then rm -r "$work/state/plan"; fi
-  run 0 "finishing the interrupted copy"
-  equal "$(record .complete) $(snapshots) $(objects | sed -n /vanishes/p)" "true [true] "
-done
-
-step "a listed file that rclone does not find fails the run"
-echo four >left-out
-UNMOUNT=$work/state/new PATH=$work/spy:$PATH run 1 "uploaded 0 of the 1 files"
+step "a killed run leaves the former snapshot and is finished first, and runs do not overlap"
+mkdir "$work/spy"
+cat >"$work/spy/rclone" <<END
+#!/bin/sh
+$(command -v rclone) "\$@" || exit
+[ ! -e "\$2/tree/vanishes1" ] || { touch "$work/paused"; cat "$work/pause"; }
+END
+chmod +x "$work/spy/rclone"
+echo three | tee same-size vanishes{1,2} >/dev/null
+mv to-dir swap && mv to-file to-dir && mv swap to-file
+mkfifo "$work/pause"
+PATH=$work/spy:$PATH BATCH_FILES=1 setsid eggs-rclone --config "$conf" job &>/dev/null &
+killed=$!
+await test -e "$work/paused"
+run 1 "another run"
+kill -9 -- -$killed
+wait $killed 2>/dev/null || true
+rm vanishes{1,2}
+await flock -n "$work/state/lock" true
+equal "$(record .complete) $(snapshots) $(objects | grep -a vanishes)" "false [true,true] vanishes1"
+run 0 restored --restore-local "$work/killed"
+identical "$work/plain" "$work/killed"
+rm -r "$work/state"
 run 0 "finishing the interrupted copy"
+equal "$(record .complete) $(snapshots) $(objects | sed -n /vanishes/p)" "true [true] "
 
-step "what rclone cannot represent is reported until it is gone"
-# getfattr prints a newline as \012 and a backslash as \134. A digit that follows is not part of the escape.
-escaped=odd/$'bin\n1ary\\2'
-echo five | tee odd/{a.rclonelink,q‛q,binary} "$escaped" >/dev/null
-setfattr -n user.binary -v 0x000aff odd/bin*
-run 6 "4 files are not copied"
-equal "$(rclone cat "$DESTINATION/exceptions.txt" | tail -1)" 'without metadata: odd/bin␊1ary\2'
-equal "$(rclone cat "$DESTINATION/tree/odd/bin␊1ary\\2")" five
-rm "$escaped"
-run 6 "3 files are not copied"
-equal "$(rclone cat "$DESTINATION/exceptions.txt")" \
-  $'not copied: odd/a.rclonelink\nnot copied: odd/q‛q\nwithout metadata: odd/binary'
-
-step "restore with rclone"
+step "names and attributes that rclone or the store cannot represent"
+long=odd$(printf '/%0250d' 1 2 3 4)
+mkdir -p odd/{a,$'caf\xc3\xa9',$'cafe\xcc\x81'} "$long"
+for name in odd/{a.rclonelink,q‛q,binary,a/b,'a\b',$'caf\xc3\xa9/f',$'cafe\xcc\x81/f'} "$long/a-long-key"; do
+  echo "$name" >"$name"
+done
+setfattr -n user.binary -v 0x000aff odd/binary
+run 0 ": 8 uploaded"
 restore
-equal "$(kept "$mnt/restore/data")" "text-xattr holes "
+everything="setuid dir-owner dir-mode dir-mtime empty-dir link-owner acl default-acl \
+text-xattr binary-xattr holes hard-link fifo device reserved-name "
+equal "$(kept "$work/plain")" "$everything"
+
+step "verify finds damage, and a resync repairs only that"
+rclone deletefile "$DESTINATION/tree/many/1"
+echo 7 | rclone rcat "$DESTINATION/tree/many/2"
+run 1 "2 missing or damaged objects" --verify
+run 6 "many/2: not restored" --restore-local "$work/damaged"
+run 0 ": 2 uploaded" --resync
+run 0 verified --verify
+
+step "loss of everything but the object store"
+eggs -q policy set /data/private files=changeable quota=1GiB
+head -c 130M /dev/urandom >piped
+run 0 ": 1 uploaded"
+rsync -aHAX "$data/" "$work/expected/"
+cd /
+fusermount3 -u "$mnt"
+kill $source_pid
+wait $source_pid || true
+rm -r "$work"/{source,state,cluster.key}
+data=$work/expected restore
+start_source "$work/new"
+commands runbook/restore-object-store.md '^eggs-rclone --restore '
+identical "$work/expected" "$data"
+run 3 "another cluster"
+commands runbook/restore-object-store.md '^eggs-rclone --resync'
+grep -q ": 0 uploaded" "$work/out" || fail "the restored tree was uploaded again: $(<"$work/out")"
+cd "$data"
+echo changeable >>private/secret
+rm piped
 
 step "back up and restore with restic"
 export RESTIC_REPOSITORY=s3:$RCLONE_CONFIG_STORE_ENDPOINT/restic RESTIC_PASSWORD=test RESTIC_CACHE_DIR=$work/cache
@@ -239,10 +273,9 @@ echo six >many/1
 commands guide/object-store.md "$backup"
 grep -qE 'Files: +0 new, +1 changed' "$work/out" || fail "restic read unchanged files: $(<"$work/out")"
 rm -rf "$mnt/restore"
-commands runbook/restore-object-store.md '^(restic |mkdir |eggs policy)'
+commands runbook/restore-object-store.md '^(restic |install |eggs policy)'
 same "$data" "$mnt/restore$work/restic"
-equal "$(kept "$mnt/restore$work/restic")" "setuid dir-owner dir-mode dir-mtime empty-dir link-owner acl default-acl \
-text-xattr binary-xattr holes hard-link fifo device reserved-name "
+equal "$(kept "$mnt/restore$work/restic")" "$everything"
 rm odd/{a.rclonelink,q‛q,binary}
 run 0 copied
 
@@ -275,7 +308,6 @@ equal "$(snapshots)" "[true]"
 step "the gateway's secret keys are never uploaded"
 mkdir -p "$mnt/s3/bucket/.eggss3-upload"
 echo one | tee "$mnt"/s3/bucket/{not.eggss3,.eggss3-upload/part} >/dev/null
-setfattr -n user.binary -v 0x00 "$mnt/s3/bucket/.eggss3-upload/part" # would put it into the batch without metadata
 gateway_job="SOURCE=/s3 DESTINATION=$work/s3" # unlike other stores, the gateway would refuse these names
 copy_with_user() { # NAME [FLAG...]
   eggss3 user add --cluster "$EGGS_CLUSTER" --key-file "$EGGS_KEY_FILE" --dir /s3 "$1" >/dev/null
@@ -301,7 +333,7 @@ rclone cat store:backups/tenants/tree/ann/file | cmp - "$repo/LICENSE"
 
 step "a destination with real directories"
 eggs mkdir /small
-mkdir -p "$mnt"/small/{empty,gone/sub,to-file/sub}
+mkdir -p "$mnt"/small/{gone/sub,to-file/sub}
 echo one | tee "$mnt"/small/{a,b,c,to-file/sub/f} >/dev/null
 ln -s a "$mnt/small/link"
 local_job="SOURCE=/small DESTINATION=$work/local"

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/storecopy"
+	"eggsfs/internal/maintenance/storecopy/rclone"
+	"eggsfs/internal/spill"
+)
+
+// exitRefused is the exit code for a storecopy.Refusal.
+const exitRefused = 3
+
+const storeExitCodes = `Exit codes: 0 ok, 1 failure, 2 usage, 3 refused until an operator decides,
+6 done, except for the paths that are listed.`
+
+func storeCommand(o *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "store", Short: "keep, verify and restore a copy in an object store", Args: args(cobra.NoArgs),
+		Long: `These commands keep a copy of a directory tree in an object store, with a manifest of names,
+checksums and attributes. eggs-rclone calls them with the settings of a job.
+
+STORE is REMOTE:BUCKET/PREFIX as for rclone, or an absolute path. They need rclone 1.60 or
+newer, which reads its own settings, and 512 MiB for temporary files.
+
+` + storeExitCodes,
+	}
+	cmd.AddCommand(storeCopyCommand(o), storeStatusCommand(o), storeVerifyCommand(o), storeRestoreCommand(o))
+	for _, sub := range cmd.Commands() {
+		run := sub.RunE
+		sub.Long += "\n\n" + storeExitCodes
+		sub.RunE = func(cmd *cobra.Command, a []string) error { return storeError(cmd.Context(), run(cmd, a)) }
+	}
+	return cmd
+}
+
+// storeError gives an error its exit code, which is that of eggs-rclone.
+func storeError(ctx context.Context, err error) error {
+	switch {
+	case err == nil || isUsage(err) || errors.As(err, new(partlyError)):
+		return err
+	case ctx.Err() != nil:
+		return errors.New("interrupted")
+	}
+	fmt.Fprintln(display.Stderr, "eggs:", userMessage(err))
+	if errors.As(err, new(storecopy.Refusal)) {
+		return codeError{exitRefused}
+	}
+	return codeError{exitFailure}
+}
+
+// withStore runs work on a store, and shows its progress. Its temporary files are below cfg.Temp, or $TMPDIR.
+func (o *options) withStore(ctx context.Context, cfg rclone.Config, work func(storecopy.Options) error) error {
+	if !regexp.MustCompile(`^/.|^([^-].*)?:.`).MatchString(cfg.Remote) {
+		return usageError{fmt.Errorf("%s is neither REMOTE:BUCKET/PREFIX nor an absolute path", quoted(cfg.Remote))}
+	}
+	temp, err := os.MkdirTemp(cfg.Temp, "eggs-store-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+	if cfg.Temp, err = filepath.Abs(temp); err != nil {
+		return err
+	}
+	store, err := rclone.New(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	p := &storecopy.Progress{}
+	stop := logProgress(ctx, o, func(took time.Duration) string { return storeProgressLine(p, took) })
+	defer stop()
+	return work(storecopy.Options{
+		Store: store, Spill: spill.Config{Path: temp}, Progress: p, Problem: o.printStoreProblem,
+	})
+}
+
+func storeProgressLine(p *storecopy.Progress, took time.Duration) string {
+	line := display.Age(took) + ": " + p.Phase()
+	if done, total := p.Done.Load(), p.Total.Load(); total > 0 {
+		line += fmt.Sprintf(", %d of %d paths", done, total)
+	} else if done > 0 {
+		line += ", " + display.Count(done, "path")
+	}
+	if bytes := p.Bytes.Load(); bytes > 0 {
+		line += ", " + humanize.IBytes(uint64(bytes))
+	}
+	return line
+}
+
+// printStoreProblem leaves errors to stdout, which keeps the first.
+func (o *options) printStoreProblem(p string, err error) {
+	if o.json() {
+		_ = printJSONLine(struct {
+			pathField
+			Problem string `json:"problem"`
+		}{fieldOf(p), err.Error()})
+		return
+	}
+	fmt.Fprintf(stdout, "%s: %s\n", pathLabel(p, false), display.Line(err.Error()))
+}

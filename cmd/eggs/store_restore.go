@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"path"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/storecopy"
+	"eggsfs/internal/maintenance/storecopy/rclone"
+	"eggsfs/internal/maintenance/storecopy/target"
+)
+
+func storeRestoreCommand(o *options) *cobra.Command {
+	var local bool
+	intoCluster := withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+		to, err := storeTargetAt(ctx, c, a[1])
+		if err != nil {
+			return err
+		}
+		return o.restoreFromStore(ctx, a[0], to)
+	})
+	cmd := &cobra.Command{
+		Use: "restore STORE DIR", Short: "restore a copy into a new or empty directory", Args: args(cobra.ExactArgs(2)),
+		Long: `restore recreates the tree with its owners, modes, ACLs, extended attributes, times and links,
+and in a cluster with its policies and quotas. It does not need the source. It checks the whole
+manifest first, and each file before that gets its name. It prints a line for each path that is
+missing or differs. DIR is private until the end. The same command continues an interrupted restore.`,
+		Example: "  eggs store restore store:backups/data /data\n" +
+			"  eggs store restore --local store:backups/data /srv/data",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if !local {
+				return intoCluster(cmd, a)
+			}
+			to := &target.Local{Path: a[1]}
+			defer to.Close()
+			return o.restoreFromStore(cmd.Context(), a[0], to)
+		},
+	}
+	cmd.Flags().BoolVar(&local, "local", false, "DIR is on this machine, and no cluster is needed")
+	return cmd
+}
+
+func storeTargetAt(ctx context.Context, c *client.Client, p string) (to *target.Cluster, err error) {
+	to = &target.Cluster{Client: c, Path: p}
+	if to.Dir, err = existingDir(ctx, c, p); !errors.Is(err, eggs.NotExist) {
+		return to, err
+	}
+	p = path.Clean(p)
+	to.Name = path.Base(p)
+	if to.Dir, err = existingDir(ctx, c, path.Dir(p)); err != nil {
+		return nil, err
+	}
+	return to, errorAt(p, fspath.CheckNewIn(ctx, c, to.Dir, to.Name))
+}
+
+func (o *options) restoreFromStore(ctx context.Context, remote string, to target.Target) error {
+	return o.withStore(ctx, rclone.Config{Remote: remote}, func(s storecopy.Options) error {
+		report, err := storecopy.Restore(ctx, s, to)
+		if err != nil {
+			return err
+		}
+		return o.printStoreReport("restored", report)
+	})
+}

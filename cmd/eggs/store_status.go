@@ -1,0 +1,43 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs/internal/maintenance/storecopy"
+	"eggsfs/internal/maintenance/storecopy/rclone"
+)
+
+func storeStatusCommand(o *options) *cobra.Command {
+	var maxHours uint
+	cmd := &cobra.Command{
+		Use: "status STORE", Short: "show the age of a copy", Args: args(cobra.ExactArgs(1)),
+		Long: `status prints the record of a copy as JSON, with the age of its snapshot. It fails if there is
+no complete copy, or that is too old. It needs no cluster, and reads no file's object.`,
+		RunE: func(cmd *cobra.Command, a []string) error {
+			return o.withStore(cmd.Context(), rclone.Config{Remote: a[0]}, func(s storecopy.Options) error {
+				record, err := storecopy.ReadRecord(cmd.Context(), s.Store)
+				if err != nil {
+					return err
+				}
+				if record.Snapshot == nil {
+					return fmt.Errorf("%s has no complete copy", s.Store)
+				}
+				age := time.Since(record.Snapshot.Time)
+				err = printJSON(struct {
+					storecopy.Record
+					AgeSeconds int64 `json:"age_seconds"`
+				}{record, int64(age.Seconds())})
+				if age.Hours() >= float64(maxHours) {
+					return fmt.Errorf("the copy in %s is %d minutes old; the limit is %d hours",
+						s.Store, int64(age.Minutes()), maxHours)
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().UintVar(&maxHours, "max-age-hours", 3, "fail if the copy's snapshot is older")
+	return cmd
+}

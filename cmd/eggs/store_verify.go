@@ -1,0 +1,50 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/storecopy"
+	"eggsfs/internal/maintenance/storecopy/rclone"
+)
+
+func storeVerifyCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use: "verify STORE", Short: "compare a copy with its manifest", Args: args(cobra.ExactArgs(1)),
+		Long: `verify downloads every object, and compares its SHA-256 with the manifest. It needs no cluster,
+and changes nothing. It prints a line for each problem. A missing or damaged object is a failure;
+a file that the runs could not copy gives exit code 6.`,
+		Example: "  eggs store verify store:backups/data",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			return o.withStore(cmd.Context(), rclone.Config{Remote: a[0]}, func(s storecopy.Options) error {
+				report, err := storecopy.Verify(cmd.Context(), s)
+				if err != nil {
+					return err
+				}
+				err = o.printStoreReport("verified", report)
+				if report.Failures > 0 {
+					return fmt.Errorf("%s has %s. A run with --resync uploads what the source still has",
+						s.Store, display.Count(report.Failures, "missing or damaged object"))
+				}
+				return err
+			})
+		},
+	}
+}
+
+// printStoreReport returns a partlyError if the report has problems.
+func (o *options) printStoreReport(done string, r storecopy.Report) (err error) {
+	if o.json() {
+		err = printJSONLine(r)
+	}
+	summary := fmt.Sprintf("%s the copy as of %s: %s, %s", done, formatSeconds(&r.Snapshot.Time),
+		display.Count(r.Entries, "path"), humanize.IBytes(uint64(r.Bytes)))
+	if problems := r.Exceptions + r.Failures; problems > 0 {
+		return partlyError{fmt.Errorf("%s, with %s", summary, display.Count(problems, "problem"))}
+	}
+	o.say("%s", summary)
+	return err
+}
