@@ -226,7 +226,7 @@ func (fs *FS) Quotas(ctx context.Context, node eggs.InodeID) ([]client.Quota, er
 // nodeAttr returns the attributes of the version that a node shows.
 func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, err error) {
 	if f := fs.inodes.file(node); f == nil {
-		a, err = fs.client.Stat(ctx, fs.inodes.versionOf(node))
+		a, err = fs.statClosed(ctx, node)
 	} else if s := f.info(); s.unpublished {
 		f.refreshLinks(ctx)
 		a = f.shownAttr()

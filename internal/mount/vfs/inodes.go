@@ -36,6 +36,8 @@ type inode struct {
 	version eggs.InodeID // the newest one that this mount has seen; 0: the file has not changed
 	first   eggs.InodeID // of the file whose versions it shows; 0: the node itself
 	pages   pageCache    // not guarded by the table's mutex
+
+	discarded *discardedFile
 }
 
 func newInodeTable() *inodeTable {
@@ -106,7 +108,7 @@ func (t *inodeTable) prune(n *inode) {
 	if t.lookups[n.id] == 0 {
 		delete(t.opened, n.id)
 	}
-	if t.lookups[n.id] == 0 || n.version == 0 && n.pages.valid() {
+	if t.lookups[n.id] == 0 || n.version == 0 && n.discarded == nil && n.pages.valid() {
 		t.unassign(n)
 		delete(t.byNode, n.id)
 	}
@@ -155,6 +157,7 @@ func (t *inodeTable) add(f *file) {
 func (t *inodeTable) insert(f *file) {
 	f.inode = t.record(f.node)
 	f.inode.file, t.open[f] = f, struct{}{}
+	f.inode.discarded = nil
 	f.inode.pages.sizeIgnored.Store(false)
 	if f.state.unpublished() {
 		t.unpublished++
@@ -169,6 +172,7 @@ func (t *inodeTable) insert(f *file) {
 
 // remove ends an open file, and reports false if it still has a handle or has ended already. Its io is held.
 func (t *inodeTable) remove(f *file) bool {
+	discarded := f.asDiscarded()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if f.handles > 0 || f.ended {
@@ -182,6 +186,7 @@ func (t *inodeTable) remove(f *file) bool {
 	}
 	delete(t.open, f)
 	f.inode.file = nil
+	f.inode.discarded = discarded
 	t.prune(f.inode)
 	return true
 }

@@ -200,6 +200,9 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 	if Mutates(h.flags) {
 		return fs.openToWrite(ctx, by, id)
 	}
+	if n != nil && fs.inodes.discarded(node) != nil {
+		return eggs.Stale
+	}
 	if h.reader = fs.openReader(id, by.UID); n == nil && !fs.inodes.mayHavePages(node) {
 		h.reader.anticipate()
 	}
@@ -221,6 +224,9 @@ func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error
 	node, truncates := by.h.node, by.h.truncates()
 	somewhere := pendingKey{pid: by.PID}
 	at, ok := fs.names.get(id)
+	if d := fs.inodes.discarded(node); d != nil {
+		at, ok = d.at, true
+	}
 	if !ok { // an unpublished file whose name was removed
 		return fs.inodes.retryOpen(somewhere, &pendingOpen{})
 	}

@@ -1,0 +1,42 @@
+package vfs
+
+import (
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+)
+
+// TestOverwriteOfDiscardedReplacement: a lookup finds another thread's replacement, which then loses to another mount's.
+// GETATTR failed with ESTALE, which used up the kernel's only retry, so open(O_TRUNC) failed.
+func TestOverwriteOfDiscardedReplacement(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		a.putElsewhere("f", "old")
+		e, err := a.Lookup(a.ctx, Caller{}, eggs.Root, "f")
+		a.ok(err)
+		_, err = a.Open(a.ctx, Caller{}, e.ID, toCopy)
+		a.fails("the loser's first OPEN", err, eggs.Stale)
+		loser := a.open("f", toCopy)
+		b.closeFile(b.startCopy("f", "winner"))
+		a.closeFile(loser)
+		_, err = a.other.Stat(a.ctx, loser.node)
+		a.fails("Stat in the cluster", err, eggs.NotExist)
+
+		_, err = a.GetAttr(a.ctx, loser.node, false)
+		a.ok(err)
+		_, err = a.Open(a.ctx, Caller{}, loser.node, unix.O_RDONLY)
+		a.fails("OPEN for reading", err, eggs.Stale)
+		_, err = a.Open(a.ctx, Caller{}, loser.node, toCopy)
+		a.fails("the first OPEN", err, eggs.Stale)
+		h := a.open("f", toCopy)
+		a.writeAt(h, 0, "last")
+		a.closeFile(h)
+		a.has("f", "last")
+
+		a.Forget(loser.node, 100)
+		if a.inodes.get(loser.node) != nil {
+			t.Error("the node has a record after its FORGET")
+		}
+	})
+}
