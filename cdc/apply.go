@@ -27,8 +27,9 @@ type applier struct {
 	facts        *wire.Facts // as the current request changes them; nil: unchanged
 	preallocated uint64      // the inode that the current request may claim, or 0
 
-	catalog   *wire.SnapshotCatalog // as the entry changes it; nil: unchanged
-	committed int64                 // when the epoch that the entry commits was opened; 0: it commits none
+	catalog   *wire.SnapshotCatalog   // as the entry changes it; nil: unchanged
+	committed int64                   // when the epoch that the entry commits was opened; 0: it commits none
+	replicas  map[uint64]replicaState // see replicasBelow; nil: not read yet
 
 	version uint32       // the entry's
 	made    int          // directories that it begins

@@ -82,6 +82,9 @@ func (a *applier) makeSnapshot(r *wire.CdcRequest, op *wire.MakeSnapshot) *wire.
 	if op.ExpireAfterNs > 0 {
 		s.Expires = s.Time + min(op.ExpireAfterNs, math.MaxInt64-s.Time)
 	}
+	if e := a.showFinishedRound(r, s); e != nil {
+		return &wire.CdcReply{Error: e}
+	}
 	a.putSnapshot(s)
 	return &wire.CdcReply{Snapshot: s}
 }

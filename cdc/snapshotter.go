@@ -60,7 +60,16 @@ func (s *snapshotter) make(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRe
 		return nil, err
 	}
 	no := checkNewSnapshot(view, c.machine.Catalog(), r)
+	var round *wire.NamedSnapshot
+	if no == nil && c.machine.Facts().Protocol >= wire.ReplicaSnapshotVersion {
+		round, no = roundToShow(view, c.machine.Catalog(), r)
+	}
 	view.Close()
+	if round != nil {
+		if no, err = c.checkInRound(ctx, r.GetMakeSnapshot(), round); err != nil {
+			return nil, err
+		}
+	}
 	if no != nil {
 		return c.Reject(ctx, r, no.AsError())
 	}

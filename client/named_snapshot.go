@@ -18,12 +18,16 @@ type NamedSnapshot struct {
 	Root    eggs.InodeID
 	Name    string
 	Epoch   uint64    // orders the snapshots of a cluster, and tells those apart that have had the same name
-	Time    eggs.Time // when it was created
+	Time    eggs.Time // when it was created; within a mirror's replica, AsOf
 	Expires eggs.Time // 0: never
 	Held    bool      // it cannot be removed, and does not expire
 	Key     string    // the name of the restricted key that created it; "": the cluster key or a schedule
 	Period  string    // of the schedule that created it, such as "daily"; "": none did
 	Volume  eggs.InodeID
+
+	// These describe the replicas of mirrors that Root is in or above. They are not set for a schedule's snapshot.
+	AsOf     eggs.Time // the time at its source of the oldest one; 0: there is none
+	MidRound bool      // one below Root had only a part of a round
 }
 
 func namedSnapshotOf(s *wire.NamedSnapshot) NamedSnapshot {
@@ -31,6 +35,7 @@ func namedSnapshotOf(s *wire.NamedSnapshot) NamedSnapshot {
 		Root: eggs.InodeID(s.GetRoot()), Name: s.GetName(), Epoch: s.GetEpoch(), Time: eggs.Time(s.GetTime()),
 		Expires: eggs.Time(s.GetExpires()), Held: s.GetHold() != wire.NamedSnapshot_NONE, Key: s.GetKeyName(),
 		Period: retention.PeriodOf(s.GetName()), Volume: eggs.InodeID(s.GetVolume()),
+		AsOf: eggs.Time(s.GetAsOf()), MidRound: s.GetMidRound(),
 	}
 }
 
@@ -41,6 +46,7 @@ type SnapshotOptions struct {
 
 // MakeSnapshot creates a snapshot of a directory. It has every change that any client had acknowledged before the call,
 // and is crash-consistent. Kinds: Invalid for a bad name, Exist, TooLarge at a limit, and Version before protocol 16.
+// Within a mirror's replica it shows the last finished round, and fails with Kind Conflict if there is none.
 func (c *Client) MakeSnapshot(ctx context.Context, dir eggs.InodeID, name string, o SnapshotOptions) (
 	NamedSnapshot, error,
 ) {

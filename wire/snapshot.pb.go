@@ -135,16 +135,19 @@ func (EpochStep_Kind) EnumDescriptor() ([]byte, []int) {
 
 // NamedSnapshot retains the tree below root.
 type NamedSnapshot struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Root          uint64                 `protobuf:"fixed64,1,opt,name=root,proto3" json:"root,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`                                   // when its epoch was opened
-	Expires       int64                  `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`                             // 0: never
-	Hold          NamedSnapshot_Hold     `protobuf:"varint,6,opt,name=hold,proto3,enum=eggs.wire.NamedSnapshot_Hold" json:"hold,omitempty"` // prevents removal, expiry and pruning
-	Key           uint64                 `protobuf:"fixed64,7,opt,name=key,proto3" json:"key,omitempty"`                                    // the restricted key that created it; 0: the cluster key, or a schedule
-	KeyName       string                 `protobuf:"bytes,8,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
-	Volume        uint64                 `protobuf:"fixed64,9,opt,name=volume,proto3" json:"volume,omitempty"` // that root is in
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Root    uint64                 `protobuf:"fixed64,1,opt,name=root,proto3" json:"root,omitempty"`
+	Name    string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Epoch   uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Time    int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`                                   // when its epoch was opened; as_of if it was requested within a replica
+	Expires int64                  `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`                             // 0: never
+	Hold    NamedSnapshot_Hold     `protobuf:"varint,6,opt,name=hold,proto3,enum=eggs.wire.NamedSnapshot_Hold" json:"hold,omitempty"` // prevents removal, expiry and pruning
+	Key     uint64                 `protobuf:"fixed64,7,opt,name=key,proto3" json:"key,omitempty"`                                    // the restricted key that created it; 0: the cluster key, or a schedule
+	KeyName string                 `protobuf:"bytes,8,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
+	Volume  uint64                 `protobuf:"fixed64,9,opt,name=volume,proto3" json:"volume,omitempty"` // that root is in
+	// These describe the replicas of mirrors that root is in or above. Since version 21.
+	AsOf          int64 `protobuf:"varint,10,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`             // the time at its source of the oldest one; 0: there is none
+	MidRound      bool  `protobuf:"varint,11,opt,name=mid_round,json=midRound,proto3" json:"mid_round,omitempty"` // one below root had only a part of a round
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -240,6 +243,20 @@ func (x *NamedSnapshot) GetVolume() uint64 {
 		return x.Volume
 	}
 	return 0
+}
+
+func (x *NamedSnapshot) GetAsOf() int64 {
+	if x != nil {
+		return x.AsOf
+	}
+	return 0
+}
+
+func (x *NamedSnapshot) GetMidRound() bool {
+	if x != nil {
+		return x.MidRound
+	}
+	return false
 }
 
 // SnapshotSchedule creates snapshots of a directory at the UTC boundaries of some periods, and prunes them.
@@ -885,7 +902,7 @@ var File_wire_snapshot_proto protoreflect.FileDescriptor
 
 const file_wire_snapshot_proto_rawDesc = "" +
 	"\n" +
-	"\x13wire/snapshot.proto\x12\teggs.wire\"\xa2\x02\n" +
+	"\x13wire/snapshot.proto\x12\teggs.wire\"\xd4\x02\n" +
 	"\rNamedSnapshot\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\x06R\x04root\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -895,7 +912,10 @@ const file_wire_snapshot_proto_rawDesc = "" +
 	"\x04hold\x18\x06 \x01(\x0e2\x1d.eggs.wire.NamedSnapshot.HoldR\x04hold\x12\x10\n" +
 	"\x03key\x18\a \x01(\x06R\x03key\x12\x19\n" +
 	"\bkey_name\x18\b \x01(\tR\akeyName\x12\x16\n" +
-	"\x06volume\x18\t \x01(\x06R\x06volume\"-\n" +
+	"\x06volume\x18\t \x01(\x06R\x06volume\x12\x13\n" +
+	"\x05as_of\x18\n" +
+	" \x01(\x03R\x04asOf\x12\x1b\n" +
+	"\tmid_round\x18\v \x01(\bR\bmidRound\"-\n" +
 	"\x04Hold\x12\b\n" +
 	"\x04NONE\x10\x00\x12\n" +
 	"\n" +

@@ -153,6 +153,10 @@ remove only its own.
 			if err != nil {
 				return snapshotError(a[0], a[1], err)
 			}
+			if s.MidRound {
+				o.warn("%s: a mirror's replica below it has only a part of a round in this snapshot. A snapshot of "+
+					"the replica itself shows a finished round", quoted(a[0]))
+			}
 			if o.json() {
 				return printJSON(snapshotRowOf(s, client.SnapshotRoot{ID: dir, Path: a[0]}))
 			}
