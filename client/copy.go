@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/model/share"
 )
@@ -21,9 +22,21 @@ func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID,
 	for _, h := range source.Holes {
 		job.From.Holes = append(job.From.Holes, share.Range(h))
 	}
-	if source.Size > share.MinCopy && c.SharesSpans() {
+	maxWritten := int64(share.MinCopy)
+	find := func(r share.Range) ([]share.Extent, bool, error) { return c.FindExtents(ctx, &job.From, r, dir) }
+	if private.IsExactCopy(ctx) {
+		f, err := c.effective(ctx, dir)
+		if err != nil {
+			return nil, failIn("Copy", dir, name, err)
+		}
+		maxWritten = min(maxWritten, int64(f.p.Inline.MaxSize))
+		find = func(r share.Range) ([]share.Extent, bool, error) {
+			return share.Find(ctx, c.Query, &job.From, []share.Range{r}, nil)
+		}
+	}
+	if source.Size > maxWritten && c.SharesSpans() {
 		o.Beside = source.ID
-		job.Find = func(r share.Range) ([]share.Extent, bool, error) { return c.FindExtents(ctx, &job.From, r, dir) }
+		job.Find = find
 	}
 	w, err := c.create(ctx, dir, name, o)
 	if err != nil {

@@ -7,17 +7,28 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
+	"eggsfs/wire"
 )
 
 // privateHandle lets Client embed a private.Handle as an unexported field.
 type privateHandle = private.Handle
 
-// privateMethods implements private.Methods, which documents them.
+// privateMethods implements private.Methods and private.Maintenance, which document them.
 type privateMethods struct{ c *Client }
+
+var _ private.Maintenance = privateMethods{}
 
 func (p privateMethods) AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func()) {
 	return p.c.reads.Anticipate(ctx, id)
 }
+
+func (p privateMethods) ProbeBlock(ctx context.Context, cert *wire.Certificate) error {
+	return p.c.blocks.Probe(ctx, cert)
+}
+
+func (p privateMethods) Cookie(id eggs.InodeID) []byte { return p.c.o.Key.Cookie(id) }
+
+func (p privateMethods) DefaultPolicies() eggs.Policies { return p.c.defaults() }
 
 func (p privateMethods) UploadIdle() time.Duration { return p.c.uploads.Idle() }
 

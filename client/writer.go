@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/flow"
+	"eggsfs/internal/client/quota"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
@@ -136,6 +137,9 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	w.ctx, w.cancel = context.WithCancel(flow.WithUser(c.ctx, cmp.Or(flow.UserOf(ctx), any(o.UID))))
 	if token != 0 { // for the requests in the background
 		w.ctx = context.WithValue(w.ctx, mirrorTokenKey{}, token)
+	}
+	if quota.IgnoresStored(ctx) {
+		w.ctx = quota.IgnoreStored(w.ctx)
 	}
 	c.files.addWriter(w)
 	return w, nil

@@ -52,7 +52,10 @@ func fillAnchor(r statestore.Reader, at *wire.Attr, d *DirectoryRecord) {
 	}
 	at.LastOwner = rootOf(d)
 	if len(at.LinkDirs) > 0 {
-		at.LastOwner, at.Policies = at.LinkDirs[0], nil
+		at.LastOwner = at.LinkDirs[0]
+	}
+	if len(at.LinkDirs) > 0 || d.Placed > 0 { // the places of a snapshot's anchor may be gone
+		at.Policies = nil
 	}
 	if own, err := policies(eggs.InodeID(at.Id), d.OwnPolicies); err == nil && tagsOf(own) != 0 {
 		mergePolicies(own, at.Policies, tagsOf(at.Policies)&^tagsOf(own))

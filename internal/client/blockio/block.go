@@ -104,6 +104,12 @@ func intoBuffer(buf []byte, from uint32) target {
 	return target{buffer: func(at uint32, n int) []byte { return buf[at-from:][:n] }}
 }
 
+// Probe reads the last page of a block, which shows that the block exists and is not truncated.
+func (c *Client) Probe(ctx context.Context, cert *wire.Certificate) error {
+	from, to := erasure.PageRange(cert.Size-1, 1)
+	return c.get(ctx, cert, from, to-from, intoBuffer(make([]byte, to-from), from))
+}
+
 // get reads and verifies the pages of a block that overlap [offset, offset+length). Kind Corrupt if a checksum does not
 // match. It waits no longer for a busy disk than for an unresponsive one, since parity can replace the block.
 func (c *Client) get(ctx context.Context, cert *wire.Certificate, offset, length uint32, t target) error {

@@ -31,6 +31,19 @@ type Methods interface {
 	WriteLeases() *registration.Table
 }
 
+// Maintenance are the private methods that only a *client.Client has, and no view.
+type Maintenance interface {
+	// ProbeBlock reads the last page of a block. Kinds: NotExist and Corrupt if the block is bad.
+	ProbeBlock(ctx context.Context, cert *wire.Certificate) error
+	// Cookie returns what gives the cluster key access to a file under construction.
+	Cookie(id eggs.InodeID) []byte
+	// DefaultPolicies returns those of a root that has no tags.
+	DefaultPolicies() eggs.Policies
+}
+
+// MaintenanceOf returns these methods of a *client.Client.
+func MaintenanceOf(c Client) Maintenance { return c.methods().(Maintenance) }
+
 // Client is a type that embeds a Handle: a *client.Client, and so every wrapper that embeds one.
 type Client interface {
 	methods() Methods

@@ -11,6 +11,7 @@
 //	holes       of each hole, as uvarints: the bytes since the end of the one before, and its own
 //	special     type(4) device(4)
 //	link        number(8) shared(8) partner(8), as in eggs.HardLink; only mounts up to protocol 13 use it
+//	transfer    volume(8) of a replica, cluster(8) and id(8) of the source's file; only while a mirror writes it
 package fileattr
 
 import (
@@ -31,6 +32,7 @@ const (
 	Holes      = Prefix + "holes"
 	Special    = Prefix + "special"
 	Link       = Prefix + "link"
+	Transfer   = Prefix + "transfer"
 )
 
 const (
@@ -40,9 +42,9 @@ const (
 	// FirstBytes is what that attribute counts towards eggs.MaxXattrBytes.
 	FirstBytes = len(First) + header + 8
 
-	// maxHoles bounds how many holes of a file are recorded; the longest are kept. Every reply about the file includes
+	// MaxHoles bounds how many holes of a file are recorded; the longest are kept. Every reply about the file includes
 	// them.
-	maxHoles = 64
+	MaxHoles = 64
 )
 
 // Value returns a value for a file that consists of numbers of 8 bytes.
@@ -141,10 +143,10 @@ func HolesValue[H ~hole](id eggs.InodeID, holes []H) []byte {
 	if len(holes) == 0 {
 		return nil
 	}
-	if len(holes) > maxHoles {
+	if len(holes) > MaxHoles {
 		holes = slices.Clone(holes)
 		slices.SortFunc(holes, func(a, b H) int { return cmp.Compare(hole(b).Size, hole(a).Size) })
-		holes = holes[:maxHoles]
+		holes = holes[:MaxHoles]
 		slices.SortFunc(holes, func(a, b H) int { return cmp.Compare(hole(a).Offset, hole(b).Offset) })
 	}
 	b, end := Value[uint64](id), int64(0)

@@ -100,11 +100,14 @@ func Find(ctx context.Context, query Query, src *Source, ranges []Range, want fu
 }
 
 // HolesIn returns the holes of a source within a range.
-func (s *Source) HolesIn(r Range) (holes []Range) {
-	for _, h := range s.Holes {
-		if from, to := max(h.Offset, r.Offset), min(h.End(), r.End()); from < to {
-			holes = append(holes, Range{from, to - from})
+func (s *Source) HolesIn(r Range) []Range { return Clip(s.Holes, r) }
+
+// Clip returns the parts of some ranges that are within r.
+func Clip(all []Range, r Range) (parts []Range) {
+	for _, x := range all {
+		if from, to := max(x.Offset, r.Offset), min(x.End(), r.End()); from < to {
+			parts = append(parts, Range{from, to - from})
 		}
 	}
-	return holes
+	return parts
 }
