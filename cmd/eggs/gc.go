@@ -131,7 +131,7 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 		}
 		names = append(names, n)
 	}
-	l := loss{linked: map[eggs.InodeID]*linkedLoss{}}
+	l := purgeLoss{linked: map[eggs.InodeID]*linkedLoss{}}
 	for _, n := range names {
 		if err := l.add(ctx, c, n); err != nil {
 			return sum, errorAt(n.path, err)
@@ -197,8 +197,8 @@ func confirm(ctx context.Context) error {
 	return nil
 }
 
-// loss counts what can't be restored after 'gc --now'.
-type loss struct {
+// purgeLoss counts what can't be restored after 'gc --now'.
+type purgeLoss struct {
 	files, dirs int
 	bytes       int64
 	linked      map[eggs.InodeID]*linkedLoss // by anchor; only those with old versions
@@ -212,7 +212,7 @@ type linkedLoss struct {
 }
 
 // noteLinked takes an old version of a file with hard links, which may come once for each name.
-func (l *loss) noteLinked(e treewalk.Entry) {
+func (l *purgeLoss) noteLinked(e treewalk.Entry) {
 	f := l.linked[e.Anchor]
 	if f == nil {
 		f = &linkedLoss{sizes: map[eggs.InodeID]int64{}, found: map[eggs.InodeID]bool{}}
@@ -222,7 +222,7 @@ func (l *loss) noteLinked(e treewalk.Entry) {
 }
 
 // addLinked counts the old versions of the files whose names were all found, and returns the number of the other files.
-func (l *loss) addLinked() (kept int) {
+func (l *purgeLoss) addLinked() (kept int) {
 	for _, f := range l.linked {
 		if len(f.found) < f.names {
 			kept++
@@ -236,7 +236,7 @@ func (l *loss) addLinked() (kept int) {
 	return kept
 }
 
-func (l loss) String() string {
+func (l purgeLoss) String() string {
 	s := fmt.Sprintf("%s, %s", display.Count(l.files, "deleted or replaced file"), humanize.IBytes(uint64(l.bytes)))
 	if l.dirs > 0 {
 		s += fmt.Sprintf(" and %s", display.Count(l.dirs, "directory"))
@@ -245,7 +245,7 @@ func (l loss) String() string {
 }
 
 // add counts the old versions of a name, and of all names below it.
-func (l *loss) add(ctx context.Context, c *client.Client, n purgeTarget) error {
+func (l *purgeLoss) add(ctx context.Context, c *client.Client, n purgeTarget) error {
 	w := treewalk.Walker{Client: c, Snapshots: true, Visit: func(e treewalk.Entry) error {
 		switch {
 		case e.Snapshot && e.ID.IsDir():

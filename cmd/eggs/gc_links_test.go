@@ -19,7 +19,7 @@ func TestLossOfLinkedFile(t *testing.T) {
 	memcluster.Put(t, c, file.Anchor, eggs.AnchorName, 10)
 	want := func(files int, bytes int64, kept int, names ...string) {
 		t.Helper()
-		l := loss{linked: map[eggs.InodeID]*linkedLoss{}}
+		l := purgeLoss{linked: map[eggs.InodeID]*linkedLoss{}}
 		for _, name := range names {
 			require.NoError(t, l.add(t.Context(), c, purgeTarget{"/" + name, name, eggs.Root}))
 		}

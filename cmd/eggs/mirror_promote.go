@@ -21,6 +21,7 @@ type promotionRow struct {
 	Restored   bool        `json:"restored"`
 	Incomplete bool        `json:"incomplete"`
 	Failed     []pathField `json:"failed"`
+	Lost       []pathField `json:"lost,omitempty"` // with --force
 }
 
 func mirrorPromoteCommand(o *options) *cobra.Command {
@@ -30,6 +31,7 @@ func mirrorPromoteCommand(o *options) *cobra.Command {
 		Long: `promote fences 'eggs mirror run', undoes an unfinished round, and makes the volume writable.
 It does not contact the source, whose changes since the last round are not in the volume. It
 prints the time of that round, and the files that it left out. After an error, repeat it.
+It needs no free space. If the replica has lost files, it names them, and needs --force.
 
 The source stays writable. To exchange the two sides without a loss, first let the source follow
 this volume, and run one more round: see docs/runbook/switchover.md.
@@ -51,7 +53,7 @@ this volume, and run one more round: see docs/runbook/switchover.md.
 			}
 			row := promotionRow{
 				fieldOf(a[0]), sourceOf(m), r.Base, timeUnlessZero(r.Time), r.Restored, r.Incomplete,
-				replicaPaths(a[0], r.Failed),
+				replicaPaths(a[0], r.Failed), replicaPaths(a[0], r.Lost),
 			}
 			if o.json() {
 				return printJSON(row)
@@ -60,7 +62,7 @@ this volume, and run one more round: see docs/runbook/switchover.md.
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "accept the incomplete tree of a round that cannot be undone")
+	cmd.Flags().BoolVar(&force, "force", false, "accept lost files, and a round that cannot be undone")
 	return cmd
 }
 
@@ -79,6 +81,9 @@ func (o *options) printPromotion(r promotionRow) {
 			display.Age(time.Since(*r.AsOf)))
 	}
 	printNotCopied(display.Stderr, r.Failed)
+	for _, lost := range r.Lost {
+		o.warn("%s: the replica cannot read the version of that round", quoted(lost.Path))
+	}
 	o.say("the old source %s is still writable, unless it follows this volume: keep programs from writing there",
 		quoted(r.Source))
 }

@@ -39,7 +39,8 @@ func mirrorVerifyCommand(o *options) *cobra.Command {
 		Use: "verify VOLUME --source-key-file FILE", Short: "compare a replica with its source",
 		Args: args(cobra.ExactArgs(1)),
 		Long: `verify compares the two snapshots of the last round: names, attributes, ACLs, hard links, holes,
-and the stored checksums of the contents. It reads no blocks and changes nothing, and
+and the stored checksums of the contents. It reads one page of the replica's blocks to see that
+they exist, and asks the source which files it has lost. It changes nothing, and
 'eggs mirror run' may go on meanwhile. It prints a line for each difference, and fails with exit
 code 1 if there is one. With -o json each line is an object, and the last one has the totals.
 
@@ -78,8 +79,8 @@ func (o *options) verifyMirror(ctx context.Context, c *client.Client, p, keyFile
 	}
 	if r.Differences > 0 {
 		return fmt.Errorf("%s: %s from the source as of %s. Unless the source cannot read these files, "+
-			"'eggs mirror run --resync' corrects them", quoted(p), display.Count(r.Differences, "difference"),
-			formatSeconds(asOf))
+			"'eggs mirror run --resync' corrects them; otherwise see docs/runbook/lost-files.md", quoted(p),
+			display.Count(r.Differences, "difference"), formatSeconds(asOf))
 	}
 	o.say("%s: equal to the source as of %s: %s, %s", quoted(p), formatSeconds(asOf), display.Count(r.Files, "file"),
 		humanize.IBytes(uint64(r.Bytes)))

@@ -54,6 +54,7 @@ type snapshotRow struct {
 	Period  string     `json:"period,omitempty"` // of the schedule that created it
 
 	Exclusive *spaceFields `json:"exclusive,omitempty"` // with --size
+	lossFields
 
 	snapshot client.NamedSnapshot
 }
@@ -80,11 +81,15 @@ type snapshotListing struct {
 }
 
 func snapshotListCommand(o *options) *cobra.Command {
-	var size bool
+	var size, lost bool
 	cmd := &cobra.Command{
 		Use: "list [DIR]", Short: "list snapshots and schedules", Args: args(cobra.MaximumNArgs(1)),
 		Long: `list shows the snapshots and schedules of DIR and of the directories above and below it, or
 all that the key can see. OWNER is the key that created a snapshot. Times are in UTC.
+
+Lines that begin with ! name the snapshots that have files which the cluster knows to be lost.
+That search ends after 10 s, and is skipped for a key that is confined to a volume. --lost
+always searches to the end, and lists the files.
 
 --size adds the space that only each snapshot holds. A file that snapshots share counts only in
 the totals that follow, for each directory and for the whole list.
@@ -93,6 +98,9 @@ the totals that follow, for each directory and for the whole list.
 			l, err := listSnapshots(ctx, c, orRoot(a)[0])
 			if err == nil && size {
 				err = l.addSizes(ctx, c, orRoot(a)[0])
+			}
+			if err == nil {
+				err = l.addLosses(ctx, c, lost)
 			}
 			switch {
 			case err != nil:
@@ -107,6 +115,7 @@ the totals that follow, for each directory and for the whole list.
 		}),
 	}
 	cmd.Flags().BoolVar(&size, "size", false, "show the space that only each snapshot holds, and the totals")
+	cmd.Flags().BoolVar(&lost, "lost", false, "list the lost files of each snapshot")
 	return cmd
 }
 
@@ -190,6 +199,7 @@ func spellings(ctx context.Context, c *client.Client, p string) ([]string, error
 func (l snapshotListing) print(out io.Writer) error {
 	if len(l.Snapshots) > 0 {
 		err := printSnapshots(out, l.Snapshots)
+		printLosses(out, l.Snapshots)
 		if err == nil && l.Total != nil {
 			err = l.Total.print(out)
 		}

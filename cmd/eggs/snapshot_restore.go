@@ -33,15 +33,20 @@ creates the snapshot before-restore-TIME, which expires in a week: restore that 
 With --to it changes nothing at PATH. DIR becomes a copy of a directory, and may hold only what
 an earlier run has put there. A file is copied into DIR.
 
-Restored files share the blocks of the snapshot's. They keep owners, modes, ACLs, extended
-attributes, times, holes and the hard links among them. A file that is also linked outside
-PATH is never changed: its name gets a new file. Directories that were removed or replaced get
-their policies and quotas. Object locks are not copied. Entries named .eggss3* are left alone,
-and so are volumes that were created or removed since.
+Restored files share the blocks of the snapshot's, so they need no free space and keep their
+redundancy. They keep owners, modes, ACLs, extended attributes, times, holes and the hard links
+among them. A file that is also linked outside PATH is never changed: its name gets a new file.
+If a file of the snapshot cannot be read, that is an error, and the present one stays. Object
+locks are not copied. Entries named .eggss3* are left alone, and so are volumes that were
+created or removed since.
 
-restore is not atomic: stop the programs that write to PATH first. It removes files last, so it
-needs quota for both trees. Errors are reported, and it continues. Running it again writes only
-what still differs.
+restore names each policy that has changed since the snapshot, and resets those at and below
+PATH. It keeps a longer retention, a higher parity, quotas and the tag versions. Directories
+that were removed or replaced also get their quotas.
+
+restore is not atomic: stop the programs that write to PATH first. If the result would exceed a
+quota, it restores nothing. Other errors are reported, and it continues. Running it again writes
+only what still differs.
 
 ` + exitCodes,
 		Example: `  eggs snapshot restore --dry-run /data/sub before-run7
@@ -83,6 +88,8 @@ type restoreResult struct {
 	Removed  int64  `json:"removed"`
 	Failed   int64  `json:"failed"`
 	Before   string `json:"before,omitempty"` // the snapshot of what was there
+
+	Policies []policyRow `json:"policies,omitempty"`
 }
 
 func (r *snapshotRestore) run(ctx context.Context, p, name, to string) error {
@@ -103,7 +110,7 @@ func (r *snapshotRestore) run(ctx context.Context, p, name, to string) error {
 	if err != nil {
 		return err
 	}
-	changes, err := treesync.Diff(ctx, r.present, r.source, treesync.DiffOptions{})
+	changes, err := treesync.DiffForRestore(ctx, r.c, r.present, r.source)
 	if err != nil {
 		return comparisonError(ctx, p, err)
 	}
@@ -159,6 +166,9 @@ func (r *snapshotRestore) prepareInPlace(ctx context.Context, p string, s client
 		return withAdvice(errorAt(p, eggs.Invalid), "it belongs to the S3 gateway: give --to DIR")
 	}
 	if err := at.checkParents(p); err != nil {
+		return err
+	}
+	if err := r.noteInheritedPolicies(ctx, &at); err != nil {
 		return err
 	}
 	r.inPlace, r.path, r.to.Name = true, at.path, at.name
@@ -232,6 +242,7 @@ func (r *snapshotRestore) checkOnlyAdds(ctx context.Context, changes *treesync.C
 	work, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	o := r.applyOptions(true)
+	o.AcceptLost = true // the run itself reports these files
 	o.Failed = func(p string, err error) error { return errorAt(path.Join(r.path, p), err) }
 	o.Done = func(a treesync.Action) {
 		if a.Op == treesync.Replace || a.Op == treesync.Remove || a.Op == treesync.Update && !a.IsDir {
@@ -251,6 +262,10 @@ func (r *snapshotRestore) apply(ctx context.Context, changes *treesync.Changes, 
 	o.Done = func(a treesync.Action) {
 		failed.Add(work, nil)
 		done(a)
+	}
+	o.PolicyDiffers = func(d treesync.PolicyDifference) {
+		d.Path = path.Join(r.path, d.Path)
+		r.notePolicy(d)
 	}
 	o.Failed = func(p string, err error) error {
 		r.result.Failed++
@@ -314,7 +329,10 @@ func (r *snapshotRestore) finish(ctx context.Context, name string, err error) er
 	default:
 		r.o.say("%s is as in %s already", quoted(r.path), name)
 	}
-	if eggs.KindOf(err) == eggs.Quota && n.Removed > 0 || ctx.Err() != nil {
+	if r.before != nil && n.Replaced+n.Removed > 0 {
+		r.o.say("to free the replaced files early, remove the snapshot %s and run 'eggs gc --now'", n.Before)
+	}
+	if ctx.Err() != nil {
 		r.o.say("the same command again restores what is missing")
 	}
 	if r.o.json() {

@@ -25,7 +25,7 @@ no complete copy, or that is too old. It needs no cluster, and reads no file's o
 				if record.Snapshot == nil {
 					return fmt.Errorf("%s has no complete copy", s.Store)
 				}
-				age := time.Since(record.Snapshot.Time)
+				age := time.Since(record.Snapshot.DataTime())
 				err = printJSON(struct {
 					storecopy.Record
 					AgeSeconds int64 `json:"age_seconds"`

@@ -40,7 +40,7 @@ func (o *options) printStoreReport(done string, r storecopy.Report) (err error) 
 	if o.json() {
 		err = printJSONLine(r)
 	}
-	summary := fmt.Sprintf("%s the copy as of %s: %s, %s", done, formatSeconds(&r.Snapshot.Time),
+	summary := fmt.Sprintf("%s the copy as of %s: %s, %s", done, formatSeconds(new(r.Snapshot.DataTime())),
 		display.Count(r.Entries, "path"), humanize.IBytes(uint64(r.Bytes)))
 	if problems := r.Exceptions + r.Failures; problems > 0 {
 		return partlyError{fmt.Errorf("%s, with %s", summary, display.Count(problems, "problem"))}

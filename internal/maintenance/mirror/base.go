@@ -100,14 +100,14 @@ func (r *round) prepare(ctx context.Context) (err error) {
 	if r.target = target; resumable || m.Round == "" {
 		return nil
 	}
-	return r.replica.restore(ctx, r.base.replica)
+	return r.replica.restore(ctx, r.base.replica, nil)
 }
 
 // prepareResync saves the replica's last consistent tree.
 func (r *round) prepareResync(ctx context.Context) error {
 	m := r.record()
 	if last, ok := findReplicaBase(r.replicas, m); ok && m.Round != "" && !m.Resync {
-		if err := r.replica.restore(ctx, last); err != nil {
+		if err := r.replica.restore(ctx, last, nil); err != nil {
 			return err
 		}
 	}
@@ -171,7 +171,7 @@ func (r *round) adopt(ctx context.Context, b base, before client.NamedSnapshot) 
 	}
 	r.log.Info("comparing the last snapshot that both sides have", "snapshot", b.replica.Name)
 	var differing examples
-	_, err = compare(ctx, r.cfg, b, nil, func(d Difference) { differing.add("%s of %q", d.Property, "/"+d.Path) })
+	_, err = compare(ctx, r.cfg, b, nil, nil, func(d Difference) { differing.add("%s of %q", d.Property, "/"+d.Path) })
 	if err != nil {
 		return err
 	}
@@ -194,5 +194,5 @@ func (r *round) adopt(ctx context.Context, b base, before client.NamedSnapshot) 
 		return err
 	}
 	r.base, r.pairs = b, pairsOf(r.record(), r.prefix)
-	return r.replica.restore(ctx, b.replica) // even without changes, the times of directories may differ
+	return r.replica.restore(ctx, b.replica, nil) // even without changes, the times of directories may differ
 }

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/spill"
@@ -31,12 +32,16 @@ type comparison struct {
 	reload func(context.Context) (base, error) // returns the last round; nil: there is no other
 	found  func(Difference)
 
+	content *contentCheck // may be nil
+
 	// lock is also held during the calls of reload and found. Waiting for a mutex would stop the clock of a test.
 	lock   chan struct{}
 	now    *sides
 	report VerifyReport
 	next   *treewalk.Levels // the directories of the next level
 	links  *spill.Strings   // see addLink
+
+	linkPolicies *spill.Strings // see addLinkPolicy
 }
 
 // sides is a round that a comparison uses.
@@ -44,6 +49,7 @@ type sides struct {
 	base
 	number int // from 1
 	views  [2]client.API
+	tags   [2]*treesync.FilesTags
 }
 
 // place is a directory that both sides of some round have.
@@ -58,16 +64,20 @@ type pair struct {
 	path        string
 	attrs       [2]*client.Attr
 	differences []Difference
+
+	dirs  [2]eggs.InodeID // that have the name
+	links [2]linkPolicy   // if both sides have a file with several names
 }
 
 // compare compares the snapshots of a round, and continues with the result of reload if they are removed.
 func compare(ctx context.Context, cfg Config, b base, reload func(context.Context) (base, error),
-	found func(Difference),
+	content *contentCheck, found func(Difference),
 ) (VerifyReport, error) {
 	temp := spill.New(ctx, spill.Config{})
-	c := &comparison{cfg: cfg, reload: reload, found: found, lock: make(chan struct{}, 1)}
+	c := &comparison{cfg: cfg, reload: reload, found: found, content: content, lock: make(chan struct{}, 1)}
 	c.next, c.links = treewalk.NewLevels(temp), temp.Strings()
-	defer func() { c.next.Close(); c.links.Close() }()
+	c.linkPolicies = temp.Strings()
+	defer func() { c.next.Close(); c.links.Close(); c.linkPolicies.Close() }()
 	c.use(b)
 	err := c.retry(ctx, func(s *sides) error {
 		source, err := s.views[0].Stat(ctx, s.source.Root)
@@ -84,6 +94,7 @@ func compare(ctx context.Context, cfg Config, b base, reload func(context.Contex
 	}
 	if err == nil {
 		c.checkLinks()
+		c.checkLinkPolicies()
 	}
 	return c.report, cmp.Or(err, temp.Err())
 }
@@ -93,7 +104,10 @@ func (c *comparison) unlock() { <-c.lock }
 func (c *comparison) use(b base) {
 	c.report.Base, c.report.Time, c.report.Rounds = b.source.Name, b.source.Time, c.report.Rounds+1
 	views := [2]client.API{c.cfg.Source.InSnapshot(b.source), c.cfg.Replica.InSnapshot(b.replica)}
-	c.now = &sides{b, c.report.Rounds, views}
+	tags := [2]*treesync.FilesTags{
+		treesync.NewFilesTags(c.cfg.Source, views[0]), treesync.NewFilesTags(c.cfg.Replica, views[1]),
+	}
+	c.now = &sides{b, c.report.Rounds, views, tags}
 }
 
 // retry calls step until it succeeds, or fails in the last round. The files of a removed snapshot fail in many ways.
@@ -174,7 +188,7 @@ func (s *sides) readPage(ctx context.Context, dir place, after uint64) (pairs []
 				continue
 			}
 			if byName[e.Name] == nil {
-				byName[e.Name] = &pair{path: strings.TrimPrefix(dir.path+"/"+e.Name, "/")}
+				byName[e.Name] = &pair{path: strings.TrimPrefix(dir.path+"/"+e.Name, "/"), dirs: dir.ids}
 			}
 			byName[e.Name].attrs[side] = e.Attr
 		}
@@ -188,7 +202,7 @@ func (c *comparison) comparePairs(ctx context.Context, s *sides, pairs []*pair) 
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelFiles)
 	for _, p := range pairs {
-		g.Go(func() error { return p.compare(ctx, c.cfg) })
+		g.Go(func() error { return c.comparePair(ctx, s, p) })
 	}
 	if err := g.Wait(); err != nil {
 		return err
@@ -208,10 +222,21 @@ func (c *comparison) comparePairs(ctx context.Context, s *sides, pairs []*pair) 
 			c.report.Files, c.report.Bytes = c.report.Files+1, c.report.Bytes+source.Size
 			if source.Links > 1 || replica.Links > 1 {
 				c.addLink(s, p)
+				c.addLinkPolicy(p)
 			}
 		}
 	}
 	return nil
+}
+
+func (c *comparison) comparePair(ctx context.Context, s *sides, p *pair) error {
+	if err := p.compare(ctx, c.cfg); err != nil {
+		return err
+	}
+	if err := c.content.compare(ctx, p); err != nil {
+		return err
+	}
+	return p.readLinkPolicies(ctx, s)
 }
 
 func (c *comparison) add(d Difference) {

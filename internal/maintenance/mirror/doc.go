@@ -26,5 +26,10 @@
 //
 // # Files that cannot be read
 //
-// Such a file keeps its old copy. Its path is recorded with the commit, and the next round treats it as modified.
+// A file that the source cannot read keeps its old copy. Its path is recorded with the commit, and the next round
+// treats it as modified. So it does with the files that the replica has lost (lost.go).
+//
+// # Rounds that fail
+//
+// After a failure other than an outage, the next attempt takes a new snapshot of the source (supersede.go).
 package mirror

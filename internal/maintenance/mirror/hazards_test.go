@@ -306,8 +306,8 @@ func TestUnreadableFiles(t *testing.T) {
 		}
 		require.NoError(a, a.c.Unlink(a.Context(), a.root, strings.Repeat("0", 250), 0))
 		a.failDisks(nil)
-		if !b.round(m).Resumed {
-			b.Fatal("the round was not resumed")
+		if b.round(m).Resumed {
+			b.Fatal("the round has not given way to one without the removed file")
 		}
 
 		a.put("d/f", large("4"))

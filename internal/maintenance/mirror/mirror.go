@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/wire"
 )
 
@@ -126,6 +127,9 @@ type Mirror struct {
 	log      *slog.Logger
 	resync   bool            // Config.Resync, until such a round is recorded
 	leftover map[string]bool // of the last Report
+	stuck    bool            // the recorded round has failed, and not because of an outage
+	repaired *loss.Survey    // of the last round that has left no lost file in the replica
+	moreLost bool            // the last round has fetched only some of them
 }
 
 // Start takes over a mirror, which fences the process that has run it before. Kind NotExist if the volume follows no
@@ -150,6 +154,7 @@ func Start(ctx context.Context, cfg Config) (*Mirror, error) {
 	if err != nil {
 		return nil, fail("Start", err)
 	}
+	m.stuck = record.Error != ""
 	return m, nil
 }
 
@@ -160,6 +165,12 @@ func (m *Mirror) Round(ctx context.Context) (Report, error) {
 	err := m.runRound(ctx, &report)
 	if err == nil && report.Resumed {
 		err = m.runRound(ctx, &report)
+	}
+	for err == nil && m.moreLost {
+		err = m.runRound(ctx, &report)
+	}
+	if err != nil && ctx.Err() == nil {
+		m.noteFailure(err, &report)
 	}
 	if err != nil {
 		err = m.recordError(ctx, err)

@@ -216,3 +216,31 @@ func (s *site) verify(cfg Config) (found []string) {
 	slices.Sort(found)
 	return found
 }
+
+// TestRandomSupersededRounds: a round gives the source's tree after any number of unfinished ones have given way to each
+// other, wherever they or their undoing were killed.
+func TestRandomSupersededRounds(t *testing.T) {
+	needs.Time(t)
+	for stream := range uint64(4) {
+		onSites(t, func(a, b *site) {
+			rng := seed.Rand(a, 100+stream)
+			for range 5 {
+				for range 1 + rng.IntN(3) {
+					a.mutate(rng, a.root, 1+rng.IntN(30))
+					killAfter(a, b, 5+rng.IntN(40), func(ctx context.Context, cfg Config, arm func()) error {
+						m := b.start(cfg)
+						m.stuck = true
+						arm()
+						_, err := m.Round(ctx)
+						return err
+					})
+				}
+				a.mutate(rng, a.root, rng.IntN(10))
+				m := b.start(b.config(a))
+				m.stuck = rng.IntN(4) > 0
+				b.round(m)
+				b.expect("differences", b.verify(b.config(a)))
+			}
+		})
+	}
+}

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -17,17 +18,21 @@ type PromoteReport struct {
 	Restored bool      // an unfinished round was undone
 	// Incomplete is set by ForcePromote if the tree is that of an unfinished round.
 	Incomplete bool
+	// Lost is set by ForcePromote: the files of that round that the replica cannot read. One that the unfinished round
+	// has replaced keeps that newer version.
+	Lost []string
 }
 
 // Promote makes a replica writable, with the tree of its last finished round. It needs no source, and fences the
 // process that runs the mirror. After an error it can be repeated. Kinds: NotExist if the volume follows no source, and
-// Conflict if a round has changed the tree and there is no base to restore.
+// Conflict if a round has changed the tree and there is no base to restore, or if the base has lost files.
 func Promote(ctx context.Context, replica *client.Client, volume eggs.InodeID) (PromoteReport, error) {
 	report, err := promote(ctx, replica, volume, false)
 	return report, fail("Promote", err)
 }
 
-// ForcePromote is Promote, but leaves the tree as it is if there is no base, or that cannot be restored.
+// ForcePromote is Promote, but leaves the tree as it is if there is no base, or that cannot be restored. It
+// accepts lost files.
 func ForcePromote(ctx context.Context, replica *client.Client, volume eggs.InodeID) (PromoteReport, error) {
 	report, err := promote(ctx, replica, volume, true)
 	return report, fail("Promote", err)
@@ -40,7 +45,7 @@ func promote(ctx context.Context, c *client.Client, volume eggs.InodeID, force b
 		return PromoteReport{}, c.CancelFollow(ctx, volume)
 	}
 	if err == nil && !force { // a refusal should not stop the round that would lift it
-		_, err = r.snapshotToRestore(ctx, m)
+		err = r.checkPromotable(ctx, m)
 	}
 	if err == nil {
 		r.w, err = c.TakeOverMirror(ctx, volume)
@@ -56,16 +61,42 @@ func promote(ctx context.Context, c *client.Client, volume eggs.InodeID, force b
 	case err != nil:
 		return PromoteReport{}, err
 	case last.Root != 0:
-		err := r.restore(ctx, last)
+		err := r.restore(ctx, last, func(path string) error {
+			if !force {
+				return lostFilesError([]string{path})
+			}
+			report.Lost = append(report.Lost, path)
+			return nil
+		})
 		if err != nil && (!force || treesync.AffectsAll(err)) {
 			return PromoteReport{}, err
 		}
 		report.Restored, report.Incomplete = err == nil, err != nil
 	}
+	if force {
+		lost, err := r.lostFiles(ctx, client.NamedSnapshot{})
+		if err != nil {
+			return PromoteReport{}, err
+		}
+		report.Lost = slices.Compact(slices.Sorted(slices.Values(append(report.Lost, lost...))))
+	}
 	if err := r.removeOtherRounds(ctx); err != nil {
 		return PromoteReport{}, err
 	}
 	return report, r.w.Promote(ctx)
+}
+
+// checkPromotable changes nothing.
+func (r *replica) checkPromotable(ctx context.Context, m *wire.Mirror) error {
+	last, err := r.snapshotToRestore(ctx, m)
+	if err != nil || m.State == wire.Mirror_PROMOTING {
+		return err
+	}
+	lost, err := r.lostFiles(ctx, last)
+	if len(lost) > 0 {
+		return lostFilesError(lost)
+	}
+	return err
 }
 
 // snapshotToRestore returns the zero value if the tree can be promoted as it is.

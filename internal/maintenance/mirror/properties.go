@@ -10,13 +10,11 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/mirror/transfer"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/fileattr"
+	"eggsfs/internal/model/share"
 )
-
-// holeTolerance is the size in bytes of the shortest hole. A long hole is cut into spans according to each side's
-// parity, and a shorter remainder is stored as zeros.
-const holeTolerance = 4 << 20
 
 func typeOf(a *client.Attr) string {
 	switch {
@@ -73,10 +71,15 @@ func check[T comparable](p *pair, property, format string, source, replica T) {
 const inherited = "inherited"
 
 func filesTag(a *client.Attr) string {
-	switch tag := a.Policies.GetFiles(); {
-	case tag == nil && !a.IsVolume():
+	tag := a.Policies.GetFiles()
+	if tag == nil && !a.IsVolume() {
 		return inherited
-	case tag.GetChangeable():
+	}
+	return filesValue(tag.GetChangeable())
+}
+
+func filesValue(changeable bool) string {
+	if changeable {
 		return "changeable"
 	}
 	return "write-once"
@@ -99,52 +102,25 @@ func (p *pair) compareXattrs() {
 	}
 }
 
-// compareHoles reports the first hole that differs.
+// compareHoles reports the first hole that differs. Of a file with more than it can record, each side may have chosen
+// other ones.
 func (p *pair) compareHoles() {
-	at := func(side, i int) (client.Hole, string) {
-		if holes := p.attrs[side].Holes; i < len(holes) {
+	if len(p.attrs[0].Holes) == fileattr.MaxHoles && len(p.attrs[1].Holes) > 0 {
+		return
+	}
+	both := [2][]share.Range{transfer.RecordedHoles(p.attrs[0]), transfer.RecordedHoles(p.attrs[1])}
+	at := func(side, i int) (share.Range, string) {
+		if holes := both[side]; i < len(holes) {
 			return holes[i], fmt.Sprintf("%d bytes at offset %d", holes[i].Size, holes[i].Offset)
 		}
-		return client.Hole{Offset: -1}, "missing"
+		return share.Range{Offset: -1}, "missing"
 	}
-	for i := range max(len(p.attrs[0].Holes), len(p.attrs[1].Holes)) {
+	for i := range max(len(both[0]), len(both[1])) {
 		want, source := at(0, i)
 		got, replica := at(1, i)
-		if want.Offset != got.Offset || max(want.Size-got.Size, got.Size-want.Size) >= holeTolerance {
+		if want.Offset != got.Offset || max(want.Size-got.Size, got.Size-want.Size) >= transfer.MinHole {
 			check(p, "hole", "%s", source, replica)
 			return
-		}
-	}
-}
-
-// addLink remembers a name of a file that has several on either side. It does so once for each side: the record is the
-// side and a place whose first id is that side's. c.lock is held.
-func (c *comparison) addLink(s *sides, p *pair) {
-	for side := range 2 {
-		name := place{p.path, s.number, [2]eggs.InodeID{p.attrs[side].ID, p.attrs[1-side].ID}}
-		c.links.Add(strconv.Itoa(side) + name.encode())
-	}
-}
-
-// checkLinks reports names that are one file on one side only. Link counts may differ, since the source's files may
-// have names outside the tree.
-func (c *comparison) checkLinks() {
-	var first place
-	var firstSide byte
-	for record := range c.links.Sorted() {
-		side, name := record[0], decodePlace(record[1:])
-		switch {
-		case side != firstSide || name.round != first.round || name.ids[0] != first.ids[0]:
-			first, firstSide = name, side
-		case name.ids[1] != first.ids[1]:
-			d := Difference{
-				Path: name.path, Property: "hard link",
-				Source: fmt.Sprintf("the same file as %q", "/"+first.path), Replica: "another file",
-			}
-			if side == '1' {
-				d.Source, d.Replica = d.Replica, d.Source
-			}
-			c.add(d)
 		}
 	}
 }

@@ -45,6 +45,11 @@ func (r *round) saveBeforeRemoval(ctx context.Context, changes *treesync.Changes
 	if err != nil || left == 0 {
 		return err
 	}
+	if _, saved := findSaved(r.replicas, r.record(), beforeRemoval); !saved && r.record().Round != "" {
+		if err := r.replica.restore(ctx, r.base.replica, nil); err != nil { // a superseded round has changed the tree
+			return err
+		}
+	}
 	earlier := slices.DeleteFunc(slices.Clone(r.replicas), func(s client.NamedSnapshot) bool {
 		return !strings.HasPrefix(s.Name, beforeRemoval) || s.Key != "" || s.Held || s.Epoch > r.base.replica.Epoch
 	})

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
@@ -61,8 +62,8 @@ func (r *replica) freeName(ctx context.Context, all []client.NamedSnapshot, name
 	return remove(ctx, r.c, s)
 }
 
-// restore makes the tree equal to its base again, and ends the unfinished round.
-func (r *replica) restore(ctx context.Context, base client.NamedSnapshot) error {
+// restore makes the tree equal to its base again, and ends the unfinished round. See undo for unreadable.
+func (r *replica) restore(ctx context.Context, base client.NamedSnapshot, unreadable func(path string) error) error {
 	err := r.w.Update(ctx, func(m *wire.Mirror) { m.Round, m.RoundTime, m.Resync = restoring, 0, false })
 	if err != nil {
 		return err
@@ -72,19 +73,32 @@ func (r *replica) restore(ctx context.Context, base client.NamedSnapshot) error 
 		return err
 	}
 	defer changes.Close()
-	err = treesync.Apply(r.w.Context(ctx), changes, r.destination(),
-		treesync.ApplyOptions{Source: r.c, Content: treesync.SharedSpans{Client: r.c}, Mirror: true})
-	if err != nil {
+	if err := r.undo(ctx, changes, unreadable); err != nil {
 		return fmt.Errorf("restoring the snapshot %s: %w", base.Name, err)
 	}
 	return r.w.Update(ctx, func(m *wire.Mirror) { m.Round = "" })
+}
+
+// undo applies the result of changesBackTo. If the base's file cannot be read, the path is left as it is and passed to
+// unreadable. If that is nil, such a file is restored like any other, for a round to fetch it again.
+func (r *replica) undo(ctx context.Context, changes *treesync.Changes, unreadable func(path string) error) error {
+	return treesync.Apply(r.w.Context(ctx), changes, r.destination(), treesync.ApplyOptions{
+		Source: r.c, Content: treesync.SharedSpans{Client: r.c}, Mirror: true, AcceptLost: unreadable == nil,
+		Failed: func(path string, err error) error {
+			if loss.IsUnreadable(err) {
+				return unreadable(path)
+			}
+			return fileError{path, err}
+		},
+	})
 }
 
 // changesBackTo compares the tree with its base. It does so in a temporary snapshot, for which Diff reads only what has
 // changed, and which waits for the transactions that a fenced writer has begun.
 func (r *replica) changesBackTo(ctx context.Context, base client.NamedSnapshot) (*treesync.Changes, error) {
 	from := r.live()
-	now, err := r.snapshot(ctx, undoPrefix+newRoundName(pairPrefixOf(base.Name)), 24*time.Hour)
+	pair := pairPrefixOf(cmp.Or(base.Name, r.w.Record().Round))
+	now, err := r.snapshot(ctx, undoPrefix+newRoundName(pair), 24*time.Hour)
 	if err == nil {
 		defer remove(r.w.Context(ctx), r.c, now) // otherwise it is pruned, or expires
 		from = treeOf(r.c, now)

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/maintenance/mirror/transfer"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
@@ -27,25 +28,33 @@ type round struct {
 	base     base
 	compares bool                 // it is a resync: it has no base, and compares the replica's tree
 	target   client.NamedSnapshot // of the source
+
+	interrupted bool // an earlier attempt has begun to change the replica
+
+	// Of the replica: see findLost.
+	checker *loss.Checker
+	losses  *loss.Survey
+	lost    []string
 }
 
 func (r *round) record() *wire.Mirror { return r.replica.w.Record() }
 
 // runRound finishes the recorded round, or runs a new one.
 func (m *Mirror) runRound(ctx context.Context, report *Report) error {
-	r := &round{Mirror: m, report: report}
+	r := &round{Mirror: m, report: report, interrupted: m.replica.w.Record().Round != ""}
 	if err := r.survey(ctx); err != nil {
 		return err
 	}
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
-	if r.target.Root != 0 {
-		report.Resumed = true
-	} else if err := r.snapshotSource(ctx); err != nil {
+	if err := r.chooseTarget(ctx); err != nil {
 		return err
 	}
 	r.progress(Progress{})
+	if err := r.findLost(ctx); err != nil {
+		return fmt.Errorf("looking for lost files: %w", err)
+	}
 	changes, err := r.diff(ctx)
 	if err != nil {
 		return fmt.Errorf("comparing the trees: %w", err)
@@ -67,8 +76,21 @@ func (m *Mirror) runRound(ctx context.Context, report *Report) error {
 	if err := r.commit(ctx, failed); err != nil {
 		return err
 	}
+	r.noteRepaired()
 	r.prune(ctx)
 	r.reportLeftovers()
+	return nil
+}
+
+// chooseTarget decides which snapshot of the source the round copies.
+func (r *round) chooseTarget(ctx context.Context) error {
+	switch {
+	case r.target.Root == 0:
+		return r.snapshotSource(ctx)
+	case r.stuck:
+		return r.supersede(ctx)
+	}
+	r.report.Resumed = true
 	return nil
 }
 
@@ -99,10 +121,21 @@ func (r *round) snapshotSource(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
+	if err := r.checkSeparate(ctx); err != nil {
+		return err
+	}
+	if err := treesync.CheckConsistent(r.target); err != nil {
+		return cmp.Or(remove(ctx, r.cfg.Source, r.target), fmt.Errorf("the source: %w", err))
+	}
+	return nil
+}
+
+// checkSeparate fails if the source and the replica overlap.
+func (r *round) checkSeparate(ctx context.Context) error {
 	if r.source.cluster != r.replica.location().cluster {
 		return nil
 	}
-	_, err = r.cfg.Replica.SnapshotContaining(ctx, r.cfg.Volume, r.target.Name)
+	_, err := r.cfg.Replica.SnapshotContaining(ctx, r.cfg.Volume, r.target.Name)
 	if eggs.KindOf(err) == eggs.NotExist && r.target.Volume == r.cfg.Volume {
 		_, err = r.cfg.Replica.SnapshotContaining(ctx, r.source.root, r.target.Name)
 	}
@@ -121,7 +154,8 @@ func (r *round) diff(ctx context.Context) (*treesync.Changes, error) {
 	if r.compares {
 		return treesync.Diff(ctx, r.replica.live(), to, treesync.DiffOptions{Foreign: true})
 	}
-	return treesync.Diff(ctx, treeOf(r.cfg.Source, r.base.source), to, treesync.DiffOptions{Force: r.record().Failed})
+	force := slices.Concat(r.record().Failed, r.lost)
+	return treesync.Diff(ctx, treeOf(r.cfg.Source, r.base.source), to, treesync.DiffOptions{Force: force})
 }
 
 // begin records the round, unless it is resumed.
@@ -140,14 +174,10 @@ func (r *round) begin(ctx context.Context, changes *treesync.Changes) (err error
 
 // apply returns the files that the source cannot read.
 func (r *round) apply(ctx context.Context, changes *treesync.Changes) (failed []string, err error) {
-	outdated, err := r.outdatedFiles(ctx)
+	content, err := r.newContent(ctx, changes)
 	if err != nil {
 		return nil, err
 	}
-	content := transfer.New(transfer.Config{
-		Source: r.cfg.Source, Replica: r.cfg.Replica, Rate: r.cfg.Rate, Outdated: outdated, Resync: r.compares,
-		SourceBase: treeOf(r.cfg.Source, r.base.source), ReplicaBase: treeOf(r.cfg.Replica, r.base.replica),
-	})
 	p := Progress{Transferred: content.Transferred}
 	var failedBytes int
 	err = treesync.Apply(r.replica.w.Context(ctx), changes, r.replica.destination(), treesync.ApplyOptions{
@@ -167,7 +197,7 @@ func (r *round) apply(ctx context.Context, changes *treesync.Changes) (failed []
 				return fileError{path, err}
 			}
 			if failedBytes += len(path) + 3; failedBytes > maxFailedBytes { // with the field's tag and length
-				return r.tooManyFailures(len(failed), path, err)
+				return tooManyFailures(len(failed), path, err)
 			}
 			r.log.Warn("the source cannot read a file, so the replica keeps its old copy", "path", "/"+path,
 				"error", causeText(err))
@@ -181,9 +211,25 @@ func (r *round) apply(ctx context.Context, changes *treesync.Changes) (failed []
 	return failed, err
 }
 
-func (r *round) tooManyFailures(n int, path string, err error) error {
+func (r *round) newContent(ctx context.Context, changes *treesync.Changes) (*transfer.Content, error) {
+	outdated, err := r.outdatedFiles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cfg := transfer.Config{
+		Source: r.cfg.Source, Replica: r.cfg.Replica, Volume: r.cfg.Volume, Rate: r.cfg.Rate,
+		SourceBase: treeOf(r.cfg.Source, r.base.source), ReplicaBase: treeOf(r.cfg.Replica, r.base.replica),
+		Outdated: outdated, Lost: r.losses, Interrupted: r.interrupted,
+	}
+	if r.compares {
+		cfg.Prober = r.checker
+	}
+	return transfer.New(r.replica.w.Context(ctx), cfg, changes)
+}
+
+func tooManyFailures(n int, path string, err error) error {
 	return fmt.Errorf("the source cannot read more than %d files, such as %w. If they are lost for good, remove "+
-		"them at the source, and then its snapshot %s", n, fileError{path, err}, r.target.Name)
+		"them at the source", n, fileError{path, err})
 }
 
 // outdatedFiles returns the files of the source's base that the replica's lacks.
@@ -229,11 +275,12 @@ func (r *round) commit(ctx context.Context, failed []string) error {
 		m.Base, m.BaseTime, m.BaseEpoch, m.Finished = s.Name, int64(r.target.Time), s.Epoch, int64(s.Time)
 		m.Round, m.RoundTime, m.Resync, m.Failed, m.Error = "", 0, false, failed, ""
 		if len(failed) == 0 {
-			m.Synced = m.BaseTime
+			m.Synced = int64(treesync.AsOf(r.target))
 		}
 	})
 	if err == nil {
-		r.report.Name, r.report.Time, r.report.Failed = s.Name, r.target.Time, failed
+		r.report.Name, r.report.Time, r.report.Failed = s.Name, treesync.AsOf(r.target), failed
+		r.stuck = false
 	}
 	return err
 }

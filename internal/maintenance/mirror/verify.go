@@ -1,10 +1,13 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/wire"
 )
 
@@ -30,7 +33,8 @@ type VerifyReport struct {
 }
 
 // Verify compares the snapshots of the last finished round in all mirrored properties, and passes each difference to
-// found, which may be nil. Differences are not errors. It compares content by its stored checksums, and reads no block.
+// found, which may be nil. Differences are not errors. It compares content by its stored checksums, and checks that it
+// exists: see contentCheck.
 // It takes no token and changes nothing. If a round removes the snapshots meanwhile, it continues in that round's.
 // Kind NotExist if there is no round to compare.
 func Verify(ctx context.Context, cfg Config, found func(Difference)) (VerifyReport, error) {
@@ -43,7 +47,11 @@ func Verify(ctx context.Context, cfg Config, found func(Difference)) (VerifyRepo
 		failed = slices.Compact(slices.Sorted(slices.Values(append(failed, more...))))
 		return b, err
 	}
-	report, err := compare(ctx, cfg, b, reload, func(d Difference) {
+	content, err := newContentCheck(ctx, cfg)
+	if err != nil {
+		return VerifyReport{}, fail("Verify", err)
+	}
+	report, err := compare(ctx, cfg, b, reload, content, func(d Difference) {
 		if d.Unreadable = slices.Contains(failed, d.Path); found != nil {
 			found(d)
 		}
@@ -91,4 +99,41 @@ func listBase(ctx context.Context, cfg Config, m *wire.Mirror) (base, error) {
 		return base{}, err
 	}
 	return findBase(m, sources, replicas)
+}
+
+// readable is the value of the property "content" on a side that can read the file. The others are "lost" and
+// "unavailable".
+const readable = "readable"
+
+// contentCheck finds the files that either side cannot read. It probes the replica's blocks. For the source it relies
+// on what that cluster knows, since a probe of small files would send most of their bytes between the sites.
+type contentCheck struct{ source, replica *loss.Checker }
+
+func newContentCheck(ctx context.Context, cfg Config) (*contentCheck, error) {
+	source, err := loss.NewChecker(ctx, cfg.Source)
+	replica, other := loss.NewChecker(ctx, cfg.Replica)
+	return &contentCheck{source, replica}, cmp.Or(err, other)
+}
+
+// compare adds a difference even if both sides have lost the file. A nil check does nothing.
+func (k *contentCheck) compare(ctx context.Context, p *pair) error {
+	if k == nil || typeOf(p.attrs[0]) != typeOf(p.attrs[1]) {
+		return nil
+	}
+	states := [2]string{readable, readable}
+	for side, err := range []error{k.source.Check(ctx, p.attrs[0]), k.replica.Probe(ctx, p.attrs[1])} {
+		switch {
+		case errors.Is(err, loss.ErrLost):
+			states[side] = "lost"
+		case errors.Is(err, loss.ErrUnavailable):
+			states[side] = "unavailable"
+		case err != nil:
+			return fileError{p.path, err}
+		}
+	}
+	if states != [2]string{readable, readable} {
+		d := Difference{Path: p.path, Property: "content", Source: states[0], Replica: states[1]}
+		p.differences = append(p.differences, d)
+	}
+	return nil
 }

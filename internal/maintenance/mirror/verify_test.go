@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/mirror/transfer"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -51,7 +52,7 @@ func TestCompareFindsEachProperty(t *testing.T) {
 		}
 		var found []string
 		both := base{a.makeSnapshot(a.c, "s"), b.makeSnapshot(b.c, "s")}
-		_, err = compare(ctx, b.config(a), both, nil, func(d Difference) {
+		_, err = compare(ctx, b.config(a), both, nil, nil, func(d Difference) {
 			found = append(found, d.Path+": "+d.Property)
 		})
 		require.NoError(b, err)
@@ -69,13 +70,13 @@ func TestCompareFindsEachProperty(t *testing.T) {
 
 // TestCompareHoles: a hole may lose a short remainder, and nothing else.
 func TestCompareHoles(t *testing.T) {
-	const size = 8 * holeTolerance
+	const size = 8 * transfer.MinHole
 	for _, c := range []struct {
 		replica []client.Hole
 		want    int
 	}{
 		{[]client.Hole{{Offset: 1, Size: size - 1}}, 0},
-		{[]client.Hole{{Offset: 1, Size: size - holeTolerance}}, 1},
+		{[]client.Hole{{Offset: 1, Size: size - transfer.MinHole}}, 1},
 		{[]client.Hole{{Offset: 2, Size: size}}, 1},
 		{[]client.Hole{{Offset: 1, Size: size}, {Offset: 2 * size, Size: size}}, 1},
 		{nil, 1},

@@ -42,7 +42,6 @@
 //	Rewriter              gives the files of a tree the layout of their present policy (docs/adr/0029);
 //	                      Scheduler.UpgradeParity runs it for files that a smaller cluster wrote
 //	Verifier              has the disks check the blocks of some or all files, for `eggs scrub`
-//	ConfirmLoss           tells a span that is lost from one whose disks or links are overloaded
 //	CostOf                counts the files that depend on some disks
 //	LeftOn, RemainingOn   count what is still on leaving disks
 //

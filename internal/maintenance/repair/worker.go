@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/wire"
 )
 
@@ -115,7 +116,7 @@ func (w *Worker) work(ctx context.Context, s *client.BlockSpan, r replacement) o
 	})
 	if err != nil {
 		unreadable := lost(err) && ctx.Err() == nil
-		if unreadable && (eggs.KindOf(err) != eggs.Unavailable || ConfirmLoss(ctx, w.c, s)) {
+		if unreadable && (eggs.KindOf(err) != eggs.Unavailable || loss.Confirm(ctx, w.c, s)) {
 			w.count.lost.Add(1)
 		}
 		return outcome{err: err, unreadable: unreadable}

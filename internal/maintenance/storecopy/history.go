@@ -1,6 +1,7 @@
 package storecopy
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treesync"
 )
 
 const resyncAdvice = "If that is intended, run with --resync, which replaces the copy. " +
@@ -17,7 +19,11 @@ func (r *run) makeSnapshot(ctx context.Context) (client.NamedSnapshot, error) {
 	for now := time.Now().UTC(); ; now = now.Add(time.Nanosecond) {
 		name := "rclone-" + r.Name + now.Format("-20060102T150405.000000000Z")
 		if !slices.ContainsFunc(r.snapshots, func(s client.NamedSnapshot) bool { return s.Name == name }) {
-			return r.Cluster.MakeSnapshot(ctx, r.Root, name, client.SnapshotOptions{})
+			s, err := r.Cluster.MakeSnapshot(ctx, r.Root, name, client.SnapshotOptions{})
+			if mixed := treesync.CheckConsistent(s); mixed != nil {
+				return s, cmp.Or(r.Cluster.RemoveSnapshot(ctx, s), mixed)
+			}
+			return s, err
 		}
 	}
 }
@@ -98,7 +104,10 @@ func (r *run) checkHistory(ctx context.Context) error {
 		}
 	}
 	newest, _ := r.find(needed[0])
-	if slices.ContainsFunc(r.snapshots, func(s client.NamedSnapshot) bool { return s.Held && s.Time > newest.Time }) {
+	isLater := func(s client.NamedSnapshot) bool { // in a mirror's replica, either order alone may be reversed
+		return s.Held && s.Time > newest.Time && s.Epoch > newest.Epoch
+	}
+	if slices.ContainsFunc(r.snapshots, isLater) {
 		return refuse("%s is older than the last copy of %q: it was changed or rolled back. %s",
 			r.Store, r.Source, resyncAdvice)
 	}

@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
+	"eggsfs/internal/maintenance/treesync"
 )
 
 const (
@@ -47,10 +48,18 @@ type Snapshot struct {
 	Name string    `json:"name"`
 	ID   string    `json:"id"` // of its directory
 	Time time.Time `json:"time"`
+	AsOf time.Time `json:"as_of,omitzero"` // the age of its data, if a mirror's replica makes that older
 }
 
+// DataTime returns the time of the data in the snapshot.
+func (s *Snapshot) DataTime() time.Time { return cmp.Or(s.AsOf, s.Time) }
+
 func snapshotOf(s client.NamedSnapshot) Snapshot {
-	return Snapshot{s.Name, s.Root.String(), s.Time.Std().UTC()}
+	result := Snapshot{Name: s.Name, ID: s.Root.String(), Time: s.Time.Std().UTC()}
+	if asOf := treesync.AsOf(s); asOf != s.Time {
+		result.AsOf = asOf.Std().UTC()
+	}
+	return result
 }
 
 func (s *Snapshot) is(named client.NamedSnapshot) bool {

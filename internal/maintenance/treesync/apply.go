@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/spill"
 )
@@ -58,11 +59,15 @@ type ApplyOptions struct {
 	// Clone is for a new volume that nobody uses yet. Its root gets no policy of the source's, and the entries of the
 	// S3 gateway are copied like any other.
 	Clone bool
+	// AcceptLost lets SharedSpans share content that cannot be read. Otherwise such a path is a failure.
+	AcceptLost bool
 
 	// Planned gets the number of files that will be examined, and their bytes, before the first action.
 	Planned func(files, bytes int64)
 	// Done gets each action. With write-behind it is durable only once Apply has succeeded.
 	Done func(Action)
+	// PolicyDiffers gets each tag that a restore finds changed.
+	PolicyDiffers func(PolicyDifference)
 	// Failed gets each path that cannot be brought up to date; what is below it is left alone. Apply goes on if it
 	// returns nil, and otherwise ends with that error. Without it, Apply ends at the first failure.
 	Failed func(path string, err error) error
@@ -75,18 +80,26 @@ func Apply(ctx context.Context, changes *Changes, to Destination, o ApplyOptions
 	defer stop(nil)
 	a := &applier{
 		Destination: to, ApplyOptions: o, changes: changes, stop: stop,
-		linked: changes.temp.Strings(), copying: semaphore.NewWeighted(copyMemory),
+		list: changes.sorted, copying: semaphore.NewWeighted(copyMemory),
+		filesTags: NewFilesTags(o.Source, changes.source.View),
 	}
-	defer a.linked.Close()
+	ctx, err := a.prepare(ctx)
+	if err != nil {
+		return err
+	}
+	if !o.Clone && !o.DryRun {
+		a.later = &postponed{changes: changes.temp.Strings()}
+		defer a.dropPostponed()
+	}
 	displaced, surplus := a.plan()
 	for _, pass := range []struct {
 		needed bool
 		run    func(context.Context)
 	}{
 		{displaced, func(ctx context.Context) { a.removeEntries(ctx, true) }},
-		{true, a.writeEntries},
-		{true, a.writeLinked},
+		{true, a.writeAll},
 		{surplus, func(ctx context.Context) { a.removeEntries(ctx, false) }},
+		{true, a.writePostponed},
 		{true, a.finishDirs},
 	} {
 		if !pass.needed {
@@ -114,6 +127,11 @@ type applier struct {
 	stop    context.CancelCauseFunc
 	copying *semaphore.Weighted // see copyMemory
 
+	list      *spill.Strings // the changes that a pass visits
+	later     *postponed     // nil: a quota's refusal is a failure. Its content is guarded by mu
+	checker   *loss.Checker  // of the source; nil: Content reads the source, or AcceptLost is set
+	filesTags *FilesTags     // of the source
+
 	mu     sync.Mutex      // also held during callbacks
 	linked *spill.Strings  // the names that writeEntries leaves to writeLinked
 	failed map[string]bool // the last directories that were reported
@@ -140,7 +158,7 @@ func (a *applier) plan() (displaced, surplus bool) {
 }
 
 func (a *applier) relevantChanges(yield func(Change) bool) {
-	for record := range a.changes.sorted.Sorted() {
+	for record := range a.list.Sorted() {
 		if c := decode(record); (a.Clone || !fileattr.BelongsToGateway(c.Path)) && !yield(c) {
 			return
 		}

@@ -47,7 +47,11 @@ type Change struct {
 	Implied  bool   // the rename follows from that of the parent directory, and nothing else has changed
 
 	displaced bool // of Removed: it, or a directory above it, is in the way of an entry of another type
+	stays     bool // of a Removed directory: see Restrict
 }
+
+// Parent returns the directory that has the node.
+func (n Node) Parent() eggs.InodeID { return n.parent }
 
 // IsDir reports whether the change concerns a directory.
 func (c *Change) IsDir() bool { return c.New.ID.IsDir() || c.Old.ID.IsDir() }
@@ -98,7 +102,7 @@ func (c *Change) encode() string {
 	var space [256]byte
 	b := append(append(space[:0], strings.ReplaceAll(c.Path, "/", "\x00")...), pathEnd...)
 	b = append(b, byte(c.Kind), 0)
-	for i, set := range [...]bool{c.Old.Linked, c.New.Linked, c.Implied, c.displaced} {
+	for i, set := range [...]bool{c.Old.Linked, c.New.Linked, c.Implied, c.displaced, c.stays} {
 		if set {
 			b[len(b)-1] |= 1 << i
 		}
@@ -116,7 +120,7 @@ func decode(record string) Change {
 	flags := rest[1]
 	c := Change{
 		Path: strings.ReplaceAll(path, "\x00", "/"), Kind: Kind(rest[0]),
-		Implied: flags&4 != 0, displaced: flags&8 != 0,
+		Implied: flags&4 != 0, displaced: flags&8 != 0, stays: flags&16 != 0,
 		Old: decodeNode(rest[2:], flags&1 != 0), New: decodeNode(rest[2+nodeBytes:], flags&2 != 0),
 	}
 	if other := rest[2+2*nodeBytes:]; c.Kind == Removed {

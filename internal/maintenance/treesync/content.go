@@ -41,7 +41,8 @@ type Recognizer interface {
 	HasContent(ctx context.Context, f *File) (bool, error)
 }
 
-// SharedSpans is the Content of a destination in the source's cluster. It shares spans, as Client.CreateCopy does.
+// SharedSpans is the Content of a destination in the source's cluster. It shares all spans, or in a clone those that
+// Client.CreateCopy does.
 type SharedSpans struct{ Client *client.Client }
 
 // Create implements Content.
@@ -68,11 +69,13 @@ func Inspect(ctx context.Context, c *client.Client, file *client.Attr) (crc uint
 type summary struct {
 	crc    uint32
 	stored [sha256.Size]byte // of its inline bytes and block ids: equal for files of one cluster that share all spans
+	parity uint32            // the least of its spans, as their policy has asked for it
 	inline []byte            // its inline bytes, unless the file is larger than eggs.MaxInline
 }
 
 func summarize(ctx context.Context, c *client.Client, file *client.Attr) (sum summary, err error) {
 	stored := sha256.New()
+	sum.parity = eggs.MaxParity
 	for s, err := range Spans(ctx, c, file) {
 		if err != nil {
 			return summary{}, err
@@ -84,6 +87,7 @@ func summarize(ctx context.Context, c *client.Client, file *client.Attr) (sum su
 		}
 		for _, l := range s.Locations {
 			stored.Write(binary.BigEndian.AppendUint64(nil, l.Blocks[0].Id))
+			sum.parity = min(sum.parity, max(l.P, s.WantP))
 		}
 	}
 	stored.Sum(sum.stored[:0])
@@ -149,6 +153,8 @@ func (a *applier) hasContent(ctx context.Context, f *File) (bool, error) {
 		return false, err
 	case a.Source == a.Client && got.stored == wanted.stored:
 		return true, nil
+	case a.isRestore() && got.parity < wanted.parity:
+		return false, nil
 	}
 	// Equal checksums prove nothing: all files that end with their own CRC-32C have the same one.
 	return a.hasBytes(ctx, have, want)

@@ -41,6 +41,7 @@ func (a *applier) skip(ctx context.Context, d *directory, why error) {
 // checkVolume refuses to mix up volumes: their keys would reach other tenants' files. The caller chooses the root.
 func (a *applier) checkVolume(d *directory, have *client.Attr) error {
 	switch {
+	case d.stays:
 	case have != nil && d.source != nil && (d.Path == "" || a.isOriginal(have, d.source)):
 	case have != nil && have.IsVolume():
 		return refusal(eggs.Permission, "it is a volume that the source does not have here, and is left as it is")
@@ -54,9 +55,15 @@ var errWasVolume = refusal(eggs.Permission, "it was a volume: create that again,
 
 // findOrCreate is the enter of writeEntries.
 func (a *applier) findOrCreate(ctx context.Context, d *directory) {
+	a.noteDir(d)
+	if a.postpone(&d.Change, d.parent.refusal) {
+		d.refusal = d.parent.refusal
+		return
+	}
 	if have := a.find(ctx, d); have != nil {
-		if common, _ := a.policiesFor(d, have); !common.isEmpty() && !a.DryRun {
-			a.report(ctx, Update, &d.Change, common.send(ctx, a.Client, d.id))
+		changed, err := a.setCommonTags(ctx, d, have)
+		if listedLater := a.DryRun && !hasAttrs(have, d.source); err != nil || changed && !listedLater {
+			a.report(ctx, Update, &d.Change, err)
 		}
 		return
 	}
@@ -65,6 +72,10 @@ func (a *applier) findOrCreate(ctx context.Context, d *directory) {
 	}
 	if !a.DryRun {
 		made, err := mkdir(ctx, a.Client, d.parent.id, d.name, d.source, a.copiedTags(d.source))
+		if a.postpone(&d.Change, err) {
+			d.refusal = err
+			return
+		}
 		if err != nil {
 			a.skip(ctx, d, err)
 			return
@@ -116,7 +127,7 @@ func (a *applier) finishDirs(ctx context.Context) {
 				}
 				return
 			}
-			common, reserved := a.policiesFor(d, have)
+			_, reserved := a.policiesFor(d, have)
 			var err error
 			wrongAttrs := !hasAttrs(have, d.source)
 			if wrongAttrs && !a.DryRun {
@@ -125,7 +136,7 @@ func (a *applier) finishDirs(ctx context.Context) {
 			if err == nil && !a.DryRun {
 				err = reserved.send(ctx, a.Client, d.id)
 			}
-			differs := wrongAttrs || !reserved.isEmpty() || a.DryRun && !common.isEmpty()
+			differs := wrongAttrs || !reserved.isEmpty()
 			if err != nil || differs && d.Old.ID != 0 { // otherwise it has been reported as created
 				a.report(ctx, Update, &d.Change, err)
 			}
@@ -145,7 +156,7 @@ func (a *applier) removeEntries(ctx context.Context, displaced bool) {
 		enter: func(ctx context.Context, d *directory) { a.find(ctx, d) },
 		file:  a.unlink,
 		leave: func(ctx context.Context, d *directory) {
-			if d.Kind == Removed && d.displaced == displaced && d.id != 0 {
+			if d.Kind == Removed && d.displaced == displaced && d.id != 0 && !d.stays {
 				a.rmdir(ctx, d)
 			}
 		},

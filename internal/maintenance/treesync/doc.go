@@ -26,7 +26,8 @@
 //  2. Create directories, and write the files that have one name.
 //  3. Write the files that have several names, and link them.
 //  4. Remove all other surplus entries. Only those that the Diff lists are removed.
-//  5. Set the attributes and times of directories.
+//  5. Repeat what a quota has refused in passes 2 and 3.
+//  6. Set the attributes and times of directories.
 //
 // A file whose content is right only gets its attributes corrected, unless it has other names than those it should
 // have. Any other file is replaced by a new one. So a file with a name outside the tree never changes, and a mount that
@@ -36,4 +37,13 @@
 // tag files, which the root gets even if the source's only inherits it. Object locks are not copied. Apply creates no
 // volume, and enters none but the one that the source has at that path. Except in a clone, it leaves the S3
 // gateway's own entries alone.
+//
+// # Restores
+//
+// With SharedSpans, and unless it fills a clone, Apply is a restore:
+//
+//   - It shares every block of the source, so it needs no free space, and the files are as safe as the snapshot's.
+//   - It leaves a path as it is if the source's content cannot be read (restore.go).
+//   - It changes nothing if the result would exceed a quota (quota.go).
+//   - It resets the tags that a client key could have changed, and reports all that differ (restore_policies.go).
 package treesync

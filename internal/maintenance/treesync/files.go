@@ -13,6 +13,17 @@ const (
 	copyMemory = 64 << 20
 )
 
+// writeAll creates the directories, and writes all files.
+func (a *applier) writeAll(ctx context.Context) {
+	a.linked = a.changes.temp.Strings()
+	defer a.linked.Close()
+	a.writeEntries(ctx)
+	if err := a.Client.Sync(ctx); err != nil {
+		a.stop(err)
+	}
+	a.writeLinked(ctx)
+}
+
 // writeEntries creates the directories, and writes the files that have one name.
 func (a *applier) writeEntries(ctx context.Context) {
 	a.pass(ctx, visitor{
@@ -24,13 +35,20 @@ func (a *applier) writeEntries(ctx context.Context) {
 				a.deferLinked(f)
 				return
 			}
-			op, err := a.writeSingle(ctx, f, e.parent.empty)
-			a.report(ctx, op, &f.Change, err)
+			if a.postpone(&f.Change, e.parent.refusal) {
+				return
+			}
+			if op, err := a.writeSingle(ctx, f, e.parent.empty); !a.postpone(&f.Change, err) {
+				a.report(ctx, op, &f.Change, err)
+			}
 		},
 	})
 }
 
 func (a *applier) writeSingle(ctx context.Context, f *File, free bool) (Op, error) {
+	if err := a.checkReadable(ctx, f); err != nil {
+		return Keep, err
+	}
 	if !free {
 		if err := a.findReplaced(ctx, f); err != nil {
 			return Keep, err

@@ -36,6 +36,7 @@ const (
 	tooCostly     needsFullWalk = "following the changes would cost more than reading the tree"
 	linksChanged  needsFullWalk = "a file with hard links has changed, and may be in the tree"
 	linkRenamed   needsFullWalk = "a name of a file with hard links has changed"
+	filesChanged  needsFullWalk = "the tag files of a directory has changed, which files with hard links may follow"
 )
 
 // changeIndex knows which directories of two snapshots have to be listed. A directory that both trees have at one path
@@ -61,6 +62,9 @@ func readIndex(ctx context.Context, from, to Tree, roots [2]*client.Attr) (*chan
 	interval, ok := client.IntervalOf(from.View, to.View)
 	if !ok || !from.Root.IsDir() || !to.Root.IsDir() {
 		return nil, notSnapshots
+	}
+	if filesTagDiffers(roots[0], roots[1]) {
+		return nil, filesChanged
 	}
 	x := &changeIndex{
 		interval: interval, older: from, newer: to, volume: roots[1].Volume, budget: minBudget,
@@ -99,6 +103,11 @@ func readIndex(ctx context.Context, from, to Tree, roots [2]*client.Attr) (*chan
 		return nil, linksChanged
 	}
 	return x, nil
+}
+
+func filesTagDiffers(was, is *client.Attr) bool {
+	a, b := was.Policies.GetFiles(), is.Policies.GetFiles()
+	return was.ID == is.ID && ((a == nil) != (b == nil) || a.GetChangeable() != b.GetChangeable())
 }
 
 func epochOf(t Tree) uint64 {
@@ -206,6 +215,8 @@ func (x *changeIndex) examine(was, is *client.Attr, forced bool) (relevant bool,
 	}
 	x.mu.Unlock()
 	switch {
+	case was != nil && is != nil && filesTagDiffers(was, is):
+		return false, filesChanged
 	case !forced && was != nil && is != nil && was.ID == is.ID && sameAttrs(was, is):
 		return x.leadsToChange(is.ID), nil // Apply must get all names of a linked file, or none
 	case linked:

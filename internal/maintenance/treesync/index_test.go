@@ -129,9 +129,10 @@ func TestIndexFallbacks(t *testing.T) {
 				require.NoError(s, c.Unlink(ctx, out, "doomed", 0))
 			}},
 			{"a policy, and a link in a volume outside", "", func() {
-				require.NoError(s, c.SetPolicy(ctx, b, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+				require.NoError(s, c.SetPolicy(ctx, b, &wire.Policies{Inline: &wire.InlinePolicy{}}, 0))
 				link(volume, volume, "g")
 			}},
+			{"the tag files", string(filesChanged), func() { s.setTags(b, "files=write-once") }},
 			{"a moved file", "has left its first directory", func() { s.chmod(moved, 0o600) }},
 			{"a file of protocol 16", "does not record", func() { s.chmod(old, 0o600) }},
 			{"a link in a volume inside", string(linksChanged), func() { link(inner, inner, "g") }},

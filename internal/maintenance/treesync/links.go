@@ -48,6 +48,10 @@ func (a *applier) writeLinked(ctx context.Context) {
 
 // writeGroup makes the names of one source file lead to one file.
 func (a *applier) writeGroup(ctx context.Context, all []*File) {
+	lacksDir := slices.ContainsFunc(all, func(f *File) bool { return f.Dir == 0 })
+	if lacksDir && a.postponeGroup(all, eggs.Quota) {
+		return
+	}
 	source, err := a.changes.source.View.Stat(ctx, all[0].New.ID)
 	if err != nil {
 		a.stop(err)
@@ -65,7 +69,36 @@ func (a *applier) writeGroup(ctx context.Context, all []*File) {
 	if len(names) == 0 {
 		return
 	}
-	first, err := a.findReusable(ctx, names)
+	outcomes := a.linkAll(ctx, names)
+	if slices.ContainsFunc(outcomes, func(o outcome) bool { return a.postponeGroup(names, o.err) }) {
+		return
+	}
+	for i, f := range names {
+		a.report(ctx, outcomes[i].op, &f.Change, outcomes[i].err)
+	}
+}
+
+// outcome is what has happened to a name.
+type outcome struct {
+	op  Op
+	err error
+}
+
+// postponeGroup is postpone for all names of a file.
+func (a *applier) postponeGroup(names []*File, err error) (postponed bool) {
+	for _, f := range names {
+		postponed = a.postpone(&f.Change, err)
+	}
+	return postponed
+}
+
+// linkAll writes or reuses one file, and gives it all names and its policies.
+func (a *applier) linkAll(ctx context.Context, names []*File) []outcome {
+	var first *File
+	err := a.checkReadable(ctx, names...)
+	if err == nil {
+		first, err = a.findReusable(ctx, names)
+	}
 	op, reused := Keep, eggs.InodeID(0)
 	switch {
 	case err != nil:
@@ -76,13 +109,23 @@ func (a *applier) writeGroup(ctx context.Context, all []*File) {
 		first = bestKnown(names)
 		op, err = first.op(), a.write(ctx, first)
 	}
-	for _, f := range names {
-		if err != nil || f == first || f.Replaces != nil && f.Replaces.ID == reused {
-			a.report(ctx, op, &f.Change, err)
-		} else {
-			a.report(ctx, f.op(), &f.Change, a.link(ctx, first, f))
+	outcomes, complete := make([]outcome, len(names)), true
+	for i, f := range names {
+		outcomes[i] = outcome{op, err}
+		hadFile := f.Replaces != nil && f.Replaces.ID == reused
+		if err == nil && f != first && !hadFile {
+			outcomes[i] = outcome{f.op(), a.link(ctx, first, f)}
+		}
+		complete = complete && outcomes[i].err == nil && (hadFile || !a.DryRun)
+	}
+	if complete && len(names) > 1 && first.Source.ID.Kind() == eggs.KindFile {
+		changed, err := a.copyLinkTags(ctx, names, reused == 0)
+		outcomes[0].err = err
+		if changed && outcomes[0].op == Keep {
+			outcomes[0].op = Update
 		}
 	}
+	return outcomes
 }
 
 // findReusable returns a name whose present file can become that of all names, or nil. A file that has further names

@@ -54,18 +54,19 @@ type entry struct {
 // directory is a directory of the destination that a pass is in.
 type directory struct {
 	entry
-	entered  chan struct{} // closed once the next three fields are set
+	entered  chan struct{} // closed once the next four fields are set
 	id       eggs.InodeID  // 0: it does not exist
 	empty    bool          // this pass has created it
 	skipped  bool          // it is left alone, with all that is below it
+	refusal  error         // of a quota, for which it is postponed with all that is below it
 	children sync.WaitGroup
 	occupied atomic.Bool // an entry could not be removed
 }
 
-// contains reports whether a path is below the directory.
-func (d *directory) contains(path string) bool {
-	rest, ok := strings.CutPrefix(path, d.Path)
-	return ok && rest != "" && (d.Path == "" || rest[0] == '/')
+// isBelow reports whether a path is below that of a directory.
+func isBelow(path, dir string) bool {
+	rest, ok := strings.CutPrefix(path, dir)
+	return ok && rest != "" && (dir == "" || rest[0] == '/')
 }
 
 // visitor is what one pass over the changes does. For a directory, enter precedes the visits of its entries, and leave
@@ -142,7 +143,7 @@ type traversal struct {
 }
 
 func (p *traversal) visit(e *entry) {
-	for len(p.stack) > 1 && !p.stack[len(p.stack)-1].contains(e.Path) {
+	for len(p.stack) > 1 && !isBelow(e.Path, p.stack[len(p.stack)-1].Path) {
 		p.pop()
 	}
 	parent := p.stack[len(p.stack)-1]

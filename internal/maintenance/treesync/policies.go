@@ -57,14 +57,38 @@ func changedTag[T any, P interface {
 	return want
 }
 
-// policiesFor is policyChanges for a directory that the destination has. Except in a mirror, the source's own keeps
-// its present ones, and so does a root that the caller has chosen.
+// setCommonTags sets the tags of an existing directory that any client key may set, and reports whether they differed.
+func (a *applier) setCommonTags(ctx context.Context, d *directory, have *client.Attr) (changed bool, _ error) {
+	if a.isRetry() {
+		return false, nil
+	}
+	isOriginal := a.isOriginal(have, d.source)
+	if a.isRestore() && !a.Mirror && (isOriginal || !a.isChosenRoot(d, have)) {
+		parent := have.Owner
+		if have.IsVolume() {
+			parent = 0
+		}
+		return a.restoreTags(ctx, d.Path, have, parent, d.source.Policies, !isOriginal)
+	}
+	common, _ := a.policiesFor(d, have)
+	if a.DryRun {
+		return !common.isEmpty(), nil
+	}
+	return !common.isEmpty(), common.send(ctx, a.Client, d.id)
+}
+
+// isChosenRoot reports whether the caller has prepared a directory as the destination.
+func (a *applier) isChosenRoot(d *directory, have *client.Attr) bool {
+	return !a.Mirror && d.Path == "" && (a.Name == "" || have.IsVolume())
+}
+
+// policiesFor is policyChanges for a directory that the destination has. It leaves the source's own to restoreTags,
+// except in a mirror. A root that the caller has chosen keeps the tags that it has.
 func (a *applier) policiesFor(d *directory, have *client.Attr) (common, reserved *policyChange) {
 	if a.isOriginal(have, d.source) && !a.Mirror || a.Clone && d.Path == "" {
 		return &policyChange{}, &policyChange{}
 	}
-	onlyAdd := !a.Mirror && d.Path == "" && (a.Name == "" || have.IsVolume())
-	return policyChanges(a.copiedTags(have), a.copiedTags(d.source), onlyAdd)
+	return policyChanges(a.copiedTags(have), a.copiedTags(d.source), a.isChosenRoot(d, have))
 }
 
 // resolveFilesTag gives the source of a mirror's directory an explicit tag files if its copy would inherit another

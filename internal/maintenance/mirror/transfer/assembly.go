@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/crc32"
 	"io"
+	"sync/atomic"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -17,7 +18,7 @@ import (
 type assembly struct {
 	file *treesync.File
 	want uint32       // the source's CRC
-	base *client.Attr // the replica's copy of the previous version, or nil
+	base *client.Attr // the replica's copy of a relative, or nil
 
 	inline []byte // the whole content, if it is already here
 
@@ -26,35 +27,55 @@ type assembly struct {
 	at  int64  // bytes written
 	crc uint32 // of these
 
+	sink   func([]byte) error           // takes the bytes that are read, and advances at
+	marked atomic.Pointer[share.Source] // the file itself, once it is a partial file
+
 	// What is left of these lists, which are in order.
 	unchanged, holes []share.Range
 	cuts             []int64
-	baseSpans        []*wire.Span // of the last page
+	sharedSpans      []*wire.Span // of the last page
 
 	shared int64
 }
 
 // assemble runs an assembly. It fails with errMismatch unless the result has the source's CRC.
 func (c *Content) assemble(ctx context.Context, a *assembly, o client.CreateOptions) (client.Writer, error) {
+	partial := c.partials.take(a.file.Source.ID)
+	if partial != 0 && a.base == nil {
+		o.Beside = partial
+	}
 	w, err := c.cfg.Replica.CreateFile(ctx, a.file.Dir, a.file.Name, o)
 	if err != nil {
 		return nil, err
 	}
-	defer context.AfterFunc(ctx, w.Abort)()
 	a.c, a.w = c, w
-	result, err := a.run(ctx)
-	if err != nil {
+	a.sink = func(p []byte) error { return a.write(ctx, p) }
+	defer context.AfterFunc(ctx, func() {
+		if a.marked.Load() == nil { // a partial file keeps the spans that are being uploaded
+			w.Abort()
+		}
+	})()
+	result, err := a.run(ctx, partial)
+	switch {
+	case err == nil:
+		c.shared.Add(a.shared)
+	case ctx.Err() != nil || treesync.AffectsAll(err):
+		a.interrupt()
+	default:
 		w.Abort()
-		return nil, err
 	}
-	c.shared.Add(a.shared)
-	return result, nil
+	return result, err
 }
 
 // run plans first, so that a small change of a large file reserves little memory.
-func (a *assembly) run(ctx context.Context) (client.Writer, error) {
-	for _, h := range a.file.Source.Holes {
-		a.holes = append(a.holes, share.Range(h))
+func (a *assembly) run(ctx context.Context, partial eggs.InodeID) (client.Writer, error) {
+	if err := a.findHoles(ctx); err != nil {
+		return nil, err
+	}
+	if partial != 0 {
+		if err := a.resume(ctx, partial); err != nil {
+			return nil, err
+		}
 	}
 	var base share.Source
 	var plan share.Plan
@@ -81,40 +102,42 @@ func (a *assembly) writeAll(ctx context.Context, base *share.Source, extents []s
 		if err := a.writeUpTo(ctx, x.Offset); err != nil {
 			return err
 		}
-		if err := a.w.Share(base, x); err != nil {
-			return err
-		}
-		if err := a.passBaseSpans(ctx, x.End()); err != nil {
+		if err := a.share(ctx, base, x); err != nil {
 			return err
 		}
 	}
-	err := a.writeUpTo(ctx, a.file.Source.Size)
-	if err == nil && a.crc != a.want {
+	if err := a.writeUpTo(ctx, a.file.Source.Size); err != nil {
+		return err
+	}
+	if a.crc != a.want {
 		return errMismatch
 	}
-	return err
+	return a.unmark(ctx)
 }
 
-// passBaseSpans advances over spans that are shared, and adds their CRCs.
-func (a *assembly) passBaseSpans(ctx context.Context, end int64) error {
-	for a.at < end {
-		for len(a.baseSpans) > 0 && int64(a.baseSpans[0].Offset) < a.at {
-			a.baseSpans = a.baseSpans[1:]
+// share appends an extent that a file of the replica has at the same offset, and adds the CRCs of its spans.
+func (a *assembly) share(ctx context.Context, from *share.Source, x share.Extent) error {
+	if err := a.w.Share(from, x); err != nil {
+		return err
+	}
+	for end := x.End(); a.at < end; {
+		for len(a.sharedSpans) > 0 && int64(a.sharedSpans[0].Offset) < a.at {
+			a.sharedSpans = a.sharedSpans[1:]
 		}
-		if len(a.baseSpans) == 0 {
-			q := &wire.GetSpans{File: uint64(a.base.ID), Offset: uint64(a.at)}
+		if len(a.sharedSpans) == 0 {
+			q := &wire.GetSpans{File: uint64(from.ID), Cookie: from.Cookie, Offset: uint64(a.at)}
 			ans, err := a.c.cfg.Replica.Query(ctx, &wire.ShardQuery{
-				Shard: uint32(a.base.ID.Shard()), Query: &wire.ShardQuery_GetSpans{GetSpans: q},
+				Shard: uint32(from.ID.Shard()), Query: &wire.ShardQuery_GetSpans{GetSpans: q},
 			})
 			if err != nil {
 				return err
 			}
-			a.baseSpans = ans.GetGetSpans().GetSpans()
+			a.sharedSpans = ans.GetGetSpans().GetSpans()
 		}
-		if len(a.baseSpans) == 0 || int64(a.baseSpans[0].Offset) != a.at || a.at+int64(a.baseSpans[0].Size) > end {
+		if next := a.sharedSpans; len(next) == 0 || int64(next[0].Offset) != a.at || a.at+int64(next[0].Size) > end {
 			return eggs.E("transfer.Create", eggs.Corrupt, "the replica's previous copy has damaged metadata")
 		}
-		s := a.baseSpans[0]
+		s := a.sharedSpans[0]
 		a.crc, a.at = erasure.CombineCRC(a.crc, s.Crc, int64(s.Size)), a.at+int64(s.Size)
 	}
 	return nil
@@ -156,7 +179,7 @@ func advance(ranges *[]share.Range, at, end int64) (inside bool, to int64) {
 
 func (a *assembly) writeFromBase(ctx context.Context, end int64) error {
 	a.shared += end - a.at
-	return a.copyFrom(ctx, a.c.cfg.ReplicaBase.View, a.base.ID, end, func(_ int, err error) error { return err })
+	return a.copyFrom(ctx, a.c.cfg.Replica, a.base.ID, end, func(_ int, err error) error { return err })
 }
 
 // writeFromSource writes as much up to end as the rate admits at once.
@@ -167,7 +190,7 @@ func (a *assembly) writeFromSource(ctx context.Context, end int64) error {
 	}
 	if a.inline != nil {
 		a.c.transferred.Add(end - a.at)
-		return a.write(a.inline[a.at:end])
+		return a.sink(a.inline[a.at:end])
 	}
 	onRead := func(n int, err error) error {
 		if a.c.transferred.Add(int64(n)); err != nil {
@@ -209,7 +232,7 @@ func (a *assembly) copyFrom(ctx context.Context, view client.API, id eggs.InodeI
 		if err := onRead(n, err); err != nil {
 			return err
 		}
-		if err := a.write(p); err != nil {
+		if err := a.sink(p); err != nil {
 			return err
 		}
 	}
@@ -217,7 +240,7 @@ func (a *assembly) copyFrom(ctx context.Context, view client.API, id eggs.InodeI
 }
 
 // write appends bytes, and ends a span at each cut among them.
-func (a *assembly) write(p []byte) error {
+func (a *assembly) write(ctx context.Context, p []byte) error {
 	a.crc = crc32.Update(a.crc, erasure.Castagnoli, p)
 	for len(p) > 0 {
 		for ; len(a.cuts) > 0 && a.cuts[0] <= a.at; a.cuts = a.cuts[1:] {
@@ -236,5 +259,5 @@ func (a *assembly) write(p []byte) error {
 		}
 		p, a.at = p[n:], a.at+n
 	}
-	return nil
+	return a.mark(ctx)
 }

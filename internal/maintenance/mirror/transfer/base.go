@@ -1,12 +1,14 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/share"
 )
@@ -39,7 +41,7 @@ func (c *Content) findInBase(ctx context.Context, path string) (*client.Attr, er
 	return e.Attr, err
 }
 
-// findCopy returns the file at a path of ReplicaBase if it is the copy of a file of SourceBase, and otherwise nil.
+// findCopy returns the file at a path of ReplicaBase if it is an intact copy of a file of SourceBase, or else nil.
 func (c *Content) findCopy(ctx context.Context, path string, original eggs.InodeID) (*client.Attr, error) {
 	base, err := c.findInBase(ctx, path)
 	if err != nil || base == nil || base.ID.Kind() != eggs.KindFile || slices.Contains(c.cfg.Outdated, original) {
@@ -49,19 +51,32 @@ func (c *Content) findCopy(ctx context.Context, path string, original eggs.Inode
 	if err != nil || was.Size != base.Size || was.Mtime != base.Mtime {
 		return nil, err
 	}
+	if lost, err := c.cfg.Lost.IsLost(ctx, base); lost || err != nil {
+		return nil, err
+	}
 	return base, nil
 }
 
-// copyFromBase copies a file whose inode SourceBase has at a path. It returns nil if ReplicaBase has something else.
-func (c *Content) copyFromBase(ctx context.Context, f *treesync.File, path string, o client.CreateOptions, crc uint32) (
-	client.Writer, error,
-) {
-	base, err := c.findCopy(ctx, path, f.Source.ID)
+// fromSameInode copies a file whose inode SourceBase has. It returns nil for any other, and if ReplicaBase lacks it.
+func (c *Content) fromSameInode(ctx context.Context, j *job) (client.Writer, error) {
+	isInBase := j.Kind == treesync.Renamed || j.KeepsInode()
+	if !c.hasBase() || !isInBase || j.Source.Size == 0 {
+		return nil, nil
+	}
+	base, err := c.findCopy(ctx, cmp.Or(j.OldPath, j.Path), j.Source.ID)
 	if base == nil {
 		return nil, err
 	}
-	if have, err := treesync.Checksum(ctx, c.cfg.Replica, base); err != nil || have != crc {
+	return c.copyWhole(ctx, j, base)
+}
+
+// copyWhole copies a file of the replica. It returns nil if that has another checksum.
+func (c *Content) copyWhole(ctx context.Context, f *job, base *client.Attr) (client.Writer, error) {
+	if have, err := treesync.Checksum(ctx, c.cfg.Replica, base); err != nil || have != f.crc {
 		return nil, err
+	}
+	if base.Size <= share.MinCopy { // otherwise a renamed directory of small files would need its space twice
+		ctx = private.WithExactCopy(ctx)
 	}
 	rewritten := base.Size // spans that are less safe than the directory asks for cannot be shared
 	if base.Size > share.MinVersion {
@@ -73,7 +88,7 @@ func (c *Content) copyFromBase(ctx context.Context, f *treesync.File, path strin
 		rewritten -= sizeOf(extents)
 	}
 	w, err := c.withMemory(ctx, rewritten, func() (client.Writer, error) {
-		return c.cfg.Replica.CreateCopy(ctx, base, f.Dir, f.Name, o)
+		return c.cfg.Replica.CreateCopy(ctx, base, f.Dir, f.Name, f.options)
 	})
 	if err == nil {
 		c.shared.Add(f.Source.Room())
@@ -91,6 +106,17 @@ func sizeOf(extents []share.Extent) (n int64) {
 // HasContent implements treesync.Recognizer. It recognizes the copy of an inode that has stayed at its path, and a file
 // that an interrupted attempt at this round has written.
 func (c *Content) HasContent(ctx context.Context, f *treesync.File) (bool, error) {
+	if lost, err := c.cfg.Lost.IsLost(ctx, f.Replaces); lost || err != nil {
+		return false, ignoreLoss(err)
+	}
+	same, err := c.recognize(ctx, f)
+	if same && !f.KeepsInode() {
+		err = c.noteWritten(ctx, f)
+	}
+	return same, err
+}
+
+func (c *Content) recognize(ctx context.Context, f *treesync.File) (bool, error) {
 	have, want := f.Replaces, f.Source
 	if want.Size == 0 {
 		return true, nil
@@ -111,12 +137,9 @@ func (c *Content) HasContent(ctx context.Context, f *treesync.File) (bool, error
 		return false, err
 	}
 	switch same, err := c.hasChecksum(ctx, have, crc); {
-	case same && c.cfg.Resync:
-		err := c.probe(ctx, have)
-		if isLoss(err) {
-			return false, nil
-		}
-		return err == nil, err
+	case same && c.cfg.Prober != nil:
+		err := c.cfg.Prober.Probe(ctx, have)
+		return err == nil, ignoreLoss(err)
 	case !same || sameInode || c.cfg.SourceBase.Root == 0:
 		return same, err
 	}
@@ -125,32 +148,11 @@ func (c *Content) HasContent(ctx context.Context, f *treesync.File) (bool, error
 	if err != nil || base == nil || base.ID.Kind() != eggs.KindFile || base.Size != want.Size {
 		return err == nil, err
 	}
-	if base.Mtime != want.Mtime {
-		return true, nil
+	if lost, err := c.cfg.Lost.IsLost(ctx, base); lost || err != nil || base.Mtime != want.Mtime {
+		return err == nil, err
 	}
 	same, err := c.hasChecksum(ctx, base, crc)
 	return !same && err == nil, err
-}
-
-// probe reads one byte of each span of a file of the replica. After a restore from a backup the checksum proves too
-// little: the blocks may have been erased since. It takes the last byte, which starts no read-ahead.
-func (c *Content) probe(ctx context.Context, file *client.Attr) error {
-	r, err := c.cfg.Replica.Open(ctx, file.ID)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	for s, err := range treesync.Spans(ctx, c.cfg.Replica, file) {
-		if err != nil {
-			return err
-		}
-		if len(s.Locations) > 0 {
-			if n, err := r.ReadAt(make([]byte, 1), int64(s.Offset+s.Size-1)); n == 0 {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // hasChecksum reports whether a file of the replica has a CRC. A damaged one has none.

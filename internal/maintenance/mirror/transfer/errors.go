@@ -8,7 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
-	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
 )
@@ -27,6 +27,14 @@ func IsUnreadable(err error) bool { return errors.As(err, new(unreadable)) }
 func isLoss(err error) bool {
 	kind := eggs.KindOf(err)
 	return kind == eggs.IO || kind == eggs.Corrupt || kind == eggs.NotExist
+}
+
+// ignoreLoss is for the error of a query that only saves a transfer.
+func ignoreLoss(err error) error {
+	if isLoss(err) {
+		return nil
+	}
+	return err
 }
 
 // isBadBase reports whether a transfer of the whole file may succeed where the use of the base has failed.
@@ -68,7 +76,7 @@ func (c *Content) hasLostSpan(ctx context.Context, id eggs.InodeID, offset int64
 	for at, end := offset-offset%minWindow, offset+maxWindow; ; {
 		spans, next, err := c.cfg.Source.BlockSpans(ctx, id, at)
 		for _, s := range spans {
-			if s.Offset < end && repair.ConfirmLoss(ctx, c.cfg.Source, s) {
+			if s.Offset < end && loss.Confirm(ctx, c.cfg.Source, s) {
 				return true, nil
 			}
 		}

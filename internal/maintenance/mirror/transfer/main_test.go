@@ -44,6 +44,8 @@ type pair struct {
 	rate     int64
 	forced   []string
 	outdated []eggs.InodeID
+
+	interrupted bool
 }
 
 // spans returns a policy with one class of spans.
@@ -107,10 +109,11 @@ func (p *pair) apply(ctx context.Context, next treesync.Tree, o treesync.ApplyOp
 	changes, err := treesync.Diff(p.Context(), p.source.base, next, treesync.DiffOptions{Force: p.forced})
 	require.NoError(p, err)
 	defer changes.Close()
-	c := New(Config{
+	c, err := New(p.writer.Context(p.Context()), Config{
 		Source: p.puller, Replica: p.replica.c, SourceBase: p.source.base, ReplicaBase: p.replica.base,
-		Rate: p.rate, Outdated: p.outdated,
-	})
+		Rate: p.rate, Outdated: p.outdated, Volume: p.replica.root, Interrupted: p.interrupted,
+	}, changes)
+	require.NoError(p, err)
 	o.Source, o.Content, o.Mirror = p.puller, c, true
 	traffic, gets := p.meter()
 	to := treesync.Destination{Client: p.replica.c, Dir: p.replica.root}

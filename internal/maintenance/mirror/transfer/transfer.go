@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -11,7 +12,9 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/lru"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/internal/model/share"
 )
 
 // Limits of memory, in bytes. The garbage collector may double the sum.
@@ -30,12 +33,17 @@ const (
 // Config describes one round.
 type Config struct {
 	Source, Replica *client.Client
+	Volume          eggs.InodeID // the replica
 	// SourceBase and ReplicaBase are the snapshots of the last round. They are zero in a first round and in a resync.
 	SourceBase, ReplicaBase treesync.Tree
 	// Outdated lists the files of SourceBase that the last round could not read, so that ReplicaBase lacks them.
 	Outdated []eggs.InodeID
 	Rate     int64 // bytes per second from the source; 0: no limit
-	Resync   bool  // keep a file of the replica only if its blocks exist
+
+	Lost   *loss.Survey  // of the replica; may be nil. A file that it knows to be lost is neither kept nor shared
+	Prober *loss.Checker // of the replica, in a resync: a file is kept only if its blocks exist
+
+	Interrupted bool // an earlier attempt may have left partial files
 }
 
 // Content is the treesync.Content of a round. It is safe for concurrent use.
@@ -45,37 +53,91 @@ type Content struct {
 	memory *semaphore.Weighted
 	dirs   lru.Cache[string, eggs.InodeID] // of ReplicaBase, by path
 
+	relatives map[eggs.InodeID]baseFile // by a holder whose spans they have
+	siblings  siblings
+	partials  partials
+
 	transferred, shared atomic.Int64
 }
 
 var _ treesync.Recognizer = (*Content)(nil)
 
-// New returns the Content of a round.
-func New(cfg Config) *Content {
-	dirs := lru.New[string, eggs.InodeID](cachedDirs)
-	return &Content{cfg: cfg, limit: newLimiter(cfg.Rate), memory: semaphore.NewWeighted(Memory), dirs: dirs}
+// New returns the Content for the changes of a round. ctx must have the mirror's token.
+func New(ctx context.Context, cfg Config, changes *treesync.Changes) (*Content, error) {
+	c := &Content{
+		cfg: cfg, limit: newLimiter(cfg.Rate), memory: semaphore.NewWeighted(Memory),
+		dirs: lru.New[string, eggs.InodeID](cachedDirs), relatives: map[eggs.InodeID]baseFile{},
+		siblings: siblings{first: map[eggs.InodeID]*sibling{}},
+		partials: partials{bySource: map[eggs.InodeID]eggs.InodeID{}},
+	}
+	if cfg.Interrupted {
+		if err := c.findPartials(ctx, changes); err != nil {
+			return nil, err
+		}
+	}
+	if !c.hasBase() {
+		return c, nil
+	}
+	return c, c.findRelatives(ctx, changes)
 }
+
+func (c *Content) hasBase() bool { return c.cfg.ReplicaBase.Root != 0 && c.cfg.SourceBase.Root != 0 }
 
 // Transferred returns the bytes of content that have been read from the source.
 func (c *Content) Transferred() int64 { return c.transferred.Load() }
 
-// Shared returns the bytes of content that have been taken from the replica's base instead.
+// Shared returns the bytes of content that have been taken from other files of the replica instead.
 func (c *Content) Shared() int64 { return c.shared.Load() }
 
+// job is a file that has to be written.
+type job struct {
+	*treesync.File
+	options client.CreateOptions
+	crc     uint32
+	inline  []byte         // see inspect
+	extents []share.Extent // at the source, if it may have relatives
+}
+
 // Create implements treesync.Content.
-func (c *Content) Create(ctx context.Context, f *treesync.File, o client.CreateOptions) (client.Writer, error) {
-	crc, inline, err := c.inspect(ctx, f)
-	if err != nil {
+func (c *Content) Create(ctx context.Context, f *treesync.File, o client.CreateOptions) (_ client.Writer, err error) {
+	if err := c.checkQuotas(ctx, f); err != nil {
 		return nil, err
 	}
-	if o.MaxSpan, err = c.spanLimit(ctx, f); err != nil {
+	j := &job{File: f, options: o}
+	if j.crc, j.inline, err = c.inspect(ctx, f); err != nil {
 		return nil, err
 	}
-	w, err := c.fromBase(ctx, f, o, crc)
-	if w != nil || err != nil && !isBadBase(err) {
-		return w, err
+	if j.options.MaxSpan, err = c.spanLimit(ctx, f); err != nil {
+		return nil, err
 	}
-	w, err = c.assemble(ctx, &assembly{file: f, want: crc, inline: inline}, o)
+	ways := []func(context.Context, *job) (client.Writer, error){c.fromSameInode, c.fromRelative, c.withSiblings}
+	for _, way := range ways {
+		if w, err := way(ctx, j); w != nil || err != nil && !isBadBase(err) {
+			return w, err
+		}
+	}
+	return c.fromSource(ctx, j)
+}
+
+// checkQuotas refuses a file before its transfer, of which a quota would otherwise refuse only the end.
+func (c *Content) checkQuotas(ctx context.Context, f *treesync.File) error {
+	growth := f.Source.Size
+	if f.Replaces != nil {
+		growth -= f.Replaces.Size
+	}
+	quotas, err := c.cfg.Replica.Quotas(ctx, f.Dir)
+	for _, q := range quotas {
+		if q.MaxBytes > 0 && growth > max(q.MaxBytes-q.Used.Bytes, 0) {
+			return eggs.E("transfer.Create", eggs.Quota, fmt.Sprintf("it needs %d bytes, and %d of %d are used", growth,
+				q.Used.Bytes, q.MaxBytes))
+		}
+	}
+	return err
+}
+
+// fromSource transfers a file.
+func (c *Content) fromSource(ctx context.Context, j *job) (client.Writer, error) {
+	w, err := c.assemble(ctx, &assembly{file: j.File, want: j.crc, inline: j.inline}, j.options)
 	if err == errMismatch {
 		err = unreadable{err}
 	}
@@ -105,21 +167,6 @@ func (c *Content) inspect(ctx context.Context, f *treesync.File) (crc uint32, in
 	return crc, inline, err
 }
 
-// fromBase writes a file with the help of the base. It returns nil if that has nothing of it.
-func (c *Content) fromBase(ctx context.Context, f *treesync.File, o client.CreateOptions, crc uint32) (
-	client.Writer, error,
-) {
-	switch {
-	case c.cfg.ReplicaBase.Root == 0 || c.cfg.SourceBase.Root == 0 || f.Source.Size == 0:
-		return nil, nil
-	case f.Kind == treesync.Renamed:
-		return c.copyFromBase(ctx, f, f.OldPath, o, crc)
-	case f.KeepsInode():
-		return c.copyFromBase(ctx, f, f.Path, o, crc)
-	}
-	return c.writeVersion(ctx, f, o, crc)
-}
-
 // withMemory calls create once there is memory for writing n bytes. The result keeps it until it is closed or aborted.
 func (c *Content) withMemory(ctx context.Context, n int64, create func() (client.Writer, error)) (
 	client.Writer, error,
@@ -128,27 +175,33 @@ func (c *Content) withMemory(ctx context.Context, n int64, create func() (client
 	if err := c.memory.Acquire(ctx, weight); err != nil {
 		return nil, err
 	}
-	release := sync.OnceFunc(func() { c.memory.Release(weight) })
+	release := func(eggs.InodeID) { c.memory.Release(weight) }
 	w, err := create()
 	if err != nil {
-		release()
+		release(0)
 		return nil, err
 	}
-	return countedWriter{w, release}, nil
+	return &watchedWriter{Writer: w, onEnd: release}, nil
 }
 
-// countedWriter is a writer whose buffers count towards Memory.
-type countedWriter struct {
+// watchedWriter is a writer that reports its end: with the id of the linked file, or with 0.
+type watchedWriter struct {
 	client.Writer
-	release func()
+	onEnd func(eggs.InodeID)
+	once  sync.Once
 }
 
-func (w countedWriter) Close(ctx context.Context) (eggs.InodeID, error) {
-	defer w.release()
-	return w.Writer.Close(ctx)
+func (w *watchedWriter) Close(ctx context.Context) (eggs.InodeID, error) {
+	replaced, err := w.Writer.Close(ctx)
+	id := w.ID()
+	if err != nil {
+		id = 0
+	}
+	w.once.Do(func() { w.onEnd(id) })
+	return replaced, err
 }
 
-func (w countedWriter) Abort() {
-	defer w.release()
+func (w *watchedWriter) Abort() {
 	w.Writer.Abort()
+	w.once.Do(func() { w.onEnd(0) })
 }

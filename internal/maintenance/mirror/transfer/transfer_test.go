@@ -270,7 +270,8 @@ func TestRate(t *testing.T) {
 func TestMemory(t *testing.T) {
 	needs.Time(t)
 	onPair(t, func(p *pair) {
-		c := New(Config{})
+		c, err := New(t.Context(), Config{}, nil)
+		require.NoError(t, err)
 		start := func(size int64) (client.Writer, error) {
 			ctx, cancel := context.WithTimeout(p.Context(), time.Second)
 			defer cancel()

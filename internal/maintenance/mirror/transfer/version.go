@@ -4,39 +4,50 @@ import (
 	"context"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/share"
 )
 
-// writeVersion writes a file that has replaced another one. It returns nil if they have nothing in common.
-func (c *Content) writeVersion(ctx context.Context, f *treesync.File, o client.CreateOptions, crc uint32) (
-	client.Writer, error,
-) {
-	if f.Old.ID.Kind() != eggs.KindFile || min(f.Old.Size, f.Source.Size) <= share.MinVersion {
+// fromRelative writes a file with the help of its previous version, or of another relative in the base. It returns nil
+// if there is none. It sets j.extents.
+func (c *Content) fromRelative(ctx context.Context, j *job) (w client.Writer, err error) {
+	if !mayShare(j.New) {
 		return nil, nil
 	}
-	// Only files of one shard share spans. The same inode is Modified if the base lacks its copy.
-	if f.Old.ID.Shard() != f.Source.ID.Shard() || f.Old.ID == f.Source.ID {
-		return nil, nil
-	}
-	var extents [2][]share.Extent
-	for i, file := range []treesync.Node{f.Old, f.New} {
-		var err error
-		all := []share.Range{{Size: file.Size}}
-		if extents[i], _, err = share.Find(ctx, c.cfg.Source.Query, &share.Source{ID: file.ID}, all, nil); err != nil {
-			return nil, err
-		}
-	}
-	a := &assembly{file: f, want: crc, unchanged: commonRanges(extents[0], extents[1])}
-	if len(a.unchanged) == 0 {
-		return nil, nil
-	}
-	var err error
-	if a.base, err = c.findCopy(ctx, f.Path, f.Old.ID); a.base == nil {
+	if j.extents, err = c.extentsOf(ctx, j.New); err != nil || !c.hasBase() {
 		return nil, err
 	}
-	if share.Worthwhile(f.Dir, a.base.ID, min(a.base.Size, f.Source.Size)) {
+	for _, f := range []baseFile{{j.Path, j.Old}, c.relatives[largestExtent(j.extents, j.New.ID).Holder]} {
+		// Only files of one shard share spans. The same inode is Modified if the base lacks its copy.
+		if !mayShare(f.Node) || f.ID.Shard() != j.New.ID.Shard() || f.ID == j.New.ID {
+			continue
+		}
+		w, err = c.writeBeside(ctx, j, f.Node, func() (*client.Attr, error) { return c.findCopy(ctx, f.path, f.ID) })
+		if w != nil || err != nil {
+			break
+		}
+	}
+	return w, err
+}
+
+// writeBeside writes a file with the help of the replica's copy of a relative. It returns nil if the two have nothing
+// in common, or if findCopy returns nil.
+func (c *Content) writeBeside(ctx context.Context, j *job, relative treesync.Node,
+	findCopy func() (*client.Attr, error),
+) (client.Writer, error) {
+	extents, err := c.extentsOf(ctx, relative)
+	a := &assembly{file: j.File, want: j.crc, unchanged: commonRanges(extents, j.extents)}
+	if len(a.unchanged) == 0 {
+		return nil, err
+	}
+	if a.base, err = findCopy(); a.base == nil || err != nil {
+		return nil, err
+	}
+	if relative.Size == j.Source.Size && a.unchanged[0].Size == relative.Size {
+		return c.copyWhole(ctx, j, a.base)
+	}
+	o := j.options
+	if share.Worthwhile(j.Dir, a.base.ID, min(a.base.Size, j.Source.Size)) {
 		o.Beside = a.base.ID
 	}
 	return c.assemble(ctx, a, o)

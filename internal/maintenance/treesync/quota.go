@@ -1,0 +1,146 @@
+package treesync
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
+	"eggsfs/internal/client/quota"
+)
+
+// settleTime is how long the usage must stay the same before a restore is refused for it. It rises through one level of
+// directories in about a second.
+const settleTime = 3 * time.Second
+
+// growth is what changes do to the usage of a directory.
+type growth struct {
+	path                 string
+	dir                  eggs.InodeID // in the destination; 0: it is new
+	net                  quota.Usage
+	addsBytes, addsFiles bool // some change does, even if the sum does not
+}
+
+func growthOf(c *Change) growth {
+	usageOf := func(n Node) quota.Usage {
+		switch {
+		case n.ID == 0:
+			return quota.Usage{}
+		case n.ID.IsDir():
+			return quota.Usage{Files: 1}
+		}
+		return quota.Usage{Bytes: n.Size, Files: 1}
+	}
+	net := usageOf(c.New).Minus(usageOf(c.Old))
+	vacates := c.Old.ID != c.New.ID && (c.New.Linked || c.New.ID.Kind() == eggs.KindSymlink)
+	return growth{net: net, addsBytes: net.Bytes > 0 || vacates, addsFiles: net.Files > 0 || vacates}
+}
+
+func (g *growth) add(other growth) {
+	g.net = g.net.Plus(other.net)
+	g.addsBytes = g.addsBytes || other.addsBytes
+	g.addsFiles = g.addsFiles || other.addsFiles
+}
+
+// checkQuotas refuses a restore whose result would not fit. It could remove a file, and then fail to create the one
+// that takes its place.
+func (a *applier) checkQuotas(ctx context.Context) error {
+	stack, finished := []growth{{dir: a.Dir}}, []growth(nil) // the first is that of the destination's parent
+	pop := func() {
+		g := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
+		stack[len(stack)-1].add(g)
+		if g.dir != 0 && (g.addsBytes || g.addsFiles) {
+			finished = append(finished, g)
+		}
+	}
+	writes := false
+	for c := range a.relevantChanges {
+		for len(stack) > 1 && !isBelow(c.Path, stack[len(stack)-1].path) {
+			pop()
+		}
+		stack[len(stack)-1].add(growthOf(&c))
+		writes = writes || c.New.ID != 0 && c.New.ID != c.Old.ID
+		if c.IsDir() {
+			stack = append(stack, growth{path: c.Path, dir: c.Old.ID})
+		}
+		if len(finished) >= statBatch {
+			if err := a.checkOwnQuotas(ctx, finished); err != nil {
+				return err
+			}
+			finished = nil
+		}
+	}
+	for len(stack) > 1 {
+		pop()
+	}
+	if err := a.checkOwnQuotas(ctx, finished); err != nil || a.Dir == 0 || !writes {
+		return err
+	}
+	return a.checkFits(ctx, stack[0], true)
+}
+
+// checkOwnQuotas checks those of some directories that have a quota.
+func (a *applier) checkOwnQuotas(ctx context.Context, dirs []growth) error {
+	ids := make([]eggs.InodeID, len(dirs))
+	for i, g := range dirs {
+		ids[i] = g.dir
+	}
+	attrs, err := a.Client.StatMany(ctx, ids)
+	for i := 0; i < len(attrs) && err == nil; i++ {
+		if attrs[i].Policies.GetQuota() != nil {
+			err = a.checkFits(ctx, dirs[i], false)
+		}
+	}
+	return err
+}
+
+// checkFits checks the quota of a directory, and optionally those above it.
+func (a *applier) checkFits(ctx context.Context, g growth, above bool) error {
+	var before []client.Quota
+	for range usageLag / settleTime {
+		quotas, err := a.Client.Quotas(ctx, g.dir)
+		if err != nil {
+			return err
+		}
+		quotas = slices.DeleteFunc(quotas, func(q client.Quota) bool {
+			return q.Dir != g.dir && !above || a.excess(q, g) == ""
+		})
+		if len(quotas) == 0 {
+			return nil
+		}
+		if slices.Equal(quotas, before) {
+			break
+		}
+		before = quotas
+		if !backoff.Sleep(ctx, settleTime) {
+			return context.Cause(ctx)
+		}
+	}
+	dir, err := a.Client.PathOf(ctx, before[0].Dir)
+	if err != nil {
+		return err
+	}
+	why := a.excess(before[0], g)
+	return refusal(eggs.Quota, fmt.Sprintf("nothing is restored, since %q %s", path.Join("/", dir), why))
+}
+
+// excess says why a quota refuses a restore, or returns "".
+func (a *applier) excess(q client.Quota, g growth) string {
+	const text = "would have %d %s, and its quota is %d: raise that with 'eggs policy set'"
+	bytes, files := q.Used.Bytes+g.net.Bytes, q.Used.Files+q.Used.Directories+g.net.Files
+	isConfined := a.Client.Root() != eggs.Root
+	switch {
+	case g.addsBytes && q.MaxBytes > 0 && bytes > q.MaxBytes:
+		return fmt.Sprintf(text, bytes, "bytes", q.MaxBytes)
+	case g.addsFiles && q.MaxFiles > 0 && files > q.MaxFiles:
+		return fmt.Sprintf(text, files, "files", q.MaxFiles)
+	case isConfined && q.MaxStored > 0 && q.Stored >= q.MaxStored:
+		return "has reached its limit stored: restore with a key that is not confined to the volume"
+	}
+	return ""
+}

@@ -1,0 +1,62 @@
+package treesync
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"eggsfs/client"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/quota"
+	"eggsfs/internal/maintenance/loss"
+)
+
+// DiffForRestore is Diff from the present tree to a snapshot's. Files that are known to be lost count as Modified, so
+// that Apply reports them even if both trees have them.
+func DiffForRestore(ctx context.Context, c *client.Client, present, snapshot Tree) (*Changes, error) {
+	survey, err := loss.NewSurvey(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	lost, err := survey.Paths(ctx, snapshot.View, snapshot.Root)
+	if err != nil {
+		return nil, err
+	}
+	return Diff(ctx, present, snapshot, DiffOptions{Force: lost})
+}
+
+// isRestore reports whether the destination goes back to a snapshot of its own cluster.
+func (a *applier) isRestore() bool {
+	_, shares := a.Content.(SharedSpans)
+	return shares && !a.Clone
+}
+
+// prepare makes the checks that precede the first change, and returns the context for the passes.
+func (a *applier) prepare(ctx context.Context) (_ context.Context, err error) {
+	if _, shares := a.Content.(SharedSpans); shares && !a.AcceptLost {
+		if a.checker, err = loss.NewChecker(ctx, a.Source); err != nil {
+			return nil, err
+		}
+	}
+	if !a.isRestore() {
+		return ctx, nil
+	}
+	return quota.IgnoreStored(private.WithExactCopy(ctx)), a.checkQuotas(ctx)
+}
+
+// checkReadable fails if the source's file with these names is to be shared, but cannot be read. A clone replaces
+// nothing, so it relies on what the cluster knows.
+func (a *applier) checkReadable(ctx context.Context, names ...*File) error {
+	if a.checker == nil || !slices.ContainsFunc(names, func(f *File) bool { return !f.KeepsInode() }) {
+		return nil
+	}
+	check := a.checker.Probe
+	if a.Clone {
+		check = a.checker.Check
+	}
+	err := check(ctx, names[0].Source)
+	if loss.IsUnreadable(err) {
+		return fmt.Errorf("the snapshot's file is not restored: %w", err)
+	}
+	return err
+}

@@ -1,0 +1,169 @@
+package treesync
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/usage"
+	"eggsfs/internal/model/policytags"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/testtree"
+)
+
+func (s *site) setTags(dir eggs.InodeID, tags ...string) {
+	s.Helper()
+	p, cleared, limits, err := policytags.Parse(tags)
+	require.NoError(s, err)
+	p.Quota = limits.Over(nil)
+	require.NoError(s, s.c.SetPolicy(s.Context(), dir, p, cleared))
+}
+
+func (s *site) attr(p string) *client.Attr {
+	s.Helper()
+	a, err := s.c.Walk(s.Context(), "/t/"+p)
+	require.NoError(s, err)
+	return &a
+}
+
+func (s *site) storage(p string) summary {
+	s.Helper()
+	sum, err := summarize(s.Context(), s.c, s.attr(p))
+	require.NoError(s, err)
+	return sum
+}
+
+// TestRestoreAfterTampering: the files were encoded again without parity, retention stayed off, and small files needed
+// free space.
+func TestRestoreAfterTampering(t *testing.T) {
+	onSite(t, func(s *site) {
+		dir, careful := memcluster.Mkdir(s, s.c, s.root, "d"), memcluster.Mkdir(s, s.c, s.root, "careful")
+		s.setTags(dir, "snapshot=30d")
+		s.setTags(careful, "snapshot=1d+3", "span=1MiB:2+1")
+		content := map[string]string{"small": strings.Repeat("s", 40_000), "large": strings.Repeat("l", 300_000)}
+		content["same"] = content["large"]
+		was := map[string]summary{}
+		for name, text := range content {
+			s.put(dir, name, text, plain)
+			was[name] = s.storage("d/" + name)
+		}
+		old := s.snapshot()
+		s.setTags(dir, "span=32MiB:1+0", "snapshot=0", "quota=1TiB")
+		s.setTags(careful, "snapshot=7d", "span=inherit")
+		for name := range content {
+			s.put(dir, name, map[string]string{"same": content["same"]}[name], plain)
+		}
+		s.w.SetFull(s.c, true)
+		var noted []string
+		_, failures := s.apply(s.diff(s.snapshot(), old), Destination{s.c, eggs.Root, "t"}, ApplyOptions{
+			PolicyDiffers: func(d PolicyDifference) { noted = append(noted, fmt.Sprint(d)) },
+		})
+		s.expect("failures", failures)
+		s.expectTree("the restored tree", Tree{s.c, s.root}, describe(s.T, old))
+		for name := range content {
+			if got := s.storage("d/" + name); got.stored != was[name].stored {
+				s.Errorf("%s does not share the snapshot's blocks, and has parity %d", name, got.parity)
+			}
+		}
+		slices.Sort(noted)
+		s.expect("differences", noted,
+			"{careful snapshot=7d snapshot=1d+3 false}", "{careful span=inherit span=1MiB:2+1 false}",
+			"{d quota=1TiB quota=none false}", "{d snapshot=0s snapshot=30d true}", "{d span=32MiB:1+0 span=inherit true}")
+		for p, want := range map[string]string{"d": "[snapshot=30d span=inherit]", "careful": "[snapshot=7d+3 span=inherit]"} {
+			if got := fmt.Sprint(policytags.Format(s.attr(p).Policies)[:2]); got != want {
+				s.Errorf("%s has %s, want %s", p, got, want)
+			}
+		}
+	})
+}
+
+// TestRestoreKeepsFileOverLostOne: the restore replaced good files by unreadable ones, and succeeded.
+func TestRestoreKeepsFileOverLostOne(t *testing.T) {
+	onSite(t, func(s *site) {
+		ids := map[string]eggs.InodeID{}
+		for _, name := range []string{"known", "unnoticed", "unchanged", "intact"} {
+			ids[name] = s.put(s.root, name, strings.Repeat(name, 20_000), plain)
+		}
+		old := s.snapshot()
+		for _, name := range []string{"known", "unnoticed", "intact"} {
+			s.put(s.root, name, "newer", plain)
+		}
+		for _, name := range []string{"known", "unnoticed", "unchanged"} {
+			s.w.LoseContent(s.c, ids[name], name != "unnoticed")
+		}
+		changes, err := DiffForRestore(s.Context(), s.c, s.snapshot(), old)
+		require.NoError(s, err)
+		defer changes.Close()
+		failed := ": " + eggs.IO.String()
+		s.expect("restore", slices.Concat(s.apply(changes, Destination{s.c, eggs.Root, "t"}, ApplyOptions{})),
+			"replace intact", "update ", "known"+failed, "unchanged"+failed, "unnoticed"+failed)
+		for _, name := range []string{"known", "unnoticed"} {
+			s.expect(name, []string{string(testtree.Content(s, s.c, s.attr(name)))}, "newer")
+		}
+	})
+}
+
+// TestRestoreWithinFullQuota: both trees fit, but not together. The restore ended with neither file.
+func TestRestoreWithinFullQuota(t *testing.T) {
+	onSite(t, func(s *site) {
+		ctx := s.Context()
+		go usage.NewReporter(usage.Config{Client: s.c}).Run(ctx)
+		dir := memcluster.Mkdir(s, s.c, memcluster.Mkdir(s, s.c, s.root, "d"), "e")
+		s.put(dir, "f", strings.Repeat("f", 1000), plain)
+		s.put(dir, "g", strings.Repeat("g", 1000), plain)
+		_, err := s.c.Link(ctx, dir, "g", s.root, "link")
+		require.NoError(s, err)
+		old := s.snapshot()
+		require.NoError(s, s.c.Rename(ctx, s.root, "d", s.root, "moved", false))
+		time.Sleep(usageLag)
+
+		s.setTags(s.root, "quota=2999")
+		present := describe(s.T, Tree{s.c, s.root})
+		o := ApplyOptions{Source: s.c, Content: SharedSpans{s.c}}
+		if err := Apply(ctx, s.diff(s.snapshot(), old), Destination{s.c, eggs.Root, "t"}, o); !errors.Is(err, eggs.Quota) {
+			s.Fatalf("with a byte too few: %v", err)
+		}
+		s.expectTree("the tree after the refusal", Tree{s.c, s.root}, present)
+
+		s.setTags(s.root, "quota=3000", "files=5")
+		_, failures := s.restore(old)
+		s.expect("failures", failures)
+		s.expectTree("the restored tree", Tree{s.c, s.root}, describe(s.T, old))
+	})
+}
+
+// TestRestoreOfLinkPolicies: a log that was linked into an archive came back write-once, and without its own tags.
+func TestRestoreOfLinkPolicies(t *testing.T) {
+	onSite(t, func(s *site) {
+		ctx := s.Context()
+		archive, logs := memcluster.Mkdir(s, s.c, s.root, "archive"), memcluster.Mkdir(s, s.c, s.root, "logs")
+		s.setTags(logs, "files=changeable")
+		for name, dirs := range map[string][2]eggs.InodeID{"log": {logs, archive}, "result": {archive, logs}} {
+			s.put(dirs[0], name, name, plain)
+			_, err := s.c.Link(ctx, dirs[0], name, dirs[1], name)
+			require.NoError(s, err)
+		}
+		s.setTags(s.attr("logs/log").Anchor, "snapshot=9d")
+		old := s.snapshot()
+		for _, tamper := range []func(){
+			func() { s.setTags(s.attr("logs/log").Anchor, "snapshot=0", "files=write-once") },
+			func() { memcluster.Empty(s, s.c, s.root) },
+		} {
+			tamper()
+			_, failures := s.restore(old)
+			s.expect("failures", failures)
+			for name, want := range map[string]string{"log": "true 216h0m0s", "result": "false 0s"} {
+				p, err := s.c.FreshPolicies(ctx, s.attr("logs/"+name).Anchor)
+				require.NoError(s, err)
+				s.expect(name, []string{fmt.Sprint(p.Files.Changeable, p.Snapshot.KeepFor)}, want)
+			}
+			s.expect("a second restore", slices.Concat(s.restore(old)))
+		}
+	})
+}
