@@ -27,14 +27,15 @@ const (
 
 // modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
 // a limited link would displace. linkSeed has full and slow links, only hardDiskSeed has hard disks, and hangSeed has
-// a disk that hangs.
+// a disk that hangs. Only recoverySeed has the operations of model_ops_recovery_test.go.
 var (
 	fastLinkSeeds = []uint64{51, 154, 93, 138}
 	flashSeeds    = append(fastLinkSeeds, linkSeed)
-	modelSeeds    = append(flashSeeds, hardDiskSeed, hangSeed)
+	otherSeeds    = append(flashSeeds, hardDiskSeed, hangSeed)
+	modelSeeds    = append(otherSeeds, recoverySeed)
 )
 
-const linkSeed, hardDiskSeed, hangSeed = 19, 110, 16
+const linkSeed, hardDiskSeed, hangSeed, recoverySeed = 19, 110, 16, 1
 
 const (
 	modelSteps = 30 // of one run
