@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/spill"
+	"eggsfs/wire"
 )
 
 const (
@@ -52,6 +53,7 @@ type Cluster interface {
 	RemoveSnapshot(ctx context.Context, s client.NamedSnapshot) error
 	InSnapshot(s client.NamedSnapshot) client.API
 	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+	Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error)
 }
 
 // Job describes a copy. The caller ensures that its runs do not overlap.

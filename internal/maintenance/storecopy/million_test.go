@@ -25,7 +25,10 @@ import (
 const fanOut = 1000
 
 // generated is a Cluster that computes its tree. One file is different in each snapshot.
-type generated struct{ snapshots []client.NamedSnapshot }
+type generated struct {
+	Cluster
+	snapshots []client.NamedSnapshot
+}
 
 func (g *generated) NamedSnapshots(context.Context, ...eggs.InodeID) ([]client.NamedSnapshot, error) {
 	return slices.Clone(g.snapshots), nil

@@ -71,7 +71,9 @@ func (p *plan) changed(yield func(*manifest.Entry, error) bool) {
 		if held != nil && string(held.Path) != c.Path && !yield(held, nil) {
 			return
 		}
-		held = &manifest.Entry{Path: manifest.Text(c.Path), Inode: uint64(c.New.ID), Mode: typeOf(c.New.ID)}
+		held = &manifest.Entry{
+			Path: manifest.Text(c.Path), Inode: uint64(c.New.ID), Mode: typeOf(c.New.ID), Parent: c.New.Parent(),
+		}
 	}
 	if held != nil {
 		yield(held, nil)

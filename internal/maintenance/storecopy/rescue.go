@@ -58,6 +58,7 @@ func (u *uploader) keep(f *file, e *manifest.Entry) {
 	}
 	kept := *e
 	kept.Path, kept.Inode, kept.Outdated = f.Path, f.Inode, true
+	kept.Stub, kept.Policies = f.Stub, f.Policies // a run that tries again takes them from here
 	f.Entry = &kept
 }
 

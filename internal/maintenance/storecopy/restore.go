@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"eggsfs/internal/maintenance/storecopy/manifest"
@@ -146,6 +147,8 @@ func (r *restorer) write(ctx context.Context, files []names) error {
 	}
 	downloads := make([]*download, len(files))
 	eachFile(func(i int) {
+		// A file follows the policies of its oldest name.
+		slices.SortStableFunc(files[i], func(a, b *manifest.Entry) int { return cmp.Compare(a.Stub, b.Stub) })
 		e := files[i][0]
 		d := &download{entry: e, use: func(content io.Reader) error { return r.to.Create(ctx, e, content) }}
 		downloads[i] = d

@@ -3,6 +3,7 @@ package storecopy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -240,5 +241,31 @@ func TestLocalRestoreContinuesAndFollowsNoSymlink(t *testing.T) {
 		if got, err := os.ReadFile(to.Path + "/private/second"); string(got) != "a.b" {
 			s.Fatalf("the truncated file has %q, %v", got, err)
 		}
+	})
+}
+
+// A file with hard links came back without its own tags, and followed the directory of its first path.
+func TestLinkedFilesKeepTheirPolicies(t *testing.T) {
+	onSite(t, func(s *site) {
+		ctx := s.Context()
+		changeable := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
+		require.NoError(s, s.c.SetPolicy(ctx, s.at("logs"), changeable, 0))
+		s.put("", "logs/f")
+		file, err := s.c.Link(ctx, s.at("logs"), "f", s.job.Root, "first")
+		require.NoError(s, err)
+		policiesIn := func(dir eggs.InodeID) []string {
+			e, err := s.c.Lookup(ctx, dir, "first")
+			require.NoError(s, err)
+			p, err := s.c.FreshPolicies(ctx, e.Anchor)
+			require.NoError(s, err)
+			return []string{fmt.Sprint(p)}
+		}
+		s.copy()
+		s.expect("by the oldest name", policiesIn(s.restore()), policiesIn(s.job.Root)...)
+
+		own := &wire.Policies{Files: &wire.FilesPolicy{}, Snapshot: &wire.SnapshotPolicy{KeepVersions: 7}}
+		require.NoError(s, s.c.SetPolicy(ctx, file.Anchor, own, 0))
+		s.expect("uploads", s.copy())
+		s.expect("with own tags", policiesIn(s.restore()), policiesIn(s.job.Root)...)
 	})
 }

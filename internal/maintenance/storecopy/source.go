@@ -40,10 +40,10 @@ func (p *plan) stat(ctx context.Context, outlines []*manifest.Entry) ([]client.A
 }
 
 // entryOf returns the entry of an inode, without an object.
-func (r *run) entryOf(ctx context.Context, path manifest.Text, a *client.Attr) (*manifest.Entry, error) {
+func (r *run) entryOf(ctx context.Context, outline *manifest.Entry, a *client.Attr) (*manifest.Entry, error) {
 	e := &manifest.Entry{
-		Path: path, Mode: cmp.Or(a.Special.Type, typeOf(a.ID)) | a.Mode, UID: a.UID, GID: a.GID, Mtime: int64(a.Mtime),
-		Target: manifest.Text(a.Symlink), Device: a.Special.Device,
+		Path: outline.Path, Mode: cmp.Or(a.Special.Type, typeOf(a.ID)) | a.Mode, UID: a.UID, GID: a.GID,
+		Mtime: int64(a.Mtime), Target: manifest.Text(a.Symlink), Device: a.Special.Device,
 	}
 	e.Size = cmp.Or(int64(len(a.Symlink)), a.Size)
 	if len(a.Xattrs) > 0 {
@@ -54,11 +54,12 @@ func (r *run) entryOf(ctx context.Context, path manifest.Text, a *client.Attr) (
 	}
 	if !e.IsDir() {
 		e.Inode, e.Linked = uint64(a.ID), a.Links > 1
+		e.Stub, e.Policies = outline.Stub, outline.Policies
 		return e, nil
 	}
 	e.Volume = a.IsVolume()
 	e.Policies, _ = a.Policies.MarshalVT() // numbers cannot fail
-	if path != "" && !e.Volume {
+	if e.Path != "" && !e.Volume {
 		return e, nil
 	}
 	// A snapshot lacks the ancestors of its root, so their present tags count.

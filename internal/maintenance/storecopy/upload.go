@@ -70,7 +70,7 @@ func (u *uploader) eachFile(ctx context.Context, visit func(*file) error) error 
 		case outline == nil && u.resync, outline != nil && outline.Inode == 0:
 			return nil
 		case outline == nil && old.Problem != "":
-			f.Entry = &manifest.Entry{Path: old.Path, Inode: old.Inode}
+			f.Entry = &manifest.Entry{Path: old.Path, Inode: old.Inode, Stub: old.Stub, Policies: old.Policies}
 			u.Progress.Total.Add(1)
 		case outline == nil:
 			f.Entry = old
@@ -99,12 +99,15 @@ func (u *uploader) describe(ctx context.Context, files []*file, next *batch[*fil
 		}
 	}
 	attrs, err := u.stat(ctx, outlines)
+	if err == nil {
+		err = u.describeLinks(ctx, outlines, attrs)
+	}
 	if err != nil {
 		return err
 	}
 	for _, f := range files {
 		if f.Entry != f.old {
-			if f.Entry, err = u.entryOf(ctx, f.Path, &attrs[0]); err != nil {
+			if f.Entry, err = u.entryOf(ctx, f.Entry, &attrs[0]); err != nil {
 				return err
 			}
 			attrs = attrs[1:]

@@ -21,7 +21,8 @@
 //	device     of a device node: st_rdev
 //	inode      of all but directories: the id at the source, as a decimal string
 //	linked     the file has several names: the entries with the same inode, mtime and sha256
-//	policies   of a directory: its own tags, as BASE64 of the protobuf message wire.Policies
+//	stub       of a linked file: a decimal string that orders its names, from the oldest
+//	policies   of a directory or a linked file: its own tags, as BASE64 of the protobuf message wire.Policies
 //	effective  of the root and of volumes: the tags in force, likewise
 //	volume     the directory is the root of a volume
 //	size       bytes of the object, which has a file's content or a symlink's target

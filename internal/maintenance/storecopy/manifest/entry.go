@@ -103,12 +103,15 @@ type Entry struct {
 	Device    uint32  `json:"device,omitempty"`
 	Inode     uint64  `json:"inode,omitempty,string"`
 	Linked    bool    `json:"linked,omitempty"`
+	Stub      uint64  `json:"stub,omitempty,string"`
 	Policies  []byte  `json:"policies,omitempty"`
 	Effective []byte  `json:"effective,omitempty"`
 	Volume    bool    `json:"volume,omitempty"`
 	Content
 	Problem  string `json:"problem,omitempty"`
 	Outdated bool   `json:"outdated,omitempty"`
+
+	Parent eggs.InodeID `json:"-"` // its directory at the source, for a run's own use
 }
 
 // Type returns the S_IFMT bits of the mode.

@@ -253,8 +253,11 @@ func (c *Cluster) Link(ctx context.Context, from, to *manifest.Entry) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.Client.Link(ctx, fromDir, fromName, dir, name)
-	return refused("link", err)
+	file, err := c.Client.Link(ctx, fromDir, fromName, dir, name)
+	if err != nil {
+		return refused("link", err)
+	}
+	return c.setPolicies(ctx, file.Anchor, to)
 }
 
 // FinishDir implements Target.

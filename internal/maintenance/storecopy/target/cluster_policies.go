@@ -22,7 +22,7 @@ func decodePolicies(stored []byte) (*wire.Policies, error) {
 }
 
 // setPolicies gives a directory the tags that must precede its files: its own, and those that it had inherited and
-// would not inherit here.
+// would not inherit here. For a file with hard links, dir is its anchor.
 func (c *Cluster) setPolicies(ctx context.Context, dir eggs.InodeID, e *manifest.Entry) error {
 	want, err := decodePolicies(e.Policies)
 	if err != nil {

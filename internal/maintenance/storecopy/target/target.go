@@ -24,7 +24,7 @@ type Target interface {
 	Has(ctx context.Context, e *manifest.Entry) bool
 	// Create creates anything but a directory. A file gets its name only after content has ended with io.EOF.
 	Create(ctx context.Context, e *manifest.Entry, content io.Reader) error
-	// Link gives the file of one entry the path of another.
+	// Link gives the file of one entry the path of another, and in a cluster its own tags.
 	Link(ctx context.Context, from, to *manifest.Entry) error
 	// FinishDir sets the attributes of a directory that is complete. For the root it removes the marker.
 	FinishDir(ctx context.Context, e *manifest.Entry) error
