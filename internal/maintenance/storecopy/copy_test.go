@@ -222,3 +222,19 @@ func TestDoubtChangesNothing(t *testing.T) {
 		}
 	})
 }
+
+// The run deleted the only copy of a file whose new version was unreadable, if its directory was renamed too.
+func TestEarlierCopyFollowsItsDirectory(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.put("old", "dir/sub/f")
+		s.copy()
+		s.put(inBlocks, "dir/sub/f", "dir/sub/new")
+		s.rename("dir", "renamed")
+		s.loseBlocks()
+		problems := []string{"renamed/sub/f: earlier copy kept", "renamed/sub/new: not copied"}
+		for range 2 {
+			s.copy(problems...)
+			s.expectContent(s.restore(problems...), "renamed/sub/f", "olddir/sub/f")
+		}
+	})
+}

@@ -6,10 +6,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"io"
+	"strings"
 
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
+	"eggsfs/internal/maintenance/treesync"
 )
 
 // rescue gives each file that could not be copied its problem, and the best object that the store has for it.
@@ -18,9 +20,15 @@ func (u *uploader) rescue(ctx context.Context, files []*file) error {
 	if err != nil {
 		return err
 	}
+	earlier, err := u.findInRenamedDirs(ctx, files)
+	if err != nil {
+		return err
+	}
 	for _, f := range files {
 		f.Content = manifest.Content{Size: f.Size}
 		if from := moved[f.Inode]; from != nil && u.sameFile(f, from) && !u.sameFile(f, f.old) {
+			err = u.keepMoved(ctx, f, from)
+		} else if from := earlier[f]; from != nil {
 			err = u.keepMoved(ctx, f, from)
 		} else if u.resync && len(u.base) == 0 && f.occupied {
 			err = u.keepUnlisted(ctx, f)
@@ -83,6 +91,53 @@ func (u *uploader) findMoved(ctx context.Context, files []*file) (map[uint64]*ma
 		}
 	}
 	return found, nil
+}
+
+// findInRenamedDirs searches the base for the earlier versions of the files whose directories have been renamed.
+func (u *uploader) findInRenamedDirs(ctx context.Context, files []*file) (map[*file]*manifest.Entry, error) {
+	byDir := map[manifest.Text][]*file{}
+	for _, f := range files {
+		if f.IsRegular() && !u.sameFile(f, f.old) {
+			dir, _ := manifest.Split(f.Path)
+			byDir[dir] = append(byDir[dir], f)
+		}
+	}
+	if len(byDir) == 0 || u.resync {
+		return nil, nil
+	}
+	byFormerPath := map[manifest.Text]*file{}
+	for record := range u.renamedDirs.Sorted() {
+		dir, former, _ := strings.Cut(record, "\x00")
+		for _, f := range byDir[manifest.Text(dir)] {
+			byFormerPath[manifest.Text(former)+f.Path[len(dir):]] = f
+		}
+	}
+	if err := u.temp.Err(); err != nil || len(byFormerPath) == 0 {
+		return nil, err
+	}
+	found := map[*file]*manifest.Entry{}
+	for e, err := range u.touched.Entries(ctx, u.Store) {
+		if err != nil {
+			return nil, err
+		}
+		if f := byFormerPath[e.Path]; f != nil && e.IsRegular() && e.HasObject() {
+			found[f] = e
+		}
+	}
+	return found, nil
+}
+
+// listRenamedDirs fills u.renamedDirs.
+func (u *uploader) listRenamedDirs() error {
+	for c, err := range u.changes.All() {
+		if err != nil {
+			return err
+		}
+		if c.Kind == treesync.Renamed && c.IsDir() {
+			u.renamedDirs.Add(c.Path + "\x00" + c.OldPath)
+		}
+	}
+	return nil
 }
 
 // keepMoved copies the object of a file's former path, which the run is going to delete.

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
+	"eggsfs/internal/spill"
 )
 
 // file is a path on its way into the new manifest.
@@ -28,12 +29,18 @@ type uploader struct {
 	pending        *Pending
 	writer         *manifest.Writer
 	lastCheckpoint time.Time
+	renamedDirs    *spill.Strings // the new path, a zero byte, and the former path
 }
 
 // upload stores the new content and the new manifest.
 func (r *run) upload(ctx context.Context, p *plan) (sum string, t manifest.Totals, err error) {
 	r.Progress.begin("copying", p.paths)
 	u := &uploader{run: r, plan: p, pending: r.record.Pending, lastCheckpoint: time.Now()}
+	u.renamedDirs = r.temp.Strings()
+	defer u.renamedDirs.Close()
+	if err := u.listRenamedDirs(); err != nil {
+		return "", t, err
+	}
 	done, err := manifest.Open(ctx, r.Store, u.pending.Checkpoint)
 	if err != nil {
 		return "", t, err
