@@ -182,7 +182,7 @@ equal "$(record '[.complete, .files] | @csv') $(snapshots)" "true,68 [true]"
 run 0 age_seconds --status
 with MAX_AGE_HOURS=0 run 1 "minutes old" --status
 
-step "the second run sends only the changes"
+step "the second run sends only the changes, and neither lists nor reads the tree"
 echo two >same-size
 touch -d '2020-01-02 03:04:05.123456789' same-size
 rm -r to-file to-dir to-link link-to-file $'tab\tcr\r'
@@ -191,7 +191,21 @@ echo two | tee to-file to-dir/f link-to-file $'new\nline' $'bad\xff' >/dev/null
 ln -s target to-link
 mv moved renamed
 chmod 600 hard1
-run 0 ": 8 uploaded, 6 deleted"
+mkdir "$work/counter"
+cat >"$work/counter/rclone" <<END
+#!/bin/sh
+$(command -v rclone) "\$@" --dump headers -vv 2>"$work/stderr"
+code=\$?
+tee -a "$work/requests" <"$work/stderr" >&2
+exit \$code
+END
+chmod +x "$work/counter/rclone"
+PATH=$work/counter:$PATH run 0 ": 8 uploaded, 6 deleted"
+requests() { grep -acE "$1[^ ]* HTTP/" "$work/requests" || true; }
+tree=/${DESTINATION#*:}/tree/
+equal "$(requests "PUT $tree") $(requests "DELETE $tree") $(requests "GET $tree")" "8 6 0"
+equal "$(requests " ${tree}many/")" 0 # unchanged files cost no HEAD either
+equal "$(requests 'GET [^ ]*prefix=')" "$(requests 'GET [^ ]*prefix=[^ &]*%2F(manifest|next)%2F')"
 equal "$(record .files)" "$(objects | wc -l)"
 restore
 
