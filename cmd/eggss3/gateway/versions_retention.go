@@ -24,7 +24,7 @@ func ownRetention(a *client.Attr) eggs.SnapshotPolicy {
 }
 
 // hasChosenRetention reports whether a directory, or one from which it inherits, has a snapshot policy. The root of a
-// volume always has one, so the default does not count there. A replica has the policies of its source.
+// volume always has one, so the default does not count there. The gateway cannot change a replica.
 func hasChosenRetention(ctx context.Context, c cluster, dir eggs.InodeID) (bool, error) {
 	for seen := []eggs.InodeID{0}; !slices.Contains(seen, dir); {
 		a, err := c.Stat(ctx, dir)
