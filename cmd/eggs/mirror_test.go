@@ -22,6 +22,7 @@ type site struct {
 	commandScript
 	source string // the volume, as 'mirror follow' takes it
 	key    string // the flag for a mirror that reads it
+	w      *memcluster.World
 }
 
 func newSite(t *testing.T, id eggs.ClusterID) site {
@@ -29,7 +30,7 @@ func newSite(t *testing.T, id eggs.ClusterID) site {
 	s := commandScript{t, w.Client(), []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
 	s.run(exitOK, "volume make /v")
 	key := s.withNewKey("mirror", "--role client --volume /v").flags[3]
-	return site{s, w.Nodes[0].Addr + "/", " --source-key-file " + key}
+	return site{s, w.Nodes[0].Addr + "/", " --source-key-file " + key, w}
 }
 
 func (s site) put(name, text string) { write(s.T, s.c, s.attr("/v").ID, name, text) }

@@ -329,7 +329,8 @@ func (r *snapshotRestore) finish(ctx context.Context, name string, err error) er
 	default:
 		r.o.say("%s is as in %s already", quoted(r.path), name)
 	}
-	if r.before != nil && n.Replaced+n.Removed > 0 {
+	// After a failure, that snapshot may have the only readable version of a file.
+	if err == nil && r.before != nil && n.Replaced+n.Removed > 0 {
 		r.o.say("to free the replaced files early, remove the snapshot %s and run 'eggs gc --now'", n.Before)
 	}
 	if ctx.Err() != nil {

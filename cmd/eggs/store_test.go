@@ -1,0 +1,33 @@
+package main
+
+import (
+	"os"
+	"testing"
+
+	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/require"
+)
+
+// TestStoreCommands checks the exit codes, on which the scripts around eggs-rclone rely.
+func TestStoreCommands(t *testing.T) {
+	needs.Time(t)
+	needs.Programs(t, "rclone")
+	t.Setenv("RCLONE_CONFIG", "/dev/null")
+	s, store := newSite(t, 0xa), t.TempDir()
+	tenant := s.withNewKey("tenant", "--role client --volume /v")
+	run := "store copy / " + store + " --state-dir " + t.TempDir()
+	tenant.run(exitUsage, run, "--job needs a name")
+	s.run(exitUsage, "store verify relative", "nor an absolute path")
+	s.run(exitFailure, "store status "+store, "no complete copy")
+
+	s.put("f", "text")
+	s.putInBlocks("lost")
+	s.lose("lost")
+	tenant.run(exitPartly, run+" --job j", "lost: not copied", "1 uploaded")
+	tenant.run(exitRefused, run+" --job other", "belongs to the job")
+	s.run(exitOK, "store status "+store, `"exceptions": 1`, `"age_seconds"`)
+	s.run(exitPartly, "store restore "+store+" /back", "lost: not copied")
+	s.output("cat /back/f", "text")
+	require.NoError(t, os.Remove(store+"/tree/f"))
+	s.run(exitFailure, "store verify "+store, "1 missing or damaged object")
+}
