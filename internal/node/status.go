@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/node/placer"
 	"eggsfs/internal/node/restore"
@@ -30,6 +31,11 @@ var _ interface {
 // ClusterStatus asks every node for its status.
 func (n *Node) ClusterStatus(ctx context.Context) (*client.ClusterStatus, error) {
 	return n.client.ClusterStatus(ctx)
+}
+
+// MissingRedundancy returns why some node of a cluster with this status can't be stopped, or "".
+func (n *Node) MissingRedundancy(ctx context.Context, st *client.ClusterStatus) string {
+	return membership.FromStatus(n.client, st).MissingRedundancy(ctx)
 }
 
 // Group returns the status of a replica, and the checksum of its state after an entry. s is nil without a replica.

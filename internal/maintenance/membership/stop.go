@@ -141,9 +141,13 @@ func judgeFiles(cost repair.OutageCost) (verdict Verdict, detail string) {
 	case cost.Unreadable.Files > 0:
 		return Refused, FilesText(cost.Unreadable) + " would be unreadable" + examplesText(cost.Examples)
 	case cost.Unverified > 0:
-		return Unknown, display.Count(cost.Unverified, "block") + " reported as bad, and not verified yet"
+		return Unknown, unverifiedText(cost.Unverified)
 	}
 	return OK, "none becomes unreadable; " + FilesText(cost.Degraded) + " would be degraded"
+}
+
+func unverifiedText(blocks uint64) string {
+	return display.Count(blocks, "block") + " reported as bad, and not verified yet"
 }
 
 // writesWithout checks that the other nodes' disks can take the spans of a policy that can be written now.

@@ -3,7 +3,7 @@
 //
 // It shows what every node says about itself, and decides nothing. It reads the
 // cluster through package client, and its own node through Reporter. It shows no
-// secrets and changes nothing: every request is a GET. No route takes a query parameter.
+// secrets and changes nothing: every request is a GET. Only /readyz takes a query parameter.
 //
 //	/             the status page: problems, the last hour, space, nodes, disks, volumes, named snapshots, mirrors
 //	/node/ID      a node; the beginning of its id will do
@@ -11,7 +11,8 @@
 //	/groups       who leads each group, and how far its replicas are behind
 //	/runbook/     the runbook of this version
 //	/healthz      200 as long as the process answers, also while the node starts or waits to join
-//	/readyz       200 when the node is ready, else 503 with what is missing, in words
+//	/readyz       200 when the node is ready, else 503 with what is missing, in words; with ?redundant,
+//	              200 only when any one node of the cluster can be stopped, too
 //	/metrics      Prometheus text
 //	/api/status   the status of all nodes (client.ClusterStatus)
 //	/api/node     the status of this node (wire.NodeStatus)

@@ -21,6 +21,8 @@ func (repairer) ClusterStatus(context.Context) (*client.ClusterStatus, error) { 
 
 func (repairer) Waiting() string { return "" }
 
+func (repairer) MissingRedundancy(context.Context, *client.ClusterStatus) string { return "" }
+
 func (repairer) Group(eggs.GroupID) (*wire.GroupStatus, uint64, uint64) { return nil, 0, 0 }
 
 func (repairer) Measure(to metrics.Sink) {

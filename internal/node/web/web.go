@@ -37,6 +37,8 @@ type Reporter interface {
 	ClusterStatus(ctx context.Context) (*client.ClusterStatus, error)
 	// Waiting says why the node is not ready; "" when it is.
 	Waiting() string
+	// MissingRedundancy says why some node of a cluster with this status can't be stopped; "" when any one can.
+	MissingRedundancy(ctx context.Context, st *client.ClusterStatus) string
 	// Group returns the status of a replica, the checksum of its state, and the index of the entry after which its
 	// state had that checksum. nil: this node has no replica of the group.
 	Group(g eggs.GroupID) (s *wire.GroupStatus, hash, index uint64)
@@ -51,6 +53,7 @@ type Server struct {
 
 	open    atomic.Bool            // report is set
 	waiting atomic.Pointer[string] // what the node waits for until then
+	lacking atomic.Pointer[string] // the last result of missingRedundancy
 
 	mu     sync.Mutex
 	status *client.ClusterStatus // of the last query
@@ -122,14 +125,6 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /runbook/{$}", s.runbookPage)
 	mux.HandleFunc("GET /runbook/{page}", s.runbookPage)
 	return mux
-}
-
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
-	if why := s.report.Waiting(); why != "" {
-		http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
-		return
-	}
-	_, _ = w.Write([]byte("ready\n"))
 }
 
 // cluster returns the status of all nodes, at most statusAge old, so that many open pages cost no more than one. They
