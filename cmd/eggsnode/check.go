@@ -34,6 +34,7 @@ func check(w io.Writer, cfg *node.Config, s *settings) error {
 		}
 	}
 	values, presets := valuesOf(cfg), presetsOf(cfg)
+	values["standby"], values["memory-target"] = strconv.FormatBool(s.standby), sizeText(s.memoryTarget)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "SETTING\tVALUE\tFROM")
 	s.flags.VisitAll(func(f *pflag.Flag) {
@@ -62,6 +63,8 @@ func check(w io.Writer, cfg *node.Config, s *settings) error {
 	}
 	does := "A start makes a new cluster."
 	switch {
+	case s.standby:
+		does = "A start runs no node, because of --standby."
 	case preview.MayFound:
 		does = "A start makes a new cluster if all other nodes in --join confirm that they have none, or joins theirs."
 	case known != nil:

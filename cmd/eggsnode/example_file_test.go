@@ -43,7 +43,7 @@ var examples = map[string]string{
 	"http": "127.0.0.1:5000", "join": "[10.0.0.1:3447, 10.0.0.2:3447]", "key-file": "/etc/eggsfs/cluster.key",
 	"disk": "[/mnt/d1, /mnt/d2]", "failure-domain": "rack1", "roles": "[meta, block, upkeep]", "replicas": "3",
 	"block-tls": "auto", "pprof": "127.0.0.1:6060", "backup-dir": "/mnt/safe", "repair-rate": "64 MiB",
-	"scrub-rate": "100 MiB", "key-from": "/run/secrets/cluster.key",
+	"scrub-rate": "100 MiB", "key-from": "/run/secrets/cluster.key", "memory-target": "8 GiB",
 }
 
 var presetText = regexp.MustCompile(` \(default:? [^()]*\)$`)

@@ -77,6 +77,10 @@ func addFlags(f *pflag.FlagSet) {
 	add("int", "replicas", "", fmt.Sprintf("first node only: voters per group, once there are enough nodes "+
 		"(default %d)", node.DefaultReplicas))
 	addRestoreFlags(f)
+	add("bool", "standby", "false", "run no node, and only answer /healthz: keeps a container up during a restore")
+	f.Lookup("standby").NoOptDefVal = "true"
+	add("string", "memory-target", "",
+		"memory by which the node sizes its cache and its heap (default: that of the machine or cgroup)")
 	add("string", "block-tls", "", "TLS for blocks: auto (all but loopback), on, off (default auto)")
 	add("string", "reserve", "1 GiB", "free space reserved on each disk for the Raft log and metadata")
 	add("duration", "gc-interval", "1m", "interval between garbage collection runs")
@@ -126,6 +130,8 @@ func (s *settings) config() (node.Config, error) {
 		BackupInterval: r.duration("backup-interval"), BackupKeep: r.integer("backup-keep"),
 	}
 	cfg.Bootstrap.CreateCluster = r.boolean("create-cluster")
+	s.standby = r.boolean("standby")
+	s.memoryTarget = quantity(r, "memory-target", units.ParseSize)
 	if path := r.path("key-from"); path != "" {
 		cfg.Bootstrap.KeyFrom = node.ReadKeySource(path) // before dropRoot: a secret may be readable only by root
 	}

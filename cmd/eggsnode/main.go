@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -35,10 +34,6 @@ const (
 	extendEvery  = 10 * time.Second // between messages to systemd that a start continues
 	extendBy     = time.Minute      // how long systemd waits for the next such message
 )
-
-// gcPercent trades memory for time. Most of a node's memory is outside of Go's heap, in the state store. With Go's
-// default the garbage of the log's entries would start a collection several times a second.
-const gcPercent = 300
 
 func main() {
 	// A node continues when the reader of its log ends, as journald does when it crashes.
@@ -79,7 +74,7 @@ func main() {
 		if err := coredump.Disable(); err != nil {
 			cfg.Logger.Warn("a crash may write the key into a core dump", "err", err)
 		}
-		if err := action(cmd.Flags())(cfg); err != nil {
+		if err := set.action()(cfg); err != nil {
 			code = exitCode(err)
 			return err
 		}
@@ -120,9 +115,6 @@ func exitCode(err error) int {
 func run(cfg node.Config) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
-	}
 	cfg.Fatal = fatal
 	beat := time.NewTicker(extendEvery)
 	defer beat.Stop()

@@ -1,9 +1,14 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -19,6 +24,7 @@ func addRestoreFlags(f *pflag.FlagSet) {
 	f.Bool("restore-drill", false, "with --restore: create an isolated copy without disks, to test the backup")
 	f.StringSlice("restore-ignore", nil, "with --restore: addresses in the backup where an unrelated server runs now")
 	f.String("export", "", "write a backup of this stopped node's metadata to this file, and exit; see 'eggs backup'")
+	f.String("set-aside", "", "move this stopped node's metadata into this subdirectory of DATA, and exit")
 }
 
 // checkRestore fails for flags of addRestoreFlags that would have no effect.
@@ -37,12 +43,15 @@ func (s *settings) checkRestore() error {
 		return errors.New("--export needs the name of a file")
 	case export != "" && (check || file != ""):
 		return errors.New("--export is not supported with --check or --restore")
+	case s.flags.Changed("set-aside") && (check || file != "" || export != ""):
+		return errors.New("--set-aside is not supported with --check, --restore or --export")
 	}
 	return nil
 }
 
-// action returns what the flags ask for: a restore, an export, or to run the node.
-func action(f *pflag.FlagSet) func(node.Config) error {
+// action returns what the flags ask for: a step of a restore, an export, or to run the node.
+func (s *settings) action() func(node.Config) error {
+	f := s.flags
 	if file, _ := f.GetString("restore"); file != "" {
 		var o node.RestoreOptions
 		o.Drill, _ = f.GetBool("restore-drill")
@@ -57,7 +66,37 @@ func action(f *pflag.FlagSet) func(node.Config) error {
 	if file, _ := f.GetString("export"); file != "" {
 		return func(cfg node.Config) error { return export(cfg, file) }
 	}
-	return run
+	if name, _ := f.GetString("set-aside"); f.Changed("set-aside") {
+		return func(cfg node.Config) error { return setAside(cfg.Data, name) }
+	}
+	if s.standby {
+		return standby
+	}
+	return func(cfg node.Config) error {
+		tuneMemory(s.memoryTarget)
+		return run(cfg)
+	}
+}
+
+// setAside prepares a data directory for a restore, and prints what it has moved.
+func setAside(data, name string) error {
+	moved, err := node.SetAside(data, name)
+	switch {
+	case err != nil:
+		return err
+	case len(moved) == 0:
+		fmt.Printf("%s has no metadata\n", data)
+	default:
+		fmt.Printf("moved to %s: %s\n", filepath.Join(data, name), strings.Join(moved, ", "))
+	}
+	return nil
+}
+
+// standby waits for a signal without a node.
+func standby(cfg node.Config) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	return node.Standby(ctx, cfg)
 }
 
 // restore makes the data directory from a backup and prints what it restored.

@@ -35,11 +35,16 @@ type settings struct {
 	// odd has a message for each unknown variable that looks like a setting, and for each value that has no effect.
 	// They prevent a first start. A later one logs them, so that a node which ran with them still starts.
 	odd []string
+
+	// These concern the process, and are not in node.Config. The method config sets them.
+	standby      bool
+	memoryTarget uint64 // bytes; 0: none
 }
 
 // onlyFlags can't be set by the environment or the file: they say what to do now.
 var onlyFlags = []string{
-	"config", "restore", "restore-drill", "restore-ignore", "export", "check", "print-paths", "help", "version",
+	"config", "restore", "restore-drill", "restore-ignore", "export", "set-aside", "check", "print-paths", "help",
+	"version",
 }
 
 // readSettings reads the flags, the environment and the file.

@@ -59,3 +59,6 @@ func Restore(cfg Config, file string, o RestoreOptions) (*restore.Restored, erro
 
 // Export writes a backup from the data directory of a stopped node; see [restore.Export].
 func Export(cfg Config, file string) (*restore.Exported, error) { return restore.Export(cfg, file) }
+
+// SetAside moves the metadata of a stopped node into a subdirectory; see [datadir.SetAside].
+func SetAside(data, name string) ([]string, error) { return datadir.SetAside(data, name) }
