@@ -170,6 +170,34 @@ func testCloneOfFullVolume(t *testing.T, f *fixture) {
 	}
 }
 
+// TestCopyOfFullVolume: a claim that had exceeded its limits could not be cloned or restored at its own size, and a
+// backup tool knows no other.
+func TestCopyOfFullVolume(t *testing.T) { inBubble(t, testCopyOfFullVolume) }
+
+func testCopyOfFullVolume(t *testing.T, f *fixture) {
+	ctx := t.Context()
+	f.populated("a")
+	limits := &wire.Policies{
+		Quota: &wire.QuotaPolicy{MaxBytes: 1000, MaxFiles: 1}, Stored: &wire.StoredPolicy{MaxBytes: 5000},
+	}
+	require.NoError(t, f.admin.SetPolicy(ctx, f.stat("a").ID, limits, 0))
+	copyAs := func(id, source string) {
+		t.Helper()
+		refused(t, f.createVolume(ctx, claim(id, 999, source)), codes.OutOfRange, "more than the capacity")
+		req := claim(id, 1000, source)
+		req.Parameters = map[string]string{"files": "1", "stored": "5000B"}
+		require.NoError(t, f.createVolume(ctx, req))
+		f.checkPopulated(id)
+		if p := f.stat(id).Policies; p.Quota.MaxBytes != 1000 || p.Quota.MaxFiles != 1 || p.Stored.MaxBytes != 5000 {
+			t.Errorf("%s has the policies %v", id, p)
+		}
+	}
+	copyAs("clone", "a")
+	require.NoError(t, f.snapshot(ctx, "a", "full"))
+	require.NoError(t, f.expandTo(ctx, "a", 2000)) // the size at the time of the snapshot still suffices
+	copyAs("restored", "a/csi-full")
+}
+
 // TestClonePolicies: a clone's root has the policies of its own StorageClass, and its subdirectories those of the
 // source, also a quota that is exceeded. The root got the source's span policy if its class had none.
 func TestClonePolicies(t *testing.T) { inBubble(t, testClonePolicies) }

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treesync"
+	"eggsfs/wire"
 )
 
 // cloneSnapshot is the name of the source's snapshot from which a volume is cloned. It exists during the copy.
@@ -37,11 +38,11 @@ func (c *Controller) fill(ctx context.Context, r *record, root eggs.InodeID) err
 		if err != nil {
 			return err
 		}
-		return c.copySnapshot(ctx, s, root, r.Capacity)
+		return c.copyWithinLimits(ctx, s, root, r)
 	case r.SourceVolume != "":
 		s, _, err := c.snapshotOf(ctx, r.SourceVolume, cloneSnapshot(r))
 		if err == nil {
-			err = c.copySnapshot(ctx, s, root, r.Capacity)
+			err = c.copyWithinLimits(ctx, s, root, r)
 		}
 		if err == nil {
 			err = ignoreNotExist(c.client.RemoveSnapshot(ctx, s))
@@ -65,6 +66,43 @@ func (c *Controller) removeCloneSnapshot(ctx context.Context, r *record) error {
 	return ignoreNotExist(c.client.RemoveSnapshot(ctx, s))
 }
 
+// copyWithinLimits copies a snapshot into a new volume. Limits are enforced with a delay, so the source may exceed its
+// own. Each limit of the new volume that is at least the source's therefore applies only after the copy.
+func (c *Controller) copyWithinLimits(ctx context.Context, s client.NamedSnapshot, root eggs.InodeID, r *record) error {
+	wanted, err := r.settings()
+	if err != nil {
+		return err
+	}
+	source, err := c.client.InSnapshot(s).Stat(ctx, s.Root)
+	if err != nil {
+		return copyError(s, err)
+	}
+	final := &wire.Policies{Quota: wanted.policies.Quota, Stored: wanted.policies.Stored}
+	during := &wire.Policies{Quota: &wire.QuotaPolicy{
+		MaxBytes: limitOfCopy(final.Quota.MaxBytes, source.Policies.GetQuota().GetMaxBytes()),
+		MaxFiles: limitOfCopy(final.Quota.MaxFiles, source.Policies.GetQuota().GetMaxFiles()),
+	}}
+	if final.Stored != nil {
+		limit := limitOfCopy(final.Stored.MaxBytes, source.Policies.GetStored().GetMaxBytes())
+		during.Stored = &wire.StoredPolicy{MaxBytes: limit}
+	}
+	if err := c.client.SetPolicy(ctx, root, during, 0); err != nil {
+		return err
+	}
+	if err := c.copySnapshot(ctx, s, root, int64(during.Quota.MaxBytes)); err != nil {
+		return err
+	}
+	return c.client.SetPolicy(ctx, root, final, 0)
+}
+
+// limitOfCopy returns the limit during a copy, given those of the new volume and of its source. 0 is no limit.
+func limitOfCopy(own, source uint64) uint64 {
+	if source != 0 && own >= source {
+		return maxCapacity
+	}
+	return own
+}
+
 // copySnapshot makes a volume equal to a snapshot. It keeps what an interrupted copy has written.
 func (c *Controller) copySnapshot(ctx context.Context, s client.NamedSnapshot, root eggs.InodeID, capacity int64,
 ) error {
@@ -84,9 +122,15 @@ func (c *Controller) copySnapshot(ctx context.Context, s client.NamedSnapshot, r
 			},
 		})
 	}
-	switch cause := context.Cause(ctx); {
-	case status.Code(cause) == codes.OutOfRange:
+	if cause := context.Cause(ctx); status.Code(cause) == codes.OutOfRange {
 		return cause
+	}
+	return copyError(s, err)
+}
+
+// copyError explains the error of a copy, which may be nil.
+func copyError(s client.NamedSnapshot, err error) error {
+	switch {
 	case errors.Is(err, client.ErrSnapshotRemoved):
 		return status.Errorf(codes.NotFound, "the snapshot %s was removed during the copy", s.Name)
 	case err != nil:
