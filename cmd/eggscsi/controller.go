@@ -16,11 +16,17 @@ import (
 	"eggsfs/cmd/eggscsi/controller"
 	"eggsfs/cmd/eggscsi/plugin"
 	"eggsfs/cmd/eggscsi/secrets"
+	"eggsfs/cmd/eggscsi/seeds"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
+	"eggsfs/internal/model/auth"
 )
 
 // connectPause lies between two attempts to reach the cluster, which the same chart may be starting.
 const connectPause = 2 * time.Second
+
+// watchPause lies between two checks for a restored cluster. Each costs a TLS handshake with every address.
+const watchPause = 5 * time.Second
 
 type controllerFlags struct{ socket, cluster, keyFile, dir, accountDir string }
 
@@ -79,11 +85,26 @@ func (f *controllerFlags) serve(ctx context.Context, log *slog.Logger) error {
 			return err
 		}
 		log.Info("ready", "dir", c.Dir, "version", eggs.BuildVersion)
-		<-ctx.Done()
+		err = f.watchCluster(ctx, addrs, eggs.ClusterID(cl.Routes().GetCluster()))
 		c.Close()
-		return cl.Close()
+		return errors.Join(err, cl.Close())
 	})
 	return g.Wait()
+}
+
+// watchCluster returns when ctx ends. It fails once another cluster has replaced this one, so that Kubernetes starts a
+// new controller.
+func (f *controllerFlags) watchCluster(ctx context.Context, addrs []string, cluster eggs.ClusterID) error {
+	for backoff.Sleep(ctx, watchPause) {
+		key, err := auth.LoadKey(f.keyFile) // a rotation changes it
+		if err != nil {
+			continue // the client keeps its key until the file is valid again
+		}
+		if err := (seeds.Seeds{Addrs: addrs, Key: key}).CheckNotReplaced(ctx, cluster); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // start connects and starts the controller. It waits for a cluster that is not up yet, and returns no client if ctx

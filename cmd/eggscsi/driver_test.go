@@ -43,6 +43,7 @@ func TestDriver(t *testing.T) {
 		{"Outage", h.testOutage},
 		{"Static", h.testStatic},
 		{"WrongKeys", h.testWrongKeys},
+		{"Restore", h.testRestore},
 		{"Rotation", h.testRotation},
 	} {
 		if !t.Run(part.name, part.run) {

@@ -15,6 +15,7 @@ import (
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
 	"eggsfs/cmd/eggscsi/mounter"
+	"eggsfs/cmd/eggscsi/mounts"
 	"eggsfs/cmd/eggscsi/node"
 	"eggsfs/cmd/eggscsi/plugin"
 	"eggsfs/eggs"
@@ -52,6 +53,9 @@ func (f *nodeFlags) serve(ctx context.Context, log *slog.Logger) error {
 	if f.nodeID == "" || !filepath.IsAbs(f.stateDir) {
 		return usageError{errors.New("--node-id is empty, or --state-dir is not an absolute path")}
 	}
+	if err := mounts.CheckKernel(); err != nil {
+		return err
+	}
 	program, err := exec.LookPath(f.program)
 	if err != nil {
 		return err
@@ -70,7 +74,7 @@ func (f *nodeFlags) serve(ctx context.Context, log *slog.Logger) error {
 	}
 	service := &node.Service{Config: node.Config{
 		NodeID: f.nodeID, Cluster: strings.Join(addrs, ","), Program: program, Mounter: mounter.NewClient(f.stateDir),
-		Logger: log,
+		ClusterDir: filepath.Join(f.stateDir, "clusters"), Logger: log,
 	}}
 	server := plugin.NewServer(log)
 	csi.RegisterIdentityServer(server, plugin.Identity{Ready: service.Ready})

@@ -90,9 +90,7 @@ func Bind(source *mountinfo.Info, target string, readOnly bool) error {
 	if readOnly {
 		attr.Attr_set |= unix.MOUNT_ATTR_RDONLY
 	}
-	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); errors.Is(err, unix.ENOSYS) {
-		return fail("mount_setattr needs Linux 5.12", err)
-	} else if err != nil {
+	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
 		return fail("mount_setattr", err)
 	}
 	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {

@@ -1,7 +1,9 @@
-// Package node is the CSI node service. It keeps no state: the mount table and the mounter say what exists.
+// Package node is the CSI node service. The mount table and the mounter say what exists. Its only state is a file for
+// each daemon, with the id of its cluster.
 //
 // The mounter runs one daemon for each volume, at the staging path. Each pod gets a bind mount of that at its target
-// path. The kubelet repeats NodePublishVolume about once a minute, which replaces a daemon that has crashed.
+// path. The kubelet repeats NodePublishVolume about once a minute, which replaces a daemon that has crashed, or
+// whose cluster was restored from a backup.
 //
 // These rules keep a pod from writing to the local disk, and from disturbing other pods:
 //
@@ -18,6 +20,7 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
+	"sync"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sync/singleflight"
@@ -31,11 +34,12 @@ import (
 
 // Config configures a Service.
 type Config struct {
-	NodeID  string
-	Cluster string // ADDR[,ADDR…]
-	Program string // the eggsfuse that the mounter runs; see InstallProgram
-	Mounter *mounter.Client
-	Logger  *slog.Logger
+	NodeID     string
+	Cluster    string // ADDR[,ADDR…]
+	Program    string // the eggsfuse that the mounter runs; see InstallProgram
+	ClusterDir string // records the cluster of each daemon
+	Mounter    *mounter.Client
+	Logger     *slog.Logger
 }
 
 // Service implements csi.NodeServer.
@@ -45,6 +49,7 @@ type Service struct {
 
 	locks plugin.Locks       // by volume id
 	stats singleflight.Group // by device
+	keys  sync.Map           // by staging path: the *auth.Key of the last publication, since NodeUnstageVolume has none
 }
 
 // Ready fails while the mounter does not respond.
@@ -115,7 +120,7 @@ func (s *Service) unstage(ctx context.Context, req *csi.NodeUnstageVolumeRequest
 		return err
 	}
 	defer unlock()
-	return s.Mounter.Stop(ctx, mounter.Stop{Path: staging})
+	return s.stopDaemon(ctx, req.VolumeId, staging)
 }
 
 // resolve checks the volume id and a path of a request, and returns the path as the mount table has it.

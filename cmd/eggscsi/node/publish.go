@@ -57,7 +57,7 @@ func (s *Service) publish(ctx context.Context, req *csi.NodePublishVolumeRequest
 		return err
 	}
 	defer unlock()
-	if err := s.Mounter.Start(ctx, start); err != nil {
+	if err := s.startDaemon(ctx, start); err != nil {
 		return err
 	}
 	table, err := mounts.Read()
