@@ -5,11 +5,14 @@
 #   DIR/kubernetes  etcd, helm and Kubernetes from conda-forge, or a link to PREFIX, which has them in bin/
 #   DIR/coredns     CoreDNS, in the same way
 #   DIR/sidecars    the CSI sidecars, the snapshot controller and its CRDs, built from tools/sidecars
+#   DIR/released    the chart and the programs of release 0.3, from which the test upgrades
 set -euo pipefail
 mkdir -p "$1"
 dir=$(realpath "$1")
 prefix=${2:+$(realpath "$2")}
 sidecars=$(realpath "$(dirname "$0")/sidecars")
+repository=$(realpath "$(dirname "$0")/..")
+released=ffd98f8c
 fail() { echo "make kubernetes-test: $*" >&2; exit 1; }
 
 if [ ! -d "$dir/debian" ]; then
@@ -48,4 +51,15 @@ if ! cmp -s "$sidecars/go.mod" "$dir/sidecars/go.mod"; then
   module() { "${GO:-go}" list -m -f '{{.Dir}}' "github.com/kubernetes-csi/external-snapshotter/$1"; }
   install -m 644 -D -t "$dir/sidecars/crds" "$(module client/v8)"/config/crd/snapshot.*.yaml
   cp go.mod "$dir/sidecars/"
+fi
+
+if [ ! -d "$dir/released" ]; then
+  echo "Building the released programs, once"
+  rm -rf "$dir/source" && mkdir "$dir/source" && cd "$dir/source"
+  git -C "$repository" archive $released | tar x || fail "git lacks the commit $released: run git fetch --unshallow"
+  build() { CGO_ENABLED=0 "${GO:-go}" build -C "$1" -buildvcs=false -ldflags=-s -o "$dir/source/out/" "${@:2}"; }
+  build . ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
+  build cmd/eggscsi .
+  cp -rL packaging/helm/eggsfs out/chart
+  mv out "$dir/released" && cd "$dir" && rm -r source
 fi

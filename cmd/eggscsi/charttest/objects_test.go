@@ -47,6 +47,9 @@ func (s shell) accept(t *testing.T, namespace string, objects []object) {
 func testPods(t *testing.T, s shell, objects []object) {
 	s.run(t, "kubectl", "create", "namespace", "restricted")
 	s.run(t, "kubectl", "label", "namespace", "restricted", "pod-security.kubernetes.io/enforce=restricted")
+	class := s.write(t, "priority.yaml", format(t, find(t, objects, "PriorityClass/eggsfs-node.default")))
+	s.run(t, "kubectl", "create", "--filename="+class)
+	defer s.run(t, "kubectl", "delete", "--filename="+class)
 	pods := map[bool][]object{}
 	for _, o := range objects {
 		spec := maps.Clone(podSpec(o))

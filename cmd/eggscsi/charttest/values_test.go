@@ -162,3 +162,47 @@ func TestKubeletDir(t *testing.T) {
 		t.Errorf("the driver uses the default directory:\n%s", text)
 	}
 }
+
+// A copy of the chart's directory works alone. It had a symbolic link to the rules.
+func TestCopy(t *testing.T) {
+	s := newShell(t)
+	check(t, os.CopyFS(s.path("copy"), os.DirFS(chart)))
+	s.run(t, "helm", append([]string{"template", "x", s.path("copy")}, values("prometheus.rules=true")...)...)
+}
+
+// Argo CD deletes claims that have its tracking label, which they inherit from the selector, unless they are annotated.
+func TestClaimsOutliveRelease(t *testing.T) {
+	nodes := find(t, newShell(t).render(t, "testdata/all.yaml"), "StatefulSet/eggsfs-node")
+	if selector := format(t, at[object](nodes, "spec", "selector")); strings.Contains(selector, "kubernetes.io") {
+		t.Errorf("the claims get the labels of\n%s", selector)
+	}
+	claims := format(t, at[[]any](nodes, "spec", "volumeClaimTemplates"))
+	if strings.Count(claims, "argocd.argoproj.io/sync-options: Prune=false,Delete=false") != 3 {
+		t.Errorf("not all three claims are protected:\n%s", claims)
+	}
+}
+
+// The nodes are protected from evictions and preemption, also with the values of release 0.3, which lack the new keys.
+func TestNodeProtection(t *testing.T) {
+	const released = "nodes.readiness=null,nodes.createPriorityClass=null"
+	s := newShell(t)
+	for _, c := range []struct {
+		values, text string
+		present      bool
+	}{
+		{released, "/readyz?redundant", true},
+		{released, "priorityClassName: eggsfs-node.default", true},
+		{"nodes.readiness=node", "redundant", false},
+		{"nodes.createPriorityClass=false", ": eggsfs-node.default", false},
+		{"nodes.priorityClassName=mine", ": eggsfs-node.default", false},
+		{"nodes.replicas=3", "maxUnavailable: 1", true},
+		{"nodes.replicas=2", "maxUnavailable: 0", true},
+		{"", "resource: requests.memory", true},
+		{"nodes.resources.limits.memory=8Gi", "resource: requests.memory", false},
+		{"nodes.resources=null", "EGGS_MEMORY_TARGET", false},
+	} {
+		if strings.Contains(format(t, s.render(t, "driver.enabled=false", c.values)), c.text) != c.present {
+			t.Errorf("with %q: want %q to be present: %v", c.values, c.text, c.present)
+		}
+	}
+}

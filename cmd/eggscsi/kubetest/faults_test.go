@@ -141,7 +141,7 @@ func testUpgrade(t *testing.T) {
 	n.hold("holder", "before")
 	daemon := mountDaemon(t, old)
 
-	upgradeRelease(t, "--set=image.tag="+upgradeTag, "--wait=legacy")
+	upgradeRelease(t, "--set=image.tag="+upgradeTag+",driver.mounter.imageTag="+firstTag, "--wait")
 	for name, tag := range map[string]string{"csi-node": upgradeTag, "csi-mounter": firstTag} {
 		n.expect(prints(eggsImage+":"+tag, "kubectl", "--namespace="+release, "get", "pods",
 			"--selector="+component(name), "--output=jsonpath={.items[*].spec.containers[0].image}"))

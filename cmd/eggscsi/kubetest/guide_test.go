@@ -189,12 +189,10 @@ func testReinstall(t *testing.T) {
 	n.start(pod{name: "a", claim: "data"})
 	n.run(n.sh("a", "echo text >/data/file")...)
 	n.run(n.kubectl("delete", "pod", "a")...)
-	await(t, "the end of all mounts", fails("exit status 1", "grep", "fuse.eggsfs", "/proc/mounts"))
 
 	values := t.TempDir() + "/values.yaml"
 	check(t, writeFile(values, n.run("helm", "get", "values", release, "--namespace="+release, "-oyaml")))
-	n.run("helm", "uninstall", release, "--namespace="+release)
-	await(t, "the end of the release's pods", prints("", "kubectl", "--namespace="+release, "get", "pods", "-oname"))
+	uninstallRelease(t)
 	n.run("helm", "install", release, chart, "--namespace="+release, "--values="+values)
 	awaitRelease(t)
 	n.start(pod{name: "b", claim: "data"})

@@ -22,6 +22,8 @@ const (
 	firstTag    = "first"
 	upgradeTag  = "upgrade"
 	upgradeMark = "the upgraded eggsfuse"
+	// releasedTag has the programs of release 0.3, without the gateway.
+	releasedTag = "released"
 )
 
 var sidecarNames = []string{"csi-provisioner", "csi-resizer", "csi-snapshotter"}
@@ -93,6 +95,15 @@ func importImages(t *testing.T) {
 	upgrade := newArchive(t)
 	upgrade.file("usr/bin/eggsfuse", append(readFile(t, programs+"/eggsfuse"), upgradeMark...))
 	importImage(t, eggsImage+":"+upgradeTag, config, layer, upgrade.bytes())
+}
+
+func importReleasedImage(t *testing.T) {
+	config, layer := buildContainerfile(t)
+	old := newArchive(t)
+	for _, name := range []string{"eggs", "eggsnode", "eggsfuse", "eggscsi"} {
+		old.file("usr/bin/"+name, readFile(t, released+"/"+name))
+	}
+	importImage(t, eggsImage+":"+releasedTag, config, layer, old.bytes())
 }
 
 // buildContainerfile builds the project's image. It knows only the instructions that its Containerfile uses.

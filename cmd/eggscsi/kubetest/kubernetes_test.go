@@ -40,6 +40,9 @@ var disruptiveScenarios = []scenario{
 	{"kubelet-restart", testKubeletRestart},
 	{"crashed-host", testCrashedHost},
 	{"scaling", testScaling},
+	{"replaced-hosts", testReplacedHosts},
+	{"degraded-start", testDegradedStart},
+	{"restore", testRestore},
 	{"key-rotation", testKeyRotation},
 	{"reinstall", testReinstall},
 }
@@ -76,5 +79,6 @@ func TestKubernetes(t *testing.T) {
 		t.Run("deletion", testDeletion)
 		t.Run("no-keys", func(t *testing.T) { testNoKeys(t, keys, objects) })
 		t.Run("permissions", testPermissions)
+		t.Run("from-release", testUpgradeFromRelease) // last, since it replaces the cluster
 	})
 }

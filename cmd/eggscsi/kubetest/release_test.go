@@ -79,10 +79,35 @@ volumeBindingMode: WaitForFirstConsumer
 	upgradeRelease(t, "--set=nodes.createCluster=false,gateway.enabled=true")
 }
 
+// unreadyRefusal is in the chart's refusal to start a rolling update.
+const unreadyRefusal = "not all nodes are ready"
+
 func upgradeRelease(t *testing.T, flags ...string) {
 	t.Helper()
-	run(t, append([]string{"helm", "upgrade", release, chart, "--namespace=" + release, "--reuse-values"}, flags...)...)
+	await(t, "ready nodes", func() error { // one election makes them unready until the next probe
+		_, err := try("", upgradeCommand(flags...)...)
+		if err != nil && !strings.Contains(err.Error(), unreadyRefusal) {
+			t.Fatal(err)
+		}
+		return err
+	})
 	awaitRelease(t)
+}
+
+func upgradeCommand(flags ...string) []string {
+	return append([]string{"helm", "upgrade", release, chart, "--namespace=" + release, "--reuse-values"}, flags...)
+}
+
+func uninstallRelease(t *testing.T) {
+	t.Helper()
+	await(t, "the end of all mounts", fails("exit status 1", "grep", "fuse.eggsfs", "/proc/mounts"))
+	run(t, "helm", "uninstall", release, "--namespace="+release)
+	await(t, "the end of the release's pods", prints("", "kubectl", "--namespace="+release, "get", "pods", "-oname"))
+}
+
+// inNode is the command that runs a program in a node's pod.
+func inNode(index int, command ...string) []string {
+	return append([]string{"kubectl", "--namespace=" + release, "exec", nodePod(index), "--"}, command...)
 }
 
 // awaitRelease waits until all pods of the release are current and ready, and the cluster is healthy.

@@ -26,6 +26,7 @@ const (
 	kubernetes = "/opt/kubernetes"
 	coredns    = "/opt/coredns"
 	sidecars   = "/opt/sidecars"
+	released   = "/opt/released"
 	self       = "/opt/kubetest"
 	busybox    = debian + "/bin/busybox"
 	logDir     = "/var/log"
@@ -243,6 +244,7 @@ func enterRoot() error {
 	sources := map[string]string{
 		repository: *repositoryDir, programs: *programsDir, debian: *toolsDir + "/debian", self: program,
 		kubernetes: *toolsDir + "/kubernetes", coredns: *toolsDir + "/coredns", sidecars: *toolsDir + "/sidecars",
+		released: *toolsDir + "/released",
 	}
 	for _, dir := range []string{"/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc/alternatives"} {
 		if _, err := os.Stat(dir); err == nil {

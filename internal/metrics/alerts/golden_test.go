@@ -9,7 +9,7 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-var update = flag.Bool("update", false, "write packaging/prometheus")
+var update = flag.Bool("update", false, "write the rules and the dashboard in packaging")
 
 const root = "../../../"
 
@@ -17,8 +17,11 @@ const root = "../../../"
 func TestGolden(t *testing.T) {
 	dashboard, err := Dashboard()
 	require.NoError(t, err)
-	for name, want := range map[string]string{"eggsfs.rules.yml": Rules(), "eggsfs-dashboard.json": string(dashboard)} {
-		file := root + "packaging/prometheus/" + name
+	for name, want := range map[string]string{
+		"prometheus/eggsfs.rules.yml": Rules(), "prometheus/eggsfs-dashboard.json": string(dashboard),
+		"helm/eggsfs/files/eggsfs.rules.yml": Rules(),
+	} {
+		file := root + "packaging/" + name
 		if *update {
 			require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
 		}

@@ -43,18 +43,24 @@ nodes:
   #  - {name: d1, storageClass: local-hdd, size: 16Ti, class: hdd}
   # OnDelete lets you restart each node yourself, after `eggs node ok-to-stop`.
   updateStrategy: RollingUpdate
-  minReadySeconds: 30 # the pause between two nodes of a rolling update, for repair
-  disruptionBudget: true # a drain of hosts evicts one node at a time
+  minReadySeconds: 30 # a further pause between two nodes of a rolling update, from Kubernetes 1.34 on
+  # cluster: the pods are ready only while any one node can be stopped. Evictions and rolling updates wait for that.
+  # node: a pod is ready when its own node is. Evictions in turn can then destroy the cluster.
+  readiness: cluster
+  disruptionBudget: true # a drain of hosts evicts one node at a time, and none of fewer than three
+  standby: false # pods that start from now on run no node, for a restore
   extraArgs: [] # flags of eggsnode
   extraEnv: []
   extraVolumes: [] # for --backup-dir, for example
   extraVolumeMounts: []
   # Without a request, busy pods can starve the nodes until they lose their majority. See docs/guide/sizing.md.
+  # A node sizes its memory by the limit or, without one, by the request.
   resources: {requests: {cpu: 250m, memory: 1Gi}}
   affinity: {}
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""
+  createPriorityClass: true # without a priorityClassName: the highest priority below that of system pods
   podAnnotations: {}
   podLabels: {}
 
@@ -96,6 +102,8 @@ driver:
 
   # Runs the mount daemons. A change takes effect on a host when you delete its mounter's pod, after a drain.
   mounter:
+    # "" for image.tag. With a tag of its own, an upgrade leaves the mounters up to date, for Flux and `helm --wait`.
+    imageTag: ""
     cacheDir: "" # a directory of the host for the mount option cache_size; by default in kubeletDir
     cacheMax: 16GiB # total size of the caches of volumes that are not mounted
     extraEnv: []

@@ -12,6 +12,9 @@ nodes:
   disks: [{name: d1, storageClass: hdd, size: 16T, class: hdd}, {name: "2", storageClass: ssd, size: 1Ti}]
   minReadySeconds: 0
   updateStrategy: OnDelete
+  readiness: node
+  standby: true
+  createPriorityClass: false
   disruptionBudget: false
   extraArgs: [--backup-dir=/backups]
   extraEnv: &env [{name: GOGC, value: "50"}]
@@ -52,7 +55,7 @@ driver:
   tolerations: *tolerations
   priorityClassName: ""
   node: {resources: *resources}
-  mounter: {cacheDir: /mnt/nvme/eggsfs, cacheMax: 1 TiB, extraEnv: *env, resources: *resources}
+  mounter: {imageTag: "1", cacheDir: /mnt/nvme/eggsfs, cacheMax: 1 TiB, extraEnv: *env, resources: *resources}
   controller:
     dir: /k8s/site 1
     hostNetwork: true

@@ -68,8 +68,13 @@ imagePullSecrets:
 {{- end }}
 
 {{- define "eggsfs.image" -}}
-{{- with .Values.image -}}
-image: {{ printf "%s/%s:%s" .registry .repository .tag | quote }}
+{{ include "eggsfs.taggedImage" (list . .Values.image.tag) }}
+{{- end }}
+
+{{/* Takes the root context and a tag. */}}
+{{- define "eggsfs.taggedImage" -}}
+{{- with (first .).Values.image -}}
+image: {{ printf "%s/%s:%s" .registry .repository (last $) | quote }}
 imagePullPolicy: {{ .pullPolicy }}
 {{- end }}
 {{- end }}
@@ -121,16 +126,17 @@ also resolves to dead hosts, and a client's attempt to connect can time out at t
 {{- end -}}
 {{- end }}
 
+{{/* Takes the root context, a component, and how many of its pods may be unavailable. */}}
 {{- define "eggsfs.disruptionBudget" -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  {{- include "eggsfs.metadata" . | nindent 2 }}
+  {{- include "eggsfs.metadata" (initial .) | nindent 2 }}
 spec:
-  maxUnavailable: 1
+  maxUnavailable: {{ last . }}
   selector:
     matchLabels:
-      {{- include "eggsfs.selector" . | nindent 6 }}
+      {{- include "eggsfs.selector" (initial .) | nindent 6 }}
 {{- end }}
 
 {{/* Not empty if the release has a controller. */}}
@@ -145,24 +151,4 @@ csi.storage.k8s.io/node-publish-secret-namespace: {{ (first .).Release.Namespace
 {{- with (last .).parameters }}
 {{ toYaml . }}
 {{- end }}
-{{- end }}
-
-{{/* A node's claims, as NAME=CLASS:SIZE,… */}}
-{{- define "eggsfs.claims" -}}
-data={{ .Values.nodes.data.storageClass }}:{{ .Values.nodes.data.size }}
-{{- range .Values.nodes.disks }},disk-{{ .name }}={{ .storageClass | default "" }}:{{ .size }}{{ end }}
-{{- end }}
-
-{{/* Takes a name, and values with storageClass and size. */}}
-{{- define "eggsfs.claimTemplate" -}}
-- metadata:
-    name: {{ first . }}
-  spec:
-    accessModes: [ReadWriteOnce]
-    {{- with (last .).storageClass }}
-    storageClassName: {{ quote . }}
-    {{- end }}
-    resources:
-      requests:
-        storage: {{ (last .).size }}
 {{- end }}

@@ -17,6 +17,19 @@ Compares the values with the objects that exist, and rejects a change that would
       {{- fail (printf (print "nodes.replicas can't drop from %d to %d: "
         "drain and remove the last node, and lower it by one") (int .spec.replicas) (int $.Values.nodes.replicas)) }}
     {{- end }}
+    {{- /* A rolling update stops the last pod at once, whatever the state of the others. */}}
+    {{- $changed := ne (dig "metadata" "annotations" "eggsfs/rollout" "" .) (include "eggsfs.rollout" $) }}
+    {{- $rolls := and $changed (eq $.Values.nodes.updateStrategy "RollingUpdate") }}
+    {{- $degraded := lt (dig "status" "readyReplicas" 0 . | int) (int .spec.replicas) }}
+    {{- if and $rolls $degraded (include "eggsfs.probesCluster" $) }}
+      {{- $first := printf "%s-%d" .metadata.name (sub .spec.replicas 1) }}
+      {{- range lookup "v1" "Pod" $namespace $first | dig "status" "containerStatuses" list }}
+        {{- if and (eq .name "node") .state.running }}
+          {{- fail (printf (print "the upgrade would stop %s while not all nodes are ready: see `eggs status`. "
+            "To restart the nodes yourself, set nodes.updateStrategy=OnDelete") $first) }}
+        {{- end }}
+      {{- end }}
+    {{- end }}
   {{- end }}
 {{- end }}
 

@@ -86,7 +86,7 @@ spec:
       terminationGracePeriodSeconds: 900 # a daemon saves its files for as long as their uploads make progress
       containers:
         - name: mounter
-          {{- include "eggsfs.image" . | nindent 10 }}
+          {{- include "eggsfs.taggedImage" (list . ($driver.mounter.imageTag | default .Values.image.tag)) | nindent 10 }}
           securityContext: {privileged: true, runAsUser: 0}
           command: [eggscsi, mounter]
           args:
@@ -104,7 +104,6 @@ spec:
             - {name: plugins, mountPath: {{ $plugins }}, mountPropagation: Bidirectional}
             - {name: keys, mountPath: /run/eggscsi}
             - {name: fuse, mountPath: /dev/fuse}
-            - {name: fusectl, mountPath: /sys/fs/fuse/connections}
             {{- if $driver.mounter.cacheDir }}
             - {name: cache, mountPath: /var/cache/eggscsi}
             {{- end }}
@@ -112,7 +111,6 @@ spec:
         - {name: plugins, hostPath: {path: {{ $plugins }}, type: Directory}}
         - {name: keys, emptyDir: {medium: Memory}}
         - {name: fuse, hostPath: {path: /dev/fuse, type: CharDevice}}
-        - {name: fusectl, hostPath: {path: /sys/fs/fuse/connections, type: Directory}}
         {{- with $driver.mounter.cacheDir }}
         - {name: cache, hostPath: {path: {{ . }}, type: DirectoryOrCreate}}
         {{- end }}

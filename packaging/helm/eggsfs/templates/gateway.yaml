@@ -97,6 +97,6 @@ spec:
         {{- end }}
 {{- if $gateway.disruptionBudget }}
 ---
-{{ include "eggsfs.disruptionBudget" $id }}
+{{ include "eggsfs.disruptionBudget" (append $id 1) }}
 {{- end }}
 {{- end }}

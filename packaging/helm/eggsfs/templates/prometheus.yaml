@@ -50,11 +50,8 @@ spec:
         - {action: replace, targetLabel: job, replacement: s3/{{ $release }}}
 {{- end }}
 {{- if $prometheus.rules }}
-{{- /* The file is a symbolic link to packaging/prometheus. `helm package` stores its content. */}}
+{{- /* `make golden` writes the file, and the same one in packaging/prometheus. */}}
 {{- $rules := .Files.Get "files/eggsfs.rules.yml" }}
-{{- if not (fromYaml $rules).groups }}
-{{- fail "prometheus.rules: files/eggsfs.rules.yml has no rules: use a checkout with symbolic links" }}
-{{- end }}
 {{- with $prometheus.runbookPrefix }}
 {{- $rules = replace "docs/runbook/" (print (trimSuffix "/" .) "/docs/runbook/") $rules }}
 {{- end }}
