@@ -35,7 +35,7 @@ var (
 	modelSeeds    = append(otherSeeds, recoverySeed)
 )
 
-const linkSeed, hardDiskSeed, hangSeed, recoverySeed = 19, 110, 16, 1
+const linkSeed, hardDiskSeed, hangSeed, recoverySeed = 19, 110, 16, 202
 
 const (
 	modelSteps = 30 // of one run
