@@ -51,6 +51,9 @@ this volume, and run one more round: see docs/runbook/switchover.md.
 			if err != nil {
 				return mirrorError(a[0], err)
 			}
+			if r.Unchecked {
+				o.warn("%s may have further lost files: run 'eggs explain -r'", quoted(a[0]))
+			}
 			row := promotionRow{
 				fieldOf(a[0]), sourceOf(m), r.Base, timeUnlessZero(r.Time), r.Restored, r.Incomplete,
 				replicaPaths(a[0], r.Failed), replicaPaths(a[0], r.Lost),

@@ -79,7 +79,7 @@ func (o *options) verifyMirror(ctx context.Context, c *client.Client, p, keyFile
 	}
 	if r.Differences > 0 {
 		return fmt.Errorf("%s: %s from the source as of %s. Unless the source cannot read these files, "+
-			"'eggs mirror run --resync' corrects them; otherwise see docs/runbook/lost-files.md", quoted(p),
+			"'eggs mirror run --resync' corrects them. For lost files see docs/runbook/lost-files.md", quoted(p),
 			display.Count(r.Differences, "difference"), formatSeconds(asOf))
 	}
 	o.say("%s: equal to the source as of %s: %s, %s", quoted(p), formatSeconds(asOf), display.Count(r.Files, "file"),

@@ -28,7 +28,7 @@ type lossFields struct {
 // addLosses marks the snapshots that have lost files, beginning with the newest. Without all it gives up after
 // lostSearchTime, and never fails: the list must also be available while a shard is down.
 func (l snapshotListing) addLosses(ctx context.Context, c *client.Client, all bool) error {
-	if len(l.Snapshots) == 0 {
+	if isConfined := c.Root() != eggs.Root; len(l.Snapshots) == 0 || isConfined && !all {
 		return nil
 	}
 	if !all {
@@ -37,9 +37,6 @@ func (l snapshotListing) addLosses(ctx context.Context, c *client.Client, all bo
 		defer cancel()
 	}
 	survey, err := loss.NewSurvey(ctx, c)
-	if err == nil && all && c.Root() != eggs.Root {
-		survey.SuspectAll()
-	}
 	for i := range slices.Backward(l.Snapshots) {
 		row := &l.Snapshots[i]
 		if err == nil {

@@ -319,8 +319,13 @@ func (r *snapshotRestore) write(ctx context.Context, changes *treesync.Changes) 
 // finish prints the result of write.
 func (r *snapshotRestore) finish(ctx context.Context, name string, err error) error {
 	n := &r.result
+	changed := n.Created+n.Replaced+n.Updated+n.Removed > 0
+	wasRefused := eggs.KindOf(err) == eggs.Quota && !changed && n.Failed == 0
 	switch {
-	case err != nil || n.Created+n.Replaced+n.Updated+n.Removed > 0:
+	case wasRefused && r.before != nil && r.c.RemoveSnapshot(ctx, *r.before) == nil:
+		r.o.say("%s is unchanged, so %s is removed again", quoted(r.path), n.Before)
+		n.Before = ""
+	case err != nil || changed:
 		r.o.say("%s: %d created, %d replaced, %d updated, %d removed, %d failed", quoted(r.path),
 			n.Created, n.Replaced, n.Updated, n.Removed, n.Failed)
 	case r.before != nil && r.c.RemoveSnapshot(ctx, *r.before) == nil: // otherwise it expires

@@ -7,11 +7,13 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/lru"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/fileattr"
@@ -23,6 +25,8 @@ const (
 	// cachedFiles is how many results a survey remembers, at about 100 bytes each. Snapshots have most files in common.
 	cachedFiles   = 500_000
 	parallelFiles = 16 // in each directory
+	// confirmTime is several times what a shard needs. After the loss of a disk, new reports may arrive for hours.
+	confirmTime = 15 * time.Second
 )
 
 // Survey is what a cluster knew of its lost files at one time. Shards list only the files that hold the lost spans.
@@ -30,16 +34,18 @@ const (
 type Survey struct {
 	checker      *Checker
 	files, bytes uint64
+	unconfirmed  bool              // readers have reported bad blocks that the shards have not verified yet
 	holders      []eggs.InodeID    // some of the lost files
 	shards       [eggs.Shards]bool // that may have one. Files share spans only within a shard
 	known        lru.Cache[eggs.InodeID, bool]
 }
 
 // Survey asks all shards. That takes time in proportion to the files that await repair. A key that is confined to a
-// volume may not ask, and gets a survey without lost files.
+// volume may not ask, so its survey has to examine every file.
 func (k *Checker) Survey(ctx context.Context) (*Survey, error) {
 	s := &Survey{checker: k, known: lru.New[eggs.InodeID, bool](cachedFiles)}
 	if k.c.Root() != eggs.Root {
+		s.suspectAll()
 		return s, nil
 	}
 	counts, holders, err := k.c.CountSafety(ctx, nil, k.gone)
@@ -47,8 +53,9 @@ func (k *Checker) Survey(ctx context.Context) (*Survey, error) {
 		return nil, err
 	}
 	s.files, s.bytes = counts.GetLost().GetFiles(), counts.GetLost().GetBytes()
+	s.unconfirmed = counts.GetReported() > 0
 	if s.files > uint64(len(holders)) {
-		s.SuspectAll()
+		s.suspectAll()
 		return s, nil
 	}
 	s.holders = holders
@@ -56,6 +63,20 @@ func (k *Checker) Survey(ctx context.Context) (*Survey, error) {
 		s.shards[id.Shard()] = true
 	}
 	return s, nil
+}
+
+// ConfirmedSurvey is Survey, but first waits up to confirmTime until the shards have verified the reports of readers
+// and probes.
+func (k *Checker) ConfirmedSurvey(ctx context.Context) (*Survey, error) {
+	for end := time.Now().Add(confirmTime); ; {
+		s, err := k.Survey(ctx)
+		if err != nil || !s.unconfirmed || time.Now().After(end) {
+			return s, err
+		}
+		if !backoff.Sleep(ctx, time.Second) {
+			return nil, context.Cause(ctx)
+		}
+	}
 }
 
 // NewSurvey is NewChecker and Survey.
@@ -67,8 +88,7 @@ func NewSurvey(ctx context.Context, c *client.Client) (*Survey, error) {
 	return k.Survey(ctx)
 }
 
-// SuspectAll has the survey examine the files of all shards.
-func (s *Survey) SuspectAll() {
+func (s *Survey) suspectAll() {
 	for i := range s.shards {
 		s.shards[i] = true
 	}

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -15,7 +16,7 @@ func (r *round) findLost(ctx context.Context) (err error) {
 	if r.checker, err = loss.NewChecker(ctx, r.cfg.Replica); err != nil {
 		return err
 	}
-	if r.losses, err = r.checker.Survey(ctx); err != nil || r.losses.Equal(r.repaired) {
+	if r.losses, err = r.checker.ConfirmedSurvey(ctx); err != nil || r.losses.Equal(r.repaired) {
 		return err
 	}
 	tree := treeOf(r.cfg.Replica, r.base.replica)
@@ -33,9 +34,19 @@ func (r *round) noteRepaired() {
 	}
 }
 
-// lostFiles returns the files that are known to be lost in the tree that a promotion would give.
+// lostSearchTime bounds how long a failover waits for the names of lost files. The replica may have a billion files.
+const lostSearchTime = 2 * time.Minute
+
+// lostFiles returns the files that are known to be lost in the tree that a promotion would give. With an error it
+// returns those that it has found.
 func (r *replica) lostFiles(ctx context.Context, toRestore client.NamedSnapshot) ([]string, error) {
-	survey, err := loss.NewSurvey(ctx, r.c)
+	ctx, cancel := context.WithTimeout(ctx, lostSearchTime)
+	defer cancel()
+	checker, err := loss.NewChecker(ctx, r.c)
+	if err != nil {
+		return nil, err
+	}
+	survey, err := checker.ConfirmedSurvey(ctx)
 	if err != nil {
 		return nil, err
 	}

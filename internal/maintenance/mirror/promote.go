@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"eggsfs/client"
@@ -20,7 +21,8 @@ type PromoteReport struct {
 	Incomplete bool
 	// Lost is set by ForcePromote: the files of that round that the replica cannot read. One that the unfinished round
 	// has replaced keeps that newer version.
-	Lost []string
+	Lost      []string
+	Unchecked bool // the search for them has not ended
 }
 
 // Promote makes a replica writable, with the tree of its last finished round. It needs no source, and fences the
@@ -71,13 +73,12 @@ func promote(ctx context.Context, c *client.Client, volume eggs.InodeID, force b
 		if err != nil && (!force || treesync.AffectsAll(err)) {
 			return PromoteReport{}, err
 		}
-		report.Restored, report.Incomplete = err == nil, err != nil
+		report.Incomplete = err != nil || len(report.Lost) > 0
+		report.Restored = !report.Incomplete
 	}
 	if force {
 		lost, err := r.lostFiles(ctx, client.NamedSnapshot{})
-		if err != nil {
-			return PromoteReport{}, err
-		}
+		report.Unchecked = err != nil
 		report.Lost = slices.Compact(slices.Sorted(slices.Values(append(report.Lost, lost...))))
 	}
 	if err := r.removeOtherRounds(ctx); err != nil {
@@ -96,7 +97,10 @@ func (r *replica) checkPromotable(ctx context.Context, m *wire.Mirror) error {
 	if len(lost) > 0 {
 		return lostFilesError(lost)
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("searching for lost files, which `eggs mirror promote --force` does not need: %w", err)
+	}
+	return nil
 }
 
 // snapshotToRestore returns the zero value if the tree can be promoted as it is.

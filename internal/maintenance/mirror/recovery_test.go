@@ -241,3 +241,22 @@ func TestPolicyOfLinkedFile(t *testing.T) {
 		}
 	})
 }
+
+// TestFailingResyncGivesWay: the next attempt removed each file that the source had touched since, and could not write it
+// again.
+func TestFailingResyncGivesWay(t *testing.T) {
+	onSites(t, func(a, b *site) {
+		a.put("f", large("f"))
+		b.round(b.start(b.config(a)))
+		a.put("too-much", large("x"))
+		b.w.SetFull(b.c, true)
+		cfg := b.config(a)
+		cfg.Resync = true
+		m := b.start(cfg)
+		_, err := m.Round(b.Context())
+		b.expectError(err, "no space")
+		_, err = a.c.SetAttr(a.Context(), a.id("f"), client.SetAttr{Mode: new(uint32(0o600))})
+		require.NoError(a, errors.Join(err, a.c.Unlink(a.Context(), a.root, "too-much", 0)))
+		b.round(m)
+	})
+}

@@ -97,7 +97,7 @@ func (r *replica) undo(ctx context.Context, changes *treesync.Changes, unreadabl
 // changed, and which waits for the transactions that a fenced writer has begun.
 func (r *replica) changesBackTo(ctx context.Context, base client.NamedSnapshot) (*treesync.Changes, error) {
 	from := r.live()
-	pair := pairPrefixOf(cmp.Or(base.Name, r.w.Record().Round))
+	pair := cmp.Or(pairPrefixOf(r.w.Record().Round), pairPrefixOf(base.Name))
 	now, err := r.snapshot(ctx, undoPrefix+newRoundName(pair), 24*time.Hour)
 	if err == nil {
 		defer remove(r.w.Context(ctx), r.c, now) // otherwise it is pruned, or expires

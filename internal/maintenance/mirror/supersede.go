@@ -5,6 +5,7 @@ import (
 	"context"
 	"path"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -44,19 +45,44 @@ func (r *round) supersede(ctx context.Context) error {
 	if err := r.replica.freeName(ctx, r.replicas, failed.Name); err != nil || isEmpty(later) {
 		return err
 	}
-	undo, err := r.replica.changesBackTo(ctx, r.base.replica)
+	if !r.compares {
+		return r.undoOutdated(ctx, r.base.replica, later)
+	}
+	// A resync can go on from any tree, so undoing only serves to free space.
+	saved, ok := findSaved(r.replicas, r.record(), beforeResync)
+	if !ok {
+		saved, ok = findSaved(r.replicas, r.record(), beforeFollow)
+	}
+	if ok && r.lackedSpace() {
+		if err := r.undoOutdated(ctx, saved, later); treesync.AffectsAll(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// lackedSpace reports whether the last attempt has failed for lack of space. It may have been another process, which
+// has recorded only the text.
+func (r *round) lackedSpace() bool {
+	text := r.record().Error
+	return strings.Contains(text, eggs.NoSpace.String()) || strings.Contains(text, eggs.Quota.String())
+}
+
+// undoOutdated takes the paths of later back to the tree from which the round began.
+func (r *round) undoOutdated(ctx context.Context, start client.NamedSnapshot, later *treesync.Changes) error {
+	undo, err := r.replica.changesBackTo(ctx, start)
 	if err != nil {
 		return err
 	}
 	defer undo.Close()
-	if err := undo.Restrict(later, r.compares); err != nil {
+	if err := undo.Restrict(later); err != nil {
 		return err
 	}
 	err = r.replica.undo(ctx, undo, nil)
 	if eggs.KindOf(err) == eggs.Quota && r.base.replica.Root != 0 { // the mixture is larger than the base
 		err = r.replica.restore(ctx, r.base.replica, nil)
 	}
-	if err != nil {
+	if err != nil || !r.lackedSpace() {
 		return err
 	}
 	return r.freeUndone(ctx, undo)

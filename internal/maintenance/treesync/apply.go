@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 
@@ -92,6 +93,7 @@ func Apply(ctx context.Context, changes *Changes, to Destination, o ApplyOptions
 		defer a.dropPostponed()
 	}
 	displaced, surplus := a.plan()
+	a.hasSurplus = surplus
 	for _, pass := range []struct {
 		needed bool
 		run    func(context.Context)
@@ -131,6 +133,11 @@ type applier struct {
 	later     *postponed     // nil: a quota's refusal is a failure. Its content is guarded by mu
 	checker   *loss.Checker  // of the source; nil: Content reads the source, or AcceptLost is set
 	filesTags *FilesTags     // of the source
+
+	// A restore removes nothing that may be the only readable version of a file.
+	keptDirs     map[string]bool // directories that are in the way of a file that cannot be read
+	hasSurplus   bool
+	keepsSurplus atomic.Bool // such a file is missing from the destination, and may have been renamed
 
 	mu     sync.Mutex      // also held during callbacks
 	linked *spill.Strings  // the names that writeEntries leaves to writeLinked

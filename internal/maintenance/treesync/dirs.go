@@ -146,6 +146,9 @@ func (a *applier) finishDirs(ctx context.Context) {
 
 // removeEntries removes either the entries that are in the way of others, or the rest.
 func (a *applier) removeEntries(ctx context.Context, displaced bool) {
+	if a.keepsSurplus.Load() {
+		return
+	}
 	a.pass(ctx, visitor{
 		wants: func(c *Change) bool {
 			if c.Kind == Removed {
@@ -153,8 +156,11 @@ func (a *applier) removeEntries(ctx context.Context, displaced bool) {
 			}
 			return c.Old.ID.IsDir()
 		},
-		enter: func(ctx context.Context, d *directory) { a.find(ctx, d) },
-		file:  a.unlink,
+		enter: func(ctx context.Context, d *directory) {
+			a.find(ctx, d)
+			d.skipped = d.skipped || a.keptDirs[d.Path]
+		},
+		file: a.unlink,
 		leave: func(ctx context.Context, d *directory) {
 			if d.Kind == Removed && d.displaced == displaced && d.id != 0 && !d.stays {
 				a.rmdir(ctx, d)

@@ -43,7 +43,8 @@
 // With SharedSpans, and unless it fills a clone, Apply is a restore:
 //
 //   - It shares every block of the source, so it needs no free space, and the files are as safe as the snapshot's.
-//   - It leaves a path as it is if the source's content cannot be read (restore.go).
+//   - It leaves a path as it is if the source's content cannot be read. If that path is missing, it skips pass 4
+//     (restore.go).
 //   - It changes nothing if the result would exceed a quota (quota.go).
 //   - It resets the tags that a client key could have changed, and reports all that differ (restore_policies.go).
 package treesync

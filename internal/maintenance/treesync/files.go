@@ -1,6 +1,7 @@
 package treesync
 
 import (
+	"cmp"
 	"context"
 
 	"eggsfs/client"
@@ -35,21 +36,18 @@ func (a *applier) writeEntries(ctx context.Context) {
 				a.deferLinked(f)
 				return
 			}
-			if a.postpone(&f.Change, e.parent.refusal) {
-				return
-			}
-			if op, err := a.writeSingle(ctx, f, e.parent.empty); !a.postpone(&f.Change, err) {
+			if op, err := a.writeSingle(ctx, f, e.parent); !a.postpone(&f.Change, err) {
 				a.report(ctx, op, &f.Change, err)
 			}
 		},
 	})
 }
 
-func (a *applier) writeSingle(ctx context.Context, f *File, free bool) (Op, error) {
-	if err := a.checkReadable(ctx, f); err != nil {
+func (a *applier) writeSingle(ctx context.Context, f *File, dir *directory) (Op, error) {
+	if err := cmp.Or(a.checkReadable(ctx, f), dir.refusal); err != nil {
 		return Keep, err
 	}
-	if !free {
+	if !dir.empty {
 		if err := a.findReplaced(ctx, f); err != nil {
 			return Keep, err
 		}
@@ -133,6 +131,9 @@ func (a *applier) write(ctx context.Context, f *File) error {
 func (a *applier) vacate(ctx context.Context, f *File) error {
 	if f.Replaces == nil {
 		return nil
+	}
+	if err := f.CheckQuotas(ctx, a.Client); err != nil {
+		return err
 	}
 	return ignoreNotExist(a.Client.Unlink(ctx, f.Dir, f.Name, 0))
 }

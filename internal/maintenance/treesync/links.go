@@ -48,10 +48,6 @@ func (a *applier) writeLinked(ctx context.Context) {
 
 // writeGroup makes the names of one source file lead to one file.
 func (a *applier) writeGroup(ctx context.Context, all []*File) {
-	lacksDir := slices.ContainsFunc(all, func(f *File) bool { return f.Dir == 0 })
-	if lacksDir && a.postponeGroup(all, eggs.Quota) {
-		return
-	}
 	source, err := a.changes.source.View.Stat(ctx, all[0].New.ID)
 	if err != nil {
 		a.stop(err)
@@ -96,6 +92,10 @@ func (a *applier) postponeGroup(names []*File, err error) (postponed bool) {
 func (a *applier) linkAll(ctx context.Context, names []*File) []outcome {
 	var first *File
 	err := a.checkReadable(ctx, names...)
+	lacksDir := slices.ContainsFunc(names, func(f *File) bool { return f.Dir == 0 })
+	if err == nil && lacksDir && !a.DryRun {
+		err = eggs.Quota // which has refused that directory
+	}
 	if err == nil {
 		first, err = a.findReusable(ctx, names)
 	}

@@ -131,16 +131,35 @@ func (a *applier) checkFits(ctx context.Context, g growth, above bool) error {
 
 // excess says why a quota refuses a restore, or returns "".
 func (a *applier) excess(q client.Quota, g growth) string {
+	if isConfined := a.Client.Root() != eggs.Root; isConfined && q.MaxStored > 0 && q.Stored >= q.MaxStored {
+		return "has reached its limit stored: restore with a key that is not confined to the volume"
+	}
+	return overQuota(q, g)
+}
+
+func overQuota(q client.Quota, g growth) string {
 	const text = "would have %d %s, and its quota is %d: raise that with 'eggs policy set'"
 	bytes, files := q.Used.Bytes+g.net.Bytes, q.Used.Files+q.Used.Directories+g.net.Files
-	isConfined := a.Client.Root() != eggs.Root
 	switch {
 	case g.addsBytes && q.MaxBytes > 0 && bytes > q.MaxBytes:
 		return fmt.Sprintf(text, bytes, "bytes", q.MaxBytes)
 	case g.addsFiles && q.MaxFiles > 0 && files > q.MaxFiles:
 		return fmt.Sprintf(text, files, "files", q.MaxFiles)
-	case isConfined && q.MaxStored > 0 && q.Stored >= q.MaxStored:
-		return "has reached its limit stored: restore with a key that is not confined to the volume"
 	}
 	return ""
+}
+
+// CheckQuotas fails with Kind Quota if the destination would exceed a quota with the file in place of f.Replaces.
+func (f *File) CheckQuotas(ctx context.Context, c *client.Client) error {
+	added := quota.Usage{Bytes: f.Source.Size, Files: 1}
+	if f.Replaces != nil {
+		added = added.Minus(quota.Usage{Bytes: f.Replaces.Size, Files: 1})
+	}
+	quotas, err := c.Quotas(ctx, f.Dir)
+	for _, q := range quotas {
+		if why := overQuota(q, growth{net: added, addsBytes: f.Source.Size > 0, addsFiles: true}); why != "" {
+			return refusal(eggs.Quota, "a directory above it "+why)
+		}
+	}
+	return err
 }

@@ -41,6 +41,9 @@ func (a *applier) prepare(ctx context.Context) (_ context.Context, err error) {
 	if !a.isRestore() {
 		return ctx, nil
 	}
+	if err := a.findKeptDirs(ctx); err != nil {
+		return nil, err
+	}
 	return quota.IgnoreStored(private.WithExactCopy(ctx)), a.checkQuotas(ctx)
 }
 
@@ -55,8 +58,32 @@ func (a *applier) checkReadable(ctx context.Context, names ...*File) error {
 		check = a.checker.Check
 	}
 	err := check(ctx, names[0].Source)
-	if loss.IsUnreadable(err) {
-		return fmt.Errorf("the snapshot's file is not restored: %w", err)
+	if err == nil {
+		return nil
 	}
-	return err
+	if a.hasSurplus && slices.ContainsFunc(names, func(f *File) bool { return f.Old.ID == 0 }) {
+		a.keepsSurplus.Store(true)
+		return fmt.Errorf("the snapshot's file is not restored: %w. It may have another name now, so no file is "+
+			"removed until this path exists", err)
+	}
+	return fmt.Errorf("the snapshot's file is not restored: %w", err)
+}
+
+// findKeptDirs sets a.keptDirs.
+func (a *applier) findKeptDirs(ctx context.Context) error {
+	a.keptDirs = map[string]bool{}
+	var previous Change
+	for c := range a.relevantChanges {
+		displacesDir := previous.displaced && previous.IsDir() && previous.Path == c.Path
+		previous = c
+		if !displacesDir || a.checker == nil {
+			continue
+		}
+		if err := a.checker.Probe(ctx, &client.Attr{ID: c.New.ID, Size: c.New.Size}); loss.IsUnreadable(err) {
+			a.keptDirs[c.Path] = true
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }

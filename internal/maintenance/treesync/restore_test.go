@@ -167,3 +167,27 @@ func TestRestoreOfLinkPolicies(t *testing.T) {
 		}
 	})
 }
+
+// TestRestoreKeepsRenamedFile: the snapshot's file could not be read, and the restore removed the present one, which had
+// another name. It also removed a directory that was in the way of such a file.
+func TestRestoreKeepsRenamedFile(t *testing.T) {
+	onSite(t, func(s *site) {
+		content := strings.Repeat("x", 100_000)
+		lost := []eggs.InodeID{s.put(s.root, "f", content, plain), s.put(s.root, "x", content, plain)}
+		old := s.snapshot()
+		memcluster.Empty(s, s.c, s.root)
+		s.put(s.root, "renamed", "newer", plain)
+		s.put(memcluster.Mkdir(s, s.c, s.root, "x"), "y", "newer", plain)
+		for _, id := range lost {
+			s.w.LoseContent(s.c, id, false)
+		}
+		failed := ": " + eggs.IO.String()
+		s.expect("restore", slices.Concat(s.restore(old)), "update ", "f"+failed, "x"+failed)
+
+		require.NoError(s, s.c.Rename(s.Context(), s.root, "x", s.root, "z", false))
+		s.put(s.root, "f", "", plain)
+		s.put(s.root, "x", "", plain)
+		s.expect("once the paths exist", slices.Concat(s.restore(old)),
+			"remove renamed", "remove z", "remove z/y", "update ", "f"+failed, "x"+failed)
+	})
+}

@@ -8,8 +8,7 @@ import (
 
 // Restrict keeps of the changes that undo a partial Apply only those at the paths of later. later are the changes from
 // the new tree of that Apply to the tree of the next one. What both trees have in common thus stays in the destination.
-// With keepDirs no directory is removed.
-func (s *Changes) Restrict(later *Changes, keepDirs bool) error {
+func (s *Changes) Restrict(later *Changes) error {
 	next, stop := iter.Pull(later.replacedPaths)
 	defer stop()
 	kept := s.temp.Strings()
@@ -23,7 +22,7 @@ func (s *Changes) Restrict(later *Changes, keepDirs bool) error {
 		isInBoth := c.Old.ID != 0 && c.New.ID != 0
 		switch {
 		case c.Kind == Removed && c.IsDir():
-			c.stays = keepDirs || !differs
+			c.stays = !differs
 			kept.Add(c.encode())
 		case differs, isInBoth && (c.IsDir() || c.New.Linked): // Apply needs all present names of a linked file
 			kept.Add(record)

@@ -65,6 +65,7 @@ func (m *model) startCluster() {
 	}
 	m.must(m.Begin())
 	m.connect()
+	m.firstCluster = m.facts().Cluster
 	m.settle()
 }
 

@@ -105,6 +105,9 @@ func (m *model) hardLink() {
 	if m.crossesVolumes(err, v, to) {
 		return
 	}
+	if errors.Is(err, eggs.Quota) && v.held && !m.admitted(err, to, v.weight()) { // either cause may refuse it
+		return
+	}
 	if taken := m.at(to).id != 0; taken || v.held {
 		if taken && !errors.Is(err, eggs.Exist) || !taken && !errors.Is(err, eggs.Permission) {
 			m.failf("a link of %s (legal hold: %t) as %s (taken: %t) returned %v", v.path, v.held, to, taken, err)

@@ -90,6 +90,8 @@ type model struct {
 	began   time.Time
 	real    float64 // when it began, in real time
 
+	firstCluster uint64 // its id before any restore
+
 	disks     []*testDisk
 	noWrites  bool     // too many disks may be full or read-only for a write
 	disturbed bool     // a fault or a change of the cluster is in progress

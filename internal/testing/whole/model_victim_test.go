@@ -145,6 +145,9 @@ func (v *victim) injectFaults() {
 func (v *victim) lose(p string) {
 	key, err := auth.LoadKey(v.key())
 	v.must(err)
+	if cluster := v.facts().Cluster; cluster != v.firstCluster {
+		key.Blocks().Bind(eggs.ClusterID(cluster))
+	}
 	spans, _, err := v.client.BlockSpans(v.ctx, v.want.attrs[p].ID, 0)
 	v.must(err)
 	for _, b := range spans[0].Blocks[:3] {
@@ -168,7 +171,7 @@ func (v *victim) awaitKnownLoss() {
 }
 
 // checkOutcome reports whether a recovery has succeeded. After a failure, each of the snapshot's paths that could be
-// read has its former content or the snapshot's. A quota must have refused everything.
+// read has its former content or the snapshot's. A quota that is too small must have refused everything.
 func (v *victim) checkOutcome(err error, mayFail bool) bool {
 	if err == nil {
 		v.checkRestored(v.root, v.want)
@@ -181,10 +184,12 @@ func (v *victim) checkOutcome(err error, mayFail bool) bool {
 		v.failf("the recovery has failed: %v", err)
 	}
 	now := v.readable()
+	_, hasLostPath := v.files()[v.lost]
+	mayRemove := v.lost == "" || hasLostPath // otherwise the lost file has been renamed
 	for p, was := range v.before {
 		wanted, inSnapshot := v.want.data[p]
-		isRestored := inSnapshot && bytes.Equal(now[p], wanted) || !inSnapshot && now[p] == nil
-		if !bytes.Equal(now[p], was) && (!isRestored || errors.Is(err, eggs.Quota)) {
+		isRestored := inSnapshot && bytes.Equal(now[p], wanted) || !inSnapshot && now[p] == nil && mayRemove
+		if !bytes.Equal(now[p], was) && (!isRestored || v.tooSmall && errors.Is(err, eggs.Quota)) {
 			v.failf("the recovery has failed, and %s has neither its content nor the snapshot's: %v", p, err)
 		}
 	}

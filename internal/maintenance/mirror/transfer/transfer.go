@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -100,8 +99,10 @@ type job struct {
 
 // Create implements treesync.Content.
 func (c *Content) Create(ctx context.Context, f *treesync.File, o client.CreateOptions) (_ client.Writer, err error) {
-	if err := c.checkQuotas(ctx, f); err != nil {
-		return nil, err
+	if f.Replaces == nil || f.Source.Size > f.Replaces.Size { // a quota would refuse only the end of the transfer
+		if err := f.CheckQuotas(ctx, c.cfg.Replica); err != nil {
+			return nil, err
+		}
 	}
 	j := &job{File: f, options: o}
 	if j.crc, j.inline, err = c.inspect(ctx, f); err != nil {
@@ -117,22 +118,6 @@ func (c *Content) Create(ctx context.Context, f *treesync.File, o client.CreateO
 		}
 	}
 	return c.fromSource(ctx, j)
-}
-
-// checkQuotas refuses a file before its transfer, of which a quota would otherwise refuse only the end.
-func (c *Content) checkQuotas(ctx context.Context, f *treesync.File) error {
-	growth := f.Source.Size
-	if f.Replaces != nil {
-		growth -= f.Replaces.Size
-	}
-	quotas, err := c.cfg.Replica.Quotas(ctx, f.Dir)
-	for _, q := range quotas {
-		if q.MaxBytes > 0 && growth > max(q.MaxBytes-q.Used.Bytes, 0) {
-			return eggs.E("transfer.Create", eggs.Quota, fmt.Sprintf("it needs %d bytes, and %d of %d are used", growth,
-				q.Used.Bytes, q.MaxBytes))
-		}
-	}
-	return err
 }
 
 // fromSource transfers a file.
