@@ -34,7 +34,7 @@ func (r *testMount) localDir() string {
 	dir, err := os.MkdirTemp("/var/tmp", "eggs-acl-")
 	r.ok(err)
 	r.Cleanup(func() { os.RemoveAll(dir) })
-	if err := unix.Setxattr(dir, acl.Default, nil, 0); err != nil {
+	if err := unix.Removexattr(dir, acl.Default); err != nil && err != unix.ENODATA {
 		r.Fatalf("the temporary directory has no ACLs: %v", err)
 	}
 	r.ok(os.Chmod(dir, 0o755))

@@ -22,20 +22,6 @@ const (
 	emptyIOSize = 256 << 10
 )
 
-// typeBits returns the type of an inode. a may be nil.
-func typeBits(id eggs.InodeID, a *client.Attr) uint32 {
-	if a != nil && a.Special.Valid() {
-		return a.Special.Type
-	}
-	switch id.Kind() {
-	case eggs.KindDirectory:
-		return syscall.S_IFDIR
-	case eggs.KindSymlink:
-		return syscall.S_IFLNK
-	}
-	return syscall.S_IFREG
-}
-
 func stamp(t eggs.Time) (sec uint64, nsec uint32) {
 	s := t.Std()
 	return uint64(s.Unix()), uint32(s.Nanosecond())
@@ -59,7 +45,7 @@ func (f *fileSystem) fillAttr(out *gofuse.Attr, a *vfs.Attr) {
 		mode = a.ModeWithoutACL()
 	}
 	out.Ino = a.ID.Ino()
-	out.Mode, out.Rdev = mode&0o7777|typeBits(a.ID, &a.Attr), a.Special.Device
+	out.Mode, out.Rdev = mode&0o7777|vfs.FileType(a.ID, &a.Attr), a.Special.Device
 	out.Uid, out.Gid = a.UID, a.GID
 	out.Size, out.Blocks, out.Blksize = uint64(a.Size), a.Blocks, ioSize
 	if a.Size == 0 && a.ID.Kind() == eggs.KindFile {
@@ -86,7 +72,7 @@ func (f *fileSystem) replyAttr(r attrRequest, out *gofuse.AttrOut, a *vfs.Attr, 
 	if err == nil {
 		f.fillAttr(&out.Attr, a)
 		f.acls.show(a.ID, hasACL(&a.Attr))
-		if f.dirTimes.show(r, a.ID) {
+		if f.dirTimes.show(r, a.ID) && !f.failedLookups.has(f.node(a.ID)) {
 			out.SetTimeout(a.Timeout)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
@@ -23,6 +24,9 @@ const copySize = 300_000 // bytes: several blocks, the last one not whole
 func withCache(t *testing.T, passthrough bool) func(*Config) {
 	return func(c *Config) { c.CacheDir, c.noPassthrough = t.TempDir(), !passthrough }
 }
+
+// hasPassthrough reports whether the kernel can read copies by itself. Otherwise the daemon does.
+func (r *testMount) hasPassthrough() bool { return r.m.fs.kernel.has(gofuse.CAP_PASSTHROUGH) }
 
 // warm has a file in the mount's cache, and out of the kernel's memory.
 func (r *testMount) warm(name string) {
@@ -55,7 +59,7 @@ func TestReadFromCache(t *testing.T) {
 		f, err := os.Open(r.path("f"))
 		r.ok(err)
 		defer f.Close()
-		if n := r.m.fs.passthrough.backings(); (n == 1) != passthrough {
+		if n := r.m.fs.passthrough.backings(); (n == 1) != (passthrough && r.hasPassthrough()) {
 			t.Errorf("the kernel reads %d copies by itself; want that: %v", n, passthrough)
 		}
 		got, err := io.ReadAll(f)
@@ -165,7 +169,7 @@ func TestWriteWhileReadFromCache(t *testing.T) {
 		r.warm(name)
 		reader, err := os.Open(r.path(name))
 		r.ok(err)
-		if r.m.fs.passthrough.backings() != 1 {
+		if r.hasPassthrough() && r.m.fs.passthrough.backings() != 1 {
 			t.Fatalf("%s: the kernel does not read the copy by itself", name)
 		}
 		after := change(r.path(name))

@@ -12,12 +12,12 @@ import (
 // user who mounted.
 const controlDir = "/sys/fs/fuse/connections"
 
-// openAbortFile opens the fusectl file that aborts the connection of the mount.
+// openControlFile opens a fusectl file of the mount's connection.
 //
 // The kernel reuses the number of a connection as soon as it has ended. An open file stays bound to the connection that
 // it was opened for, and a write to it does nothing once that has ended. So the file is opened once, while the mount
 // is pinned.
-func (m *Mounted) openAbortFile() (*os.File, error) {
+func (m *Mounted) openControlFile(name string, flags int) (*os.File, error) {
 	pin, err := unix.Open(m.path, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: m.path, Err: err}
@@ -26,21 +26,31 @@ func (m *Mounted) openAbortFile() (*os.File, error) {
 	if !m.attached() {
 		return nil, fmt.Errorf("%s is not mounted", m.path)
 	}
-	name := fmt.Sprintf("%d/abort", m.fs.procs.Major<<20|m.fs.procs.Minor) // the kernel's own encoding of the device
-	file, err := os.OpenFile(controlDir+"/"+name, os.O_WRONLY, 0)
+	name = fmt.Sprintf("%d/%s", m.fs.procs.Major<<20|m.fs.procs.Minor, name) // the kernel's encoding of the device
+	file, err := os.OpenFile(controlDir+"/"+name, flags, 0)
 	if err == nil {
 		return file, nil
 	}
-	file, privateErr := openInPrivateControl(name)
+	file, privateErr := openInPrivateControl(name, flags)
 	if privateErr != nil {
 		return nil, errors.Join(err, fmt.Errorf("mount fusectl: %w", privateErr))
 	}
 	return file, nil
 }
 
+// openControlDir opens the connection's directory in fusectl, which stays bound to it like a file.
+func (m *Mounted) openControlDir() (*os.Root, error) {
+	dir, err := m.openControlFile(".", os.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	return os.OpenRoot(fmt.Sprint("/proc/self/fd/", dir.Fd()))
+}
+
 // openInPrivateControl opens a file of fusectl through a mount that is in no directory tree. Containers rarely have
 // fusectl mounted. It needs CAP_SYS_ADMIN.
-func openInPrivateControl(name string) (*os.File, error) {
+func openInPrivateControl(name string, flags int) (*os.File, error) {
 	config, err := unix.Fsopen("fusectl", unix.FSOPEN_CLOEXEC)
 	if err != nil {
 		return nil, err
@@ -54,7 +64,7 @@ func openInPrivateControl(name string) (*os.File, error) {
 		return nil, err
 	}
 	defer unix.Close(root)
-	fd, err := unix.Openat(root, name, unix.O_WRONLY|unix.O_CLOEXEC, 0)
+	fd, err := unix.Openat(root, name, flags|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -59,6 +59,9 @@ func (f *fileSystem) Lookup(
 		f.vfs.AwaitCreator(ctx, callerOf(in, false), dir, name)
 		e, err = f.vfs.Lookup(ctx, callerOf(in, false), dir, name)
 	}
+	if err != nil && f.keepName(in, name, statusOf(err), out) {
+		return gofuse.OK
+	}
 	limit, denied := f.checkPastLookup(ctx, in, name, &e.Attr.Attr, err)
 	if err == nil && denied != nil && e.ID != 0 {
 		f.vfs.Forget(e.ID, 1)
@@ -67,6 +70,7 @@ func (f *fileSystem) Lookup(
 	st := f.replyFound(r, out, &e, denied)
 	if st.Ok() {
 		f.passthrough.shown(out)
+		f.failedLookups.clear(out.NodeId)
 	}
 	return st
 }
@@ -221,7 +225,7 @@ func (f *fileSystem) readDir(
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	encode := func(e vfs.DirEntry) bool {
-		mode := typeBits(e.Node, e.Attr)
+		mode := vfs.FileType(e.Node, e.Attr)
 		if e.Attr == nil && mode == syscall.S_IFREG {
 			mode = 0 // DT_UNKNOWN: it may be a special file
 		}

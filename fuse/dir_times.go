@@ -17,6 +17,7 @@ import (
 type dirTimes struct {
 	omitted atomic.Uint64 // counts the invalidations that were left out
 	slots   [1 << dirSlotBits]dirSlot
+	oneSlot bool
 }
 
 // dirSlotBits gives 1,024 slots of 40 bytes: far more than there are directories that are written at once.
@@ -37,7 +38,7 @@ type attrRequest struct {
 }
 
 func (t *dirTimes) lock(dir eggs.InodeID) *dirSlot {
-	s := &t.slots[slotOf(dir, dirSlotBits)]
+	s := &t.slots[slotOf(dir, dirSlotBits, t.oneSlot)]
 	s.mu.Lock()
 	return s
 }

@@ -18,6 +18,12 @@
 // The kernel has a limited number of slots for read-ahead, writeback and RELEASE. So none of these handlers may wait
 // for the kernel to read or write pages. RELEASE is answered before its work begins (release.go).
 //
+// # Older kernels
+//
+// Mount checks what the kernel has granted, and works around what is missing or refuses to mount (kernel.go). Two
+// differences have no flag: writeback that later requests overtake (writeback.go), and failed lookups that end the
+// mounts on a name (failed_lookup.go).
+//
 // # Shutdown
 //
 // Mounted.Unmount does not wait for programs or for the kernel's connection, which a bind mount keeps alive. It

@@ -70,6 +70,9 @@ func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (handle, er
 		return handle{file: h, view: n.view}, err
 	}
 	c := callerOf(&in.InHeader, in.Mode&gofuse.OPEN_KILL_SUIDGID != 0)
+	if in.Flags&unix.O_TRUNC != 0 && in.Uid != 0 && !f.kernel.has(gofuse.CAP_HANDLE_KILLPRIV_V2) {
+		c.ClearSetID = true // such a kernel clears the bits itself at every change but this one
+	}
 	h, err := f.vfs.Open(ctx, c, f.inode(in.NodeId), in.Flags)
 	if err != nil {
 		return handle{}, err

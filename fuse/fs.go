@@ -29,6 +29,7 @@ type fileSystem struct {
 	limits spool.Limits
 	procs  *procfs.Inspector
 	server *gofuse.Server // nil until the mount answers
+	kernel kernel
 
 	handles        handles
 	interruptibles interruptibles
@@ -42,7 +43,9 @@ type fileSystem struct {
 	measures       measures
 	acls           acls
 	dirTimes       dirTimes
-	unknownCaller  sync.Once // see checkCaller
+	failedLookups  failedLookups
+	writeback      *lateWriter // nil: the kernel is none
+	unknownCaller  sync.Once   // see checkCaller
 
 	releases chan struct{} // has an element for each handle that is being released
 
@@ -110,8 +113,10 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 	f.procs.CacheDescriptors = c.CacheDescriptors
 	f.requests.active, f.requests.procs = map[*request]struct{}{}, f.procs
 	f.handles.open = map[uint64]handle{}
+	f.failedLookups.byNode = map[uint64]map[uint32]*failedLookup{}
 	f.releases = make(chan struct{}, maxReleases)
-	f.acls.served, _ = lru.NewWithEvict(maxServedACLs, f.dropACL) // the size is valid
+	f.acls.served, _ = lru.NewWithEvict(c.cacheSize(maxServedACLs), f.dropACL) // the size is valid
+	f.acls.oneSlot, f.dirTimes.oneSlot = c.tinyCaches, c.tinyCaches
 	f.past = past.NewChecker(querier, c.Root, c.NoACL)
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
@@ -120,7 +125,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 		RootPath: c.RootPath, Mountpoint: c.Mountpoint,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,
 		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly,
-		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,
+		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit, TinyCaches: c.tinyCaches,
 	})
 	f.startSnapshots(untraced)
 	f.shutdown = sync.OnceValue(func() error { return f.vfs.Shutdown(f.gate.close) })
@@ -162,6 +167,7 @@ func creatorOf(in *gofuse.InHeader, umask uint32) vfs.Caller {
 func (f *fileSystem) OnUnmount() {
 	_ = f.shutdown() // Mounted.Unmount returns the error
 	f.closeCache()
+	f.writeback.close()
 }
 
 // nodesOf returns the nodes by which the kernel may know an inode.
@@ -173,8 +179,13 @@ func (f *fileSystem) nodesOf(id eggs.InodeID) []uint64 {
 	return nodes
 }
 
-// slotOf hashes an inode to one of 2^bits slots.
-func slotOf(id eggs.InodeID, bits uint) uint64 { return uint64(id) * 0x9e3779b97f4a7c15 >> (64 - bits) }
+// slotOf hashes an inode to one of 2^bits slots. Tests set oneSlot.
+func slotOf(id eggs.InodeID, bits uint, oneSlot bool) uint64 {
+	if oneSlot {
+		return 0
+	}
+	return uint64(id) * 0x9e3779b97f4a7c15 >> (64 - bits)
+}
 
 // invalidateAttr has the kernel forget the attributes and ACLs of an inode. It waits for no lock of the inode.
 func (f *fileSystem) invalidateAttr(id eggs.InodeID) {
@@ -202,6 +213,7 @@ func (f *fileSystem) Disconnected() bool { return f.requests.disconnected() }
 
 var (
 	_ vfs.Connection    = (*fileSystem)(nil)
+	_ vfs.BindFinder    = (*procfs.Inspector)(nil)
 	_ vfs.MappingLister = (*procfs.Inspector)(nil)
 )
 

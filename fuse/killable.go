@@ -22,6 +22,12 @@ func lists(dir uint64) order { return order{scopes: [2]scope{{entriesOf, dir}}, 
 // served, and so keeps the order of writes.
 func transfers(fh uint64) order { return order{scopes: [2]scope{{handleOf, fh}}, holds: true} }
 
+// locking returns o with locks set.
+func (o order) locking(node uint64) order {
+	o.locks = node
+	return o
+}
+
 // track records a request, and returns the function that ends it.
 func (k killable) track(in *gofuse.InHeader, o order) func() {
 	r := k.requests.begin(in, o)
@@ -80,6 +86,9 @@ func (k killable) Create(c <-chan struct{}, in *gofuse.CreateIn, name string, ou
 func (k killable) Open(c <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
 	r := k.requests.begin(&in.InHeader, order{opens: true})
 	defer k.requests.end(r, func() { k.discardOpen(in.InHeader, in.NodeId, out.Fh, in.Flags) })
+	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+		return st
+	}
 	return k.fileSystem.Open(c, in, out)
 }
 
@@ -96,10 +105,14 @@ func (k killable) SetAttr(c <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.A
 		o.scopes[1] = scope{handleOf, fh}
 	}
 	if in.Valid&gofuse.FATTR_SIZE == 0 {
+		o.locks = in.NodeId
 		defer k.track(&in.InHeader, o)()
 	} else {
 		o.waits = false // the kernel holds back dirty pages during a truncate
 		defer k.trackContent(&in.InHeader, o, in.NodeId)()
+	}
+	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+		return st
 	}
 	return k.fileSystem.SetAttr(c, in, out)
 }
@@ -136,7 +149,10 @@ func (k killable) Symlink(c <-chan struct{}, in *gofuse.InHeader, to, name strin
 }
 
 func (k killable) Link(c <-chan struct{}, in *gofuse.LinkIn, name string, out *gofuse.EntryOut) gofuse.Status {
-	defer k.trackEntry(&in.InHeader, changes(entriesOf, in.NodeId), out)()
+	defer k.trackEntry(&in.InHeader, changes(entriesOf, in.NodeId).locking(in.Oldnodeid), out)()
+	if st := k.failedLookups.take(in.Oldnodeid, in.Pid); !st.Ok() {
+		return st
+	}
 	return k.fileSystem.Link(c, in, name, out)
 }
 
@@ -162,6 +178,9 @@ func (k killable) FsyncDir(c <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status 
 
 func (k killable) GetAttr(c <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.AttrOut) gofuse.Status {
 	defer k.track(&in.InHeader, order{})()
+	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+		return st
+	}
 	return k.fileSystem.GetAttr(c, in, out)
 }
 
@@ -177,21 +196,33 @@ func (k killable) Readlink(c <-chan struct{}, in *gofuse.InHeader) ([]byte, gofu
 
 func (k killable) GetXAttr(c <-chan struct{}, in *gofuse.InHeader, name string, dest []byte) (uint32, gofuse.Status) {
 	defer k.track(in, order{})()
+	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+		return 0, st
+	}
 	return k.fileSystem.GetXAttr(c, in, name, dest)
 }
 
 func (k killable) ListXAttr(c <-chan struct{}, in *gofuse.InHeader, dest []byte) (uint32, gofuse.Status) {
 	defer k.track(in, order{})()
+	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+		return 0, st
+	}
 	return k.fileSystem.ListXAttr(c, in, dest)
 }
 
 func (k killable) SetXAttr(c <-chan struct{}, in *gofuse.SetXAttrIn, name string, value []byte) gofuse.Status {
 	defer k.track(&in.InHeader, changes(attrsOf, in.NodeId))()
+	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+		return st
+	}
 	return k.fileSystem.SetXAttr(c, in, name, value)
 }
 
 func (k killable) RemoveXAttr(c <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
 	defer k.track(in, changes(attrsOf, in.NodeId))()
+	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+		return st
+	}
 	return k.fileSystem.RemoveXAttr(c, in, name)
 }
 
@@ -201,17 +232,23 @@ func (k killable) Read(c <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse
 }
 
 func (k killable) Write(c <-chan struct{}, in *gofuse.WriteIn, data []byte) (uint32, gofuse.Status) {
-	defer k.trackContent(&in.InHeader, transfers(in.Fh), in.NodeId)()
+	o := transfers(in.Fh)
+	if in.WriteFlags&gofuse.WRITE_CACHE != 0 {
+		o.writesBack = in.NodeId
+	} else {
+		o.locks = in.NodeId
+	}
+	defer k.trackContent(&in.InHeader, o, in.NodeId)()
 	return k.fileSystem.Write(c, in, data)
 }
 
 func (k killable) Fallocate(c <-chan struct{}, in *gofuse.FallocateIn) gofuse.Status {
-	defer k.trackContent(&in.InHeader, transfers(in.Fh), in.NodeId)()
+	defer k.trackContent(&in.InHeader, transfers(in.Fh).locking(in.NodeId), in.NodeId)()
 	return k.fileSystem.Fallocate(c, in)
 }
 
 func (k killable) CopyFileRange(c <-chan struct{}, in *gofuse.CopyFileRangeIn) (uint32, gofuse.Status) {
-	defer k.trackContent(&in.InHeader, transfers(in.FhOut), in.NodeIdOut)()
+	defer k.trackContent(&in.InHeader, transfers(in.FhOut).locking(in.NodeIdOut), in.NodeIdOut)()
 	return k.fileSystem.CopyFileRange(c, in)
 }
 
@@ -226,7 +263,7 @@ func (k killable) Flush(c <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
 }
 
 func (k killable) Fsync(c <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
-	defer k.track(&in.InHeader, changes(handleOf, in.Fh))()
+	defer k.track(&in.InHeader, changes(handleOf, in.Fh).locking(in.NodeId))()
 	return k.fileSystem.Fsync(c, in)
 }
 

@@ -87,7 +87,8 @@ func Mount(c Config) (*Mounted, error) {
 	f.server = server
 	m := &Mounted{fs: f, server: server, path: path, served: make(chan struct{})}
 	m.endServing = sync.OnceFunc(func() { close(m.served) })
-	if f.cache != nil && !c.noPassthrough {
+	f.kernel = describeKernel(server.KernelSettings().Flags64(), &c)
+	if f.cache != nil && !c.noPassthrough && f.kernel.has(gofuse.CAP_PASSTHROUGH) {
 		f.passthrough.log, f.passthrough.nodes = c.Logger, map[uint64]*openNode{}
 		f.passthrough.server = server
 	}
@@ -95,7 +96,8 @@ func Mount(c Config) (*Mounted, error) {
 		f.procs.Blind = true
 		c.Logger.Warn("the mount's device is not known: files are published at every close", "err", err)
 	}
-	m.abortFile, m.abortErr = m.openAbortFile()
+	m.abortFile, m.abortErr = m.openControlFile("abort", os.O_WRONLY)
+	kernelErr := m.adaptToKernel()
 	readAheadErr := f.setReadAhead(c.ReadAhead)
 	go f.cancelDying()
 	var deviceErr error
@@ -108,7 +110,7 @@ func Mount(c Config) (*Mounted, error) {
 		f.procs.Close()
 		m.endServing()
 	}()
-	if err := cmp.Or(m.awaitReady(), readAheadErr, deviceErr); err != nil {
+	if err := cmp.Or(m.awaitReady(), kernelErr, readAheadErr, deviceErr); err != nil {
 		m.Unmount()
 		return nil, &eggs.Error{Op: "fuse.Mount", Name: path, Kind: eggs.IO, Err: err}
 	}

@@ -87,5 +87,8 @@ func (r *Running) Remount() error {
 	case err != nil:
 		return bad(eggs.IO, err)
 	}
+	if err := checkMountFlags(&r.Config, topMount(r.path)); err != nil {
+		return bad(eggs.Unsupported, err)
+	}
 	return nil
 }

@@ -43,6 +43,7 @@ type requests struct {
 	mu        sync.Mutex
 	active    map[*request]struct{} // without the abandoned ones
 	abandoned []*request
+	paused    chan struct{} // if set, new requests other than writeback wait until it is closed
 }
 
 // scope is something whose requests are ordered. The zero value is nothing.
@@ -66,6 +67,10 @@ type order struct {
 	holds  bool // when it is abandoned, later requests of its scopes wait for it
 	opens  bool // it returns a handle
 
+	// Nodes, or 0, for writeback.go.
+	writesBack uint64 // whose pages it writes back
+	locks      uint64 // whose inode lock the kernel holds for it, without holding back writeback
+
 	cancel func() // called when it is abandoned; may be nil
 }
 
@@ -87,6 +92,9 @@ func (t *requests) begin(in *gofuse.InHeader, o order) *request {
 	var earlier []chan struct{}
 	t.mu.Lock()
 	t.active[r] = struct{}{}
+	if t.paused != nil && o.writesBack == 0 {
+		earlier = append(earlier, t.paused)
+	}
 	for _, a := range t.abandoned {
 		if o.waits && a.holds && slices.ContainsFunc(o.scopes[:], a.inScope) {
 			earlier = append(earlier, a.done)
@@ -118,6 +126,34 @@ func (t *requests) end(r *request, discard func()) {
 	t.mu.Unlock()
 	r.forget()
 	close(r.done)
+}
+
+// anyActive reports whether a request in progress matches.
+func (t *requests) anyActive(match func(*request) bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for r := range t.active {
+		if match(r) {
+			return true
+		}
+	}
+	return false
+}
+
+// pause makes new requests wait until resume is called. It does nothing, and returns nil, during another pause.
+func (t *requests) pause() (resume func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.paused != nil {
+		return nil
+	}
+	t.paused = make(chan struct{})
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		close(t.paused)
+		t.paused = nil
+	}
 }
 
 // olderThan lists the requests that have waited for that long, and reports whether any request is in progress.

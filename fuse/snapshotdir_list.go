@@ -115,7 +115,7 @@ func (l *snapshotListing) read(
 		if len(l.rest) > 1 && l.rest[1].Cursor == off {
 			off-- // as in vfs.Dir
 		}
-		if !add(gofuse.DirEntry{Name: e.Name, Ino: e.node.ino(), Mode: typeBits(e.node.id, e.Attr), Off: off}) {
+		if !add(gofuse.DirEntry{Name: e.Name, Ino: e.node.ino(), Mode: vfs.FileType(e.node.id, e.Attr), Off: off}) {
 			break
 		}
 		if l.at = off; found != nil && e.node.attr != nil {

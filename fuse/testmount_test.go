@@ -46,6 +46,10 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", parallelTests); err != nil {
 		panic(err)
 	}
+	// keepOffMount makes a child close descriptor 3, which therefore must never be a file of a mount.
+	if _, err := unix.Open(os.DevNull, unix.O_RDONLY|unix.O_CLOEXEC, 0); err != nil {
+		panic(err)
+	}
 	os.Exit(m.Run())
 }
 
@@ -93,6 +97,7 @@ func newTestMount(t *testing.T, change ...func(*Config)) *testMount {
 // With EGGS_TEST_CLUSTER=ADDR[,ADDR…] and EGGS_KEY_FILE it uses a new directory of a running cluster instead. With
 // EGGS_TEST_WRITE_BEHIND=1 the mounts of all tests have write-behind. Some tests apply to neither. With
 // EGGS_TEST_VOLUME=1 the mounts of a cluster in memory have a key that is confined to a volume.
+// EGGS_TEST_TINY_CACHES=1 and EGGS_TEST_OLD_KERNEL=1 set those fields of testConfig.
 func newUnmounted(t *testing.T) *testMount {
 	t.Helper()
 	if os.Getenv("EGGS_TEST_CLUSTER") == "" {
@@ -194,6 +199,8 @@ func (r *testMount) mount(change ...func(*Config)) (*Mounted, string) {
 	r.Helper()
 	dir := r.TempDir()
 	c := Config{Client: r.newClient(), Root: r.root, Mountpoint: dir, Logger: r.logger(), SpillDir: os.TempDir()}
+	c.tinyCaches = strings.HasPrefix(r.Name(), "TestTinyCaches/") || os.Getenv("EGGS_TEST_TINY_CACHES") != ""
+	c.oldKernel = os.Getenv("EGGS_TEST_OLD_KERNEL") != ""
 	for _, f := range change {
 		f(&c)
 	}
@@ -391,7 +398,7 @@ func (r *testMount) startPiped(c *exec.Cmd) (io.WriteCloser, io.Reader) {
 
 var helpers = map[string]func(args []string) error{
 	"link-mapped": helpLinkMapped,
-	"mmap":        helpMmap, "stat": helpStat, "fill": helpFill,
+	"mmap":        helpMmap, "stat": helpStat, "fill": helpFill, "count": helpCount, "reopen": helpReopen,
 }
 
 // helpMmap writes a file through a mapping: before the close, or after it.

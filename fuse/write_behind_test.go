@@ -32,6 +32,10 @@ func TestWriteBehind(t *testing.T) {
 		TestKilledWriterLeavesNoName, TestMmap, TestSyncAfterMove, TestEmptyFilesAreFilled, TestPermissions,
 		TestChangeInPlace, TestACLScript, TestRandomACLs, TestDirectoryTimesAfterClose, TestCreateKeepsDirectoryCached,
 	}
+	runAsSubtests(t, tests)
+}
+
+func runAsSubtests(t *testing.T, tests []func(*testing.T)) {
 	for _, test := range tests {
 		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())
 		t.Run(strings.TrimPrefix(name, ".Test"), test)

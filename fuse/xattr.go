@@ -81,7 +81,11 @@ func xattrStatus(err error) gofuse.Status {
 func (f *fileSystem) SetXAttr(_ <-chan struct{}, in *gofuse.SetXAttrIn, name string, value []byte) gofuse.Status {
 	return f.mutate(opSetXattr, in.NodeId, func(id eggs.InodeID) gofuse.Status {
 		if f.isACL(name) {
-			return f.setACL(&in.InHeader, name, value, in.SetXAttrFlags&killSetGID != 0)
+			clearSetGID := in.Uid != 0
+			if f.kernel.has(gofuse.CAP_SETXATTR_EXT) {
+				clearSetGID = in.SetXAttrFlags&killSetGID != 0
+			}
+			return f.setACL(&in.InHeader, name, value, clearSetGID)
 		}
 		if !userXattr(name) {
 			return gofuse.ENOTSUP

@@ -36,6 +36,8 @@ type Config struct {
 	// OnRemoved is called in its own goroutine when a snapshot in use turns out to be removed.
 	OnRemoved    func(ID)
 	PollInterval time.Duration // how long that may take; default 1 s
+
+	CacheSize int // results that are cached; default maxFound
 }
 
 // Finder finds the snapshots of one mount. It is safe for concurrent use.
@@ -65,7 +67,7 @@ func NewFinder(ctx context.Context, c Config) *Finder {
 		ctx: ctx, client: c.Client, onRemoved: c.OnRemoved, interval: cmp.Or(c.PollInterval, time.Second),
 		watches: map[ID]*watch{},
 	}}
-	f.found, _ = lru.New[place, *found](maxFound) // the size is valid
+	f.found, _ = lru.New[place, *found](cmp.Or(c.CacheSize, maxFound)) // the size is valid
 	return f
 }
 

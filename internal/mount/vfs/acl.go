@@ -10,7 +10,8 @@ import (
 	"eggsfs/internal/model/setid"
 )
 
-// SetACL sets an ACL, or removes it if value is empty. With c.ClearSetID an access ACL clears the set-group-id bit.
+// SetACL sets an ACL, or removes it if value is empty. With c.ClearSetID an access ACL clears the set-group-id bit,
+// unless the caller is known to be in the group.
 //
 // cp -p and others set a mode by an ACL, and remove ACLs that are absent. That costs no more than chmod(2).
 func (fs *FS) SetACL(c Caller, node eggs.InodeID, name string, value []byte) error {
@@ -27,7 +28,7 @@ func (fs *FS) SetACL(c Caller, node eggs.InodeID, name string, value []byte) err
 		return err
 	}
 	mode := a.Mode
-	if c.ClearSetID && name == acl.Access && l != nil {
+	if c.ClearSetID && name == acl.Access && l != nil && mode&setid.Group != 0 && !c.inGroup(a.GID) {
 		mode &^= setid.Group
 	}
 	switch {

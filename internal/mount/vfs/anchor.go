@@ -42,7 +42,7 @@ func (fs *FS) lookup(ctx context.Context, at dentry) (e client.Entry, home dentr
 // noteLink records that a name is a link of a file, and returns the file's home.
 func (fs *FS) noteLink(a *client.Attr, via dentry) dentry {
 	fs.sawLinks.Store(true)
-	fs.vias.put(a.Anchor, via)
+	fs.vias.Add(a.Anchor, via)
 	return homeOf(a, via)
 }
 

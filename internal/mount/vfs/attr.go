@@ -106,21 +106,29 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 		e.Attr = &a
 	}
 	if err = fs.paths.staleIfRemoved(ctx, c.PID, dir, err); err != nil {
-		if eggs.KindOf(err) == eggs.NotExist && fs.config.NegativeTimeout > 0 {
-			return Entry{NameTimeout: fs.config.NegativeTimeout}, nil
+		if eggs.KindOf(err) == eggs.NotExist {
+			fs.names.removed(at)
+			if fs.config.NegativeTimeout > 0 {
+				return Entry{NameTimeout: fs.config.NegativeTimeout}, nil
+			}
 		}
 		return Entry{}, err
 	}
 	if e.Target.IsDir() {
 		fs.NoteEntry(e.Attr)
-		fs.names.put(e.Target, at) // for paths in the log
-		fs.paths.show(e.Target, at, c.PID)
+		fs.showDir(e.Target, at, c.PID)
 		return fs.entry(e.Attr), nil
 	}
 	if e.Anchor != 0 {
 		return fs.lookupLink(ctx, c, at, e.Attr)
 	}
 	return fs.lookupFile(ctx, at, e.Attr)
+}
+
+// showDir counts an answer that tells the kernel a directory's name.
+func (fs *FS) showDir(dir eggs.InodeID, at dentry, thread uint32) {
+	fs.names.count(dir, FileType(dir, nil), at, at)
+	fs.paths.show(dir, at, thread)
 }
 
 // Forget says that the kernel has dropped that many lookups of a node.
@@ -142,7 +150,7 @@ func (fs *FS) lookupFile(ctx context.Context, at dentry, found *client.Attr) (e 
 var errNodeChanged = eggs.E("fuse.lookup", eggs.Stale, "the file's node has changed during the lookup")
 
 func (fs *FS) tryLookupFile(ctx context.Context, at dentry, a client.Attr) (Entry, error) {
-	fs.cacheName(&a, at)
+	fs.updateName(&a, at)
 	if f := fs.inodes.file(fs.inodes.nodeFor(nodeOf(&a))); f != nil {
 		if a.First != 0 && a.ID != f.info().id { // another mount may know of a policy that is new here
 			if _, _, err := fs.isChangeable(ctx, f.node, true); err != nil {
@@ -166,8 +174,8 @@ func (fs *FS) tryLookupFile(ctx context.Context, at dentry, a client.Attr) (Entr
 	return out, nil
 }
 
-// cacheName remembers the name of a file: by its node, and by its version, which an open file may replace.
-func (fs *FS) cacheName(a *client.Attr, at dentry) {
+// updateName updates the name of a file, whose node may be its first version or its current one.
+func (fs *FS) updateName(a *client.Attr, at dentry) {
 	fs.names.put(a.ID, at)
 	if a.First != 0 {
 		fs.names.put(a.First, at)
@@ -175,7 +183,7 @@ func (fs *FS) cacheName(a *client.Attr, at dentry) {
 }
 
 // NameOf returns the name by which a file's node was last looked up, and the version that it shows. It reports false if
-// that name is forgotten.
+// the node has none.
 func (fs *FS) NameOf(node eggs.InodeID) (dir eggs.InodeID, name string, version eggs.InodeID, named bool) {
 	at, named := fs.names.get(node)
 	return at.dir, at.name, fs.inodes.versionOf(node), named
@@ -304,6 +312,10 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		}
 	}
 	if size != nil {
+		if f != nil {
+			f.truncations.Add(1)
+			defer f.truncations.Add(-1)
+		}
 		if err := fs.truncate(origin{c, h}, f, node, *size); err != nil {
 			return Attr{}, staleIfCollected(node, err)
 		}
@@ -316,8 +328,10 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 			return Attr{}, staleIfCollected(node, err)
 		}
 	}
-	if s.Mtime != nil && size == nil && fs.mayHaveDirtyPages(node) {
-		fs.kernel.InvalidatePages(node) // this writes them back, which would otherwise replace the time later
+	if s.Mtime != nil && size == nil && f != nil && f.mappable.Load() {
+		if err := f.writeBackPages(); err != nil { // they would replace the time later
+			return Attr{}, err
+		}
 	}
 	var a client.Attr
 	var err error
@@ -360,11 +374,11 @@ func (fs *FS) truncate(by origin, f *file, id eggs.InodeID, size uint64) error {
 	case size > 0:
 		return fs.refuseChange("fuse.truncate", at, "the file is finished")
 	}
-	id = fs.inodes.versionOf(id)
+	version := fs.inodes.versionOf(id)
 	if f != nil {
-		id = f.info().id
+		version = f.info().id
 	}
-	return fs.truncateByName(fs.ctx, id, by.Caller)
+	return fs.truncateByName(fs.ctx, id, version, by.Caller)
 }
 
 // forEachReplacement calls change for each open file that will replace a finished one. A change of that file's

@@ -26,8 +26,7 @@ func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
 	fs.client.Prepare(a.ID)
-	fs.paths.show(a.ID, dentry{dir, name}, c.PID)
-	fs.names.put(a.ID, dentry{dir, name})
+	fs.showDir(a.ID, dentry{dir, name}, c.PID)
 	return fs.entry(&a), nil
 }
 
@@ -40,7 +39,7 @@ func (fs *FS) Symlink(c Caller, dir eggs.InodeID, name, target string) (Entry, e
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
-	fs.cacheName(&a, dentry{dir, name})
+	fs.showVersion(&a, dentry{dir, name})
 	return fs.entry(&a), nil
 }
 
@@ -96,6 +95,7 @@ func (fs *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
 		}
 	}
 	fs.inodes.unlinked(at)
+	fs.names.removed(at)
 	return nil
 }
 
@@ -145,6 +145,7 @@ func (fs *FS) Rename(
 	if err := fs.rename(ctx, c, from, to, noReplace); err != nil {
 		return err
 	}
+	fs.names.renamed(from, to, false)
 	move.follow(to)
 	for _, f := range changeableOf(fs.inodes.filesAt(to)) {
 		f.dropStalePages(false)
@@ -193,11 +194,6 @@ func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace b
 		return fs.paths.staleIfRemoved(fs.ctx, c.PID, to.dir, err)
 	}
 	fs.paths.renamed(from, to, false)
-	if fs.config.FileTimeout > 0 { // otherwise the kernel's next lookup notes the name
-		if e, home, err := fs.lookup(fs.ctx, to); err == nil && e.Attr != nil && !e.Target.IsDir() {
-			fs.cacheName(e.Attr, home)
-		}
-	}
 	if from != to {
 		fs.inodes.renamed(from, to, locked)
 		fs.linkRenamed(home, from, to)
@@ -238,6 +234,7 @@ func (fs *FS) exchange(ctx context.Context, a, b dentry, pid uint32) (err error)
 	if a != b {
 		fs.inodes.exchanged(a, b)
 		fs.paths.renamed(a, b, true)
+		fs.names.renamed(a, b, true)
 		if homeA != homeB { // otherwise both names still refer to one file
 			fs.linkRenamed(homeA, a, b)
 			fs.linkRenamed(homeB, b, a)

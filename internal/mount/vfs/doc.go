@@ -6,6 +6,9 @@
 // file. So the inode table (inodes.go) has records only for nodes that are open or have changed. The handles of a node
 // that is being written share a file (file.go), whose mode (mode.go) is write-once or changeable.
 //
+// Each node keeps its name until the kernel forgets it (known.go), since a bind mount uses it without further lookups
+// (bound.go).
+//
 // # Write-once files
 //
 // A finished file is immutable, and its id never means other content. So the kernel may cache its pages indefinitely,
@@ -187,7 +190,8 @@
 // all times (lock_share.go), as the union for each name (lock_cluster.go). Before a lock for writing ends, the file and
 // the others of its directory are published, and after a lock is won they catch up (lock_data.go). After an eviction
 // the handles that had locks fail until they are closed (lock_eviction.go). Files that need no work cost a lock no
-// request (lock_scope.go). A share also names its file, since other mounts may rename that (lock_identity.go).
+// request (lock_scope.go). A share also names its file, since other mounts may rename that (lock_identity.go). On
+// older kernels an unlock first waits for the writes of mappings that it has overtaken (writeback.go).
 //
 // A lock of fcntl(2) ends with the FLUSH of its process, after what was written is published. So every close sends a
 // FLUSH, also of a file that is only read. A lock of flock(2) ends with RELEASE, which comes after close(2) has

@@ -30,8 +30,10 @@ type file struct {
 
 	// The following two may be read without a lock. Setting them takes io.
 
-	changeable atomic.Pointer[changeable] // nil: the file is write-once
-	mappable   atomic.Bool                // one of writable is open for reading, too, so that it may be mapped
+	changeable  atomic.Pointer[changeable] // nil: the file is write-once
+	mappable    atomic.Bool                // one of writable is open for reading, too, so that it may be mapped
+	wroteBack   atomic.Bool                // the kernel has written back pages of a mapping
+	truncations atomic.Int32               // in progress
 
 	binding // under inodeTable.mu
 	io      ioMutex

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/filecache"
@@ -17,7 +19,7 @@ import (
 // Kernel controls the kernel's caches. All methods ignore a node that the kernel has forgotten.
 type Kernel interface {
 	// InvalidatePages writes back a node's dirty pages and drops all of them. It waits for reads and writes of them.
-	// It also drops the node's cached attributes.
+	// It also drops the node's cached attributes. A LateWriter does not wait for writeback that had begun before.
 	InvalidatePages(node eggs.InodeID)
 	// InvalidateRange is InvalidatePages for the pages that have n bytes from off on.
 	InvalidateRange(node eggs.InodeID, off, n int64)
@@ -65,6 +67,18 @@ type Config struct {
 
 	PollInterval  time.Duration // between two polls of a file; default 5 s
 	ShutdownLimit time.Duration // how long Shutdown waits without progress; default 45 s
+	TinyCaches    bool          // for tests: each bounded cache has one entry; default: its full size
+}
+
+// maxHints is the number of entries of FS.vias and of FS.explained. One takes about 150 bytes.
+const maxHints = 8192
+
+// cacheSize returns the number of entries of a cache.
+func (c *Config) cacheSize(full int) int {
+	if c.TinyCaches {
+		return 1
+	}
+	return full
 }
 
 // Caller is the thread that makes a request.
@@ -85,15 +99,17 @@ type FS struct {
 	config Config
 	log    *slog.Logger
 
-	mappings MappingLister // procs, if it is one
+	mappings   MappingLister // procs, if it is one
+	lateWriter LateWriter    // nil: the kernel is none
+	maxWrite   int64         // bytes of the largest write request
 
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	inodes    *inodeTable
-	names     nameCache
-	vias      nameCache // by anchor: see anchor.go
-	explained nameCache // by directory: see refuseChange
+	names     *knownNodes
+	vias      *lru.Cache[eggs.InodeID, dentry]  // by anchor: see viaOf
+	explained *lru.Cache[explanation, struct{}] // what has been logged
 	locks     locks
 	outcome   outcome
 
@@ -101,8 +117,7 @@ type FS struct {
 	unsettled unsettled
 	refusals  refusals
 
-	leaseWaits      leaseWaits
-	explainedShared nameCache // by directory: see explainSecondWriter
+	leaseWaits leaseWaits
 
 	closedVolumes sync.Map // the roots that CheckEnter refuses, each with an *atomic.Bool: that has been logged
 
@@ -115,9 +130,12 @@ func New(c Config) *FS {
 	ctx, cancel := context.WithCancel(context.Background())
 	fs := &FS{
 		client: c.Backend, kernel: c.Kernel, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
-		inodes:  newInodeTable(),
+		inodes: newInodeTable(), maxWrite: MaxWrite,
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
+	fs.names = fs.inodes.known
+	fs.vias, _ = lru.New[eggs.InodeID, dentry](c.cacheSize(maxHints)) // the sizes are positive
+	fs.explained, _ = lru.New[explanation, struct{}](c.cacheSize(maxHints))
 	fs.setProcesses(c.Processes)
 	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
 	fs.refusals.fs, fs.refusals.byName = fs, map[refusalKey]*refusal{}

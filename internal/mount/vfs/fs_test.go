@@ -117,26 +117,6 @@ func TestTruncateNeedsNoPages(t *testing.T) {
 	})
 }
 
-// TestChangeableByNameOfVersion: a file is changeable even if the name cache has only its newest version. Otherwise it
-// was opened as a write-once file, and appending to it failed with EROFS.
-func TestChangeableByNameOfVersion(t *testing.T) {
-	runChangeable(t, func(m *testFS) {
-		m.appendLine("log", "one\n")
-		node := m.appendLine("log", "two\n")
-		for other := node + 1000; ; other++ {
-			if _, cached := m.names.get(node); !cached {
-				break
-			}
-			if m.names.set(other) == m.names.set(node) {
-				m.names.put(other, dentry{eggs.Root, "other"})
-			}
-		}
-		if at, is, err := m.isChangeable(m.ctx, node, true); !is || at.name != "log" || err != nil {
-			m.t.Fatalf("isChangeable: %q, %v, %v; want log, true", at.name, is, err)
-		}
-	})
-}
-
 // A page of a listing that is read late must not give the kernel attributes for longer than their time-out.
 func TestListedAttributesExpire(t *testing.T) {
 	runChangeable(t, func(m *testFS) {

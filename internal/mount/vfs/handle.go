@@ -125,6 +125,9 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 		return ErrNotWritable
 	}
 	defer func() { f.mode().dropStalePages(false) }() // the kernel holds the last page until it has this answer
+	if writeback {
+		f.wroteBack.Store(true)
+	}
 	err := h.checkLocks()
 	if err == nil {
 		err = f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback, writeback)

@@ -15,7 +15,7 @@ import (
 type inodeTable struct {
 	mu           sync.RWMutex
 	byNode       map[eggs.InodeID]*inode
-	lookups      map[eggs.InodeID]uint64       // of each file's node that the kernel has not forgotten
+	known        *knownNodes                   // the lookups of files are counted with mu held
 	opened       map[eggs.InodeID]struct{}     // nodes that have had a handle, and so may have pages
 	assigned     map[eggs.InodeID]eggs.InodeID // by first version: the node of a file, if it is not that id
 	files        map[dentry][]*file            // names.go
@@ -44,7 +44,7 @@ func newInodeTable() *inodeTable {
 	return &inodeTable{
 		byNode: map[eggs.InodeID]*inode{}, files: map[dentry][]*file{}, openNames: map[dentry]*openName{},
 		pendingOpens: map[pendingKey]*pendingOpen{}, open: map[*file]struct{}{},
-		lookups: map[eggs.InodeID]uint64{}, assigned: map[eggs.InodeID]eggs.InodeID{},
+		known: newKnownNodes(), assigned: map[eggs.InodeID]eggs.InodeID{},
 		lookedUp: map[*file]*time.Timer{}, pendingVias: map[pendingKey]*pendingOpen{},
 		opened: map[eggs.InodeID]struct{}{},
 	}
@@ -105,10 +105,11 @@ func (t *inodeTable) prune(n *inode) {
 	if n.file != nil || n.handles > 0 || t.byNode[n.id] != n {
 		return
 	}
-	if t.lookups[n.id] == 0 {
+	forgotten := t.known.info(n.id).lookups == 0
+	if forgotten {
 		delete(t.opened, n.id)
 	}
-	if t.lookups[n.id] == 0 || n.version == 0 && n.discarded == nil && n.pages.valid() {
+	if forgotten || n.version == 0 && n.discarded == nil && n.pages.valid() {
 		t.unassign(n)
 		delete(t.byNode, n.id)
 	}
@@ -133,6 +134,16 @@ func (t *inodeTable) fileLocked(node eggs.InodeID) *file {
 		return n.file
 	}
 	return nil
+}
+
+// handlesOf returns how many handles a node has.
+func (t *inodeTable) handlesOf(node eggs.InodeID) int {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if n := t.byNode[node]; n != nil {
+		return n.handles
+	}
+	return 0
 }
 
 // retain counts one more handle in the open file of a node, if there is one.
@@ -248,16 +259,14 @@ func (t *inodeTable) setVersionLocked(node, id eggs.InodeID) (staleReaders bool)
 // show is setVersion for the answer to a lookup. It chooses the node and counts the answer in the same step, so that a
 // FORGET of earlier answers cannot delete the record. It returns 0 if that node is open at another version of a
 // changeable file, as when a FORGET has undone a fork since the caller's onLookup.
-func (t *inodeTable) show(version *client.Attr) (node eggs.InodeID, staleReaders bool) {
+func (t *inodeTable) show(version *client.Attr, at, shown dentry) (node eggs.InodeID, staleReaders bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	node = t.nodeForLocked(nodeOf(version))
 	if f := t.fileLocked(node); f != nil && f.isChangeable() && f.id != version.ID {
 		return 0, false
 	}
-	if node.Kind() == eggs.KindFile {
-		t.lookups[node]++
-	}
+	t.known.count(node, FileType(node, version), at, shown)
 	return node, t.setVersionLocked(node, version.ID)
 }
 
@@ -265,7 +274,12 @@ func (t *inodeTable) show(version *client.Attr) (node eggs.InodeID, staleReaders
 func (t *inodeTable) countLookup(f *file) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.lookups[f.node]++; t.byNode[f.node] == nil {
+	var published dentry
+	if f.id != 0 {
+		published = f.at
+	}
+	t.known.count(f.node, FileType(f.node, nil), published, f.fs.viaOf(f.at))
+	if t.byNode[f.node] == nil {
 		t.byNode[f.node] = f.inode
 	}
 }
@@ -282,11 +296,9 @@ func (t *inodeTable) mayHavePages(node eggs.InodeID) bool {
 func (t *inodeTable) forget(node eggs.InodeID, lookups uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.lookups[node] > lookups {
-		t.lookups[node] -= lookups
+	if !t.known.forget(node, lookups) {
 		return
 	}
-	delete(t.lookups, node)
 	delete(t.opened, node)
 	if n := t.byNode[node]; n != nil {
 		t.prune(n)

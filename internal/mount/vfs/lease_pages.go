@@ -83,6 +83,9 @@ func (f *changeable) startDrop(r byteRange, locked []byteRange) <-chan struct{} 
 			at = max(at, part.to)
 		}
 		drop(at, r.to)
+		if err := f.fs.awaitWriteback(f.file); err != nil {
+			f.fs.log.Warn("another mount may miss changes of a mapped file", "inode", f.node, "err", err)
+		}
 	}()
 	return dropped
 }

@@ -58,7 +58,9 @@ func (f *file) publishForLink() error {
 		return err
 	}
 	if f.fs.mayHaveDirtyPages(f.node) {
-		f.fs.kernel.InvalidatePages(f.node) // this writes them back
+		if err := f.writeBackPages(); err != nil {
+			return err
+		}
 	}
 	f.fs.unsettled.settleFile(f)
 	defer func() { f.mode().dropStalePages(true) }()
@@ -169,7 +171,7 @@ func (fs *FS) moveToAnchor(node eggs.InodeID, at dentry, a *client.Attr) error {
 		return err
 	}
 	home := fs.noteLink(a, at)
-	fs.cacheName(a, home)
+	fs.updateName(a, home)
 	fs.names.put(node, home)
 	for _, f := range locked {
 		if f.overwritesVersion(a.ID) || f.isChangeable() && f.first == nodeOf(a) {

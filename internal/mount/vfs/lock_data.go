@@ -35,7 +35,12 @@ func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
 			if f.isMapped() {
 				t.fs.kernel.InvalidatePages(f.node) // this writes them back, as changes of the old version
 			}
-			err = f.catchUp(ctx, t.heldBefore(name))
+			if f.wroteBack.Load() {
+				err = t.fs.awaitWriteback(f)
+			}
+			if err == nil {
+				err = f.catchUp(ctx, t.heldBefore(name))
+			}
 		}
 		if err != nil {
 			return err
@@ -60,6 +65,9 @@ func (t *locks) reconcileNodes(ctx context.Context, w *lockWait) error {
 			t.fs.kernel.InvalidatePages(f.node) // this writes them back
 		}
 	}
+	if err := t.fs.awaitWriteback(files...); err != nil {
+		return err
+	}
 	if _, err := publishFiles(files); err != nil { // a loss is reported to the writers
 		return err
 	}
@@ -71,11 +79,13 @@ func (t *locks) reconcileNodes(ctx context.Context, w *lockWait) error {
 	return nil
 }
 
-// changed returns the files with unpublished changes that the lock may protect.
-func (s lockScope) changed() (list []*file) {
+// changed returns the files with unpublished changes that the lock may protect. incomplete says that they may lack
+// pages of a mapping.
+func (s lockScope) changed() (list []*file, incomplete error) {
 	for _, f := range s.mapped() {
 		s.fs.kernel.InvalidatePages(f.node) // this writes them back
 	}
+	incomplete = s.awaitWriteback()
 	for _, f := range s.files(func(f *file) bool {
 		return f.state.unpublished() && (f.isChangeable() || f.inode.name == s.locked)
 	}) {
@@ -92,7 +102,7 @@ func (s lockScope) changed() (list []*file) {
 			list = append(list, f)
 		}
 	}
-	return list
+	return list, incomplete
 }
 
 // isUnrelated reports whether a file is written only by programs that do not use the lock. A mapped one can have
@@ -107,7 +117,8 @@ func (s lockScope) isUnrelated(f *file) bool {
 func (t *locks) publish(locked *openName, pid uint32) (lost, err error) {
 	s := t.scopeOf(locked, pid)
 	var own, unrelated []*file
-	for _, f := range s.changed() {
+	changed, incomplete := s.changed()
+	for _, f := range changed {
 		if s.isUnrelated(f) {
 			unrelated = append(unrelated, f)
 		} else {
@@ -120,7 +131,7 @@ func (t *locks) publish(locked *openName, pid uint32) (lost, err error) {
 		return lost, err
 	}
 	lostBehind, err := t.sendWriteBehind()
-	return cmp.Or(lost, lostBehind), err
+	return cmp.Or(lost, lostBehind, incomplete), err
 }
 
 // publishFiles publishes the changes of open files. Its results are those of publish.
@@ -228,7 +239,7 @@ func (f writeOnce) adopt(at dentry, a client.Attr) {
 	t, at := f.fs.inodes, homeOf(&a, at)
 	f.fs.sawLinks.CompareAndSwap(false, at.inAnchor())
 	t.relink(f.file, at)
-	f.fs.cacheName(&a, at) // readers of the node open a, which no lookup may have shown
+	f.fs.updateName(&a, at)
 	t.mu.Lock()
 	f.id, f.replaces = a.ID, true
 	t.setState(f.file, next)

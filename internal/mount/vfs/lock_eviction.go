@@ -91,7 +91,8 @@ func (t *locks) settleEvicted(by *Handle, file *openName, pid uint32) {
 		return
 	}
 	scope := t.scopeOf(file, pid)
-	for _, f := range slices.Concat(scope.changed(), scope.drafts()) {
+	changed, _ := scope.changed() // the eviction is the error that the program gets
+	for _, f := range slices.Concat(changed, scope.drafts()) {
 		f.abandonChanges(s.eviction)
 	}
 	scope.uncheck()

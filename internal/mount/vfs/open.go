@@ -151,6 +151,7 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 		}
 		return h, nil
 	}
+	lookedUp := fs.names.followsLookup(node, fs.config.FileTimeout, true)
 	at, changeable, err := fs.opensChangeable(ctx, h)
 	switch {
 	case err != nil:
@@ -161,6 +162,12 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 	}
 	if err != nil {
 		return nil, staleIfCollected(node, err)
+	}
+	if !lookedUp && !Mutates(flags) {
+		if err := fs.checkBound(ctx, h); err != nil {
+			h.Release()
+			return nil, err
+		}
 	}
 	return h, nil
 }
@@ -209,7 +216,7 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 	if h.direct.Store(direct); !direct {
 		h.version = version
 	}
-	at, named := fs.names.get(id)
+	at, named := fs.nameOfVersion(node, id)
 	if id == version {
 		id = node
 	}
@@ -223,7 +230,7 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error {
 	node, truncates := by.h.node, by.h.truncates()
 	somewhere := pendingKey{pid: by.PID}
-	at, ok := fs.names.get(id)
+	at, ok := fs.nameOfVersion(node, id)
 	if d := fs.inodes.discarded(node); d != nil {
 		at, ok = d.at, true
 	}

@@ -47,7 +47,7 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 			t.openNames[at] = n.name
 		}
 		n.name.nodes++
-	} else if h.file != nil && h.file.linked { // a reader's name comes from a cache, and may be stale
+	} else if h.file != nil && h.file.linked { // a reader's name comes from its last lookup, and may be stale
 		t.setMissingName(n.name, at)
 	}
 	h.inode, h.opened = n, n.name

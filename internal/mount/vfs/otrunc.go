@@ -256,8 +256,8 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 }
 
 // truncateByName makes an empty version of a finished file at once, since truncate(2) by name has no close to wait for.
-func (fs *FS) truncateByName(ctx context.Context, id eggs.InodeID, c Caller) error {
-	at, ok := fs.names.get(id)
+func (fs *FS) truncateByName(ctx context.Context, node, id eggs.InodeID, c Caller) error {
+	at, ok := fs.nameOfVersion(node, id)
 	if !ok {
 		return eggs.E("fuse.truncate", eggs.ReadOnly, "")
 	}

@@ -29,7 +29,7 @@ const (
 	// maxExpiryWait is how long a refusal waits for that. It covers several moves at the default DirTimeout.
 	maxExpiryWait = 5 * time.Second
 
-	maxShownDirs = 1 << 16          // those shown longest ago are not checked; about 300 bytes each
+	maxShownDirs = 1 << 16          // others are restored from knownNodes; about 300 bytes each
 	maxRetries   = 4096             // threads between their two tries
 	maxPathDepth = unix.PathMax / 2 // renames by other mounts can leave a cycle among the names
 )
@@ -76,7 +76,7 @@ type retry struct {
 
 func newPathCheck(fs *FS) *pathCheck {
 	p := &pathCheck{fs: fs, byName: map[dentry]eggs.InodeID{}}
-	p.dirs, _ = simplelru.NewLRU(maxShownDirs, p.dropName) // the sizes are positive
+	p.dirs, _ = simplelru.NewLRU(fs.config.cacheSize(maxShownDirs), p.dropName) // the sizes are positive
 	p.retries, _ = simplelru.NewLRU[uint32, retry](maxRetries, nil)
 	return p
 }
@@ -131,6 +131,11 @@ func (p *pathCheck) shownAs(dir eggs.InodeID) (shownDir, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s, ok := p.dirs.Peek(dir)
+	if !ok && p.fs.config.DirTimeout > 0 {
+		if n := p.fs.names.info(dir); n.lookups > 0 {
+			return shownDir{at: n.shown, shown: time.Unix(0, n.shownAt)}, true
+		}
+	}
 	if !s.lost.IsZero() && min(s.checked.Sub(s.lost), s.checked.Sub(s.shown)-p.fs.config.DirTimeout) > pathMargin {
 		return s, false
 	}

@@ -30,9 +30,6 @@ func (fs *FS) mayChangeNow(ctx context.Context, dir eggs.InodeID) (bool, error) 
 func (fs *FS) isChangeable(ctx context.Context, node eggs.InodeID, changes bool) (dentry, bool, error) {
 	f := fs.inodes.file(node) // first: an open file records its name and version before it ends
 	at, named := fs.names.get(node)
-	if !named { // the cache evicts a file's node and its newest version independently
-		at, named = fs.names.get(fs.inodes.versionOf(node))
-	}
 	if f != nil {
 		s := f.info()
 		if f.isChangeable() {

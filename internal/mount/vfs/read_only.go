@@ -13,25 +13,30 @@ import (
 // explainTimeout bounds the requests for a log message, for which a refused call waits.
 const explainTimeout = time.Second
 
+// explanation is a log message about an inode, which is not repeated.
+type explanation struct {
+	id   eggs.InodeID
+	text string
+}
+
 // refuseChange returns the error for a change of a finished write-once file. Programs show only "Read-only file
 // system", so the first one in a directory is explained in the log. A file with hard links is explained separately; at
 // is then its home.
 func (fs *FS) refuseChange(op string, at dentry, cause string) error {
-	fs.explainWriteOnce(&fs.explained, at, "cannot be changed in place")
+	fs.explainWriteOnce(at, "cannot be changed in place")
 	return eggs.E(op, eggs.ReadOnly, cause)
 }
 
 // explainSecondWriter follows EROFS for a file that another mount is writing, or has written since it was opened.
 func (fs *FS) explainSecondWriter(at dentry) {
-	fs.explainWriteOnce(&fs.explainedShared, at, "cannot be written by several mounts, as MPI-IO or a shared log needs")
+	fs.explainWriteOnce(at, "cannot be written by several mounts, as MPI-IO or a shared log needs")
 }
 
-// explainWriteOnce logs what a write-once file does not allow, and the remedy, unless logged has its directory.
-func (fs *FS) explainWriteOnce(logged *nameCache, at dentry, limit string) {
-	if _, explained := logged.get(at.dir); explained {
+// explainWriteOnce logs what a write-once file does not allow, and the remedy, once for a directory.
+func (fs *FS) explainWriteOnce(at dentry, limit string) {
+	if logged, _ := fs.explained.ContainsOrAdd(explanation{at.dir, limit}, struct{}{}); logged {
 		return
 	}
-	logged.put(at.dir, at)
 	name := fs.describe(fs.viaOf(at))
 	problem, target, placeholder := "files in this directory are write-once", path.Dir(name), "DIRECTORY"
 	if at.inAnchor() && !fs.followsVia(at) {

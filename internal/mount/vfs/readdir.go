@@ -119,7 +119,7 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 	a := *e.Attr
 	if isFile {
 		at := dentry{l.id, e.Name}
-		fs.cacheName(&a, at)
+		fs.updateName(&a, at)
 		a.ID = fs.inodes.nodeFor(nodeOf(&a))
 		if len(fs.inodes.filesAt(at)) > 0 || fs.inodes.file(a.ID) != nil {
 			return Entry{}, false // the name is about to mean another file
@@ -138,7 +138,7 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 		}
 	} else {
 		fs.NoteEntry(&a)
-		fs.paths.show(a.ID, dentry{l.id, e.Name}, 0)
+		fs.showDir(a.ID, dentry{l.id, e.Name}, 0)
 	}
 	return Entry{fs.attr(&a, left), left}, true
 }

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"eggsfs/client"
@@ -15,6 +16,7 @@ import (
 type lazyReader struct {
 	fs   *FS
 	id   eggs.InodeID
+	node eggs.InodeID    // by which the kernel knows the file; 0: id
 	uid  uint32          // the user in whose turns it is read
 	copy *filecache.File // the file in Config.Cache; may be nil
 
@@ -52,7 +54,7 @@ func (l *lazyReader) open() (Reader, error) {
 	}
 	l.r, l.unread = r.(Reader), nil
 	if p, ok := r.(prefetcher); ok {
-		if at, named := l.fs.names.get(l.id); named {
+		if at, named := l.fs.names.get(cmp.Or(l.node, l.id)); named {
 			p.OpenedAs(at.dir, at.name)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // that likely.
 
 const (
-	// maxRefills is how many reads are remembered. They only have to cover the time of one write.
+	// maxRefills is how many reads are remembered separately. Older ones are merged, which drops more pages.
 	maxRefills = 256
 	// maxRefillWait is how long a write waits for its pages to be dropped. It takes microseconds, unless the write has
 	// locked a page itself, which then has no stale content.
@@ -45,9 +45,14 @@ func (r *refills) beginDrop(pages byteRange) (end func()) {
 func (r *refills) noteRead(pages byteRange) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.dropped {
-		r.read = append(r.read[max(0, len(r.read)+1-maxRefills):], pages)
+	if !r.dropped {
+		return
 	}
+	if len(r.read) == maxRefills {
+		r.read[1] = byteRange{min(r.read[0].from, r.read[1].from), max(r.read[0].to, r.read[1].to)}
+		r.read = r.read[1:]
+	}
+	r.read = append(r.read, pages)
 }
 
 // noteWrite follows a write, and returns those of its pages that may lack it.

@@ -16,7 +16,7 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 			return err
 		}
 	}
-	if _, changed := fs.inodes.knownVersion(node); !changed {
+	if _, changed := fs.inodes.knownVersion(node); !changed && !fs.mayHaveMissedVersion(node) {
 		return nil
 	}
 	at, named := fs.names.get(node)
@@ -33,10 +33,7 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 // showVersion counts the answer to a lookup that found a version under a name, and returns its node, or 0:
 // see inodeTable.show.
 func (fs *FS) showVersion(version *client.Attr, at dentry) eggs.InodeID {
-	node, staleReaders := fs.inodes.show(version)
-	if node != 0 && node != nodeOf(version) {
-		fs.names.put(node, at)
-	}
+	node, staleReaders := fs.inodes.show(version, at, fs.viaOf(at))
 	if staleReaders {
 		fs.kernel.InvalidatePages(node)
 	}
@@ -132,12 +129,10 @@ func (f *file) addMapper(thread uint32) {
 	if slices.Contains(f.mappers, pid) {
 		return
 	}
-	if len(f.mappers) == maxWriters {
+	if len(f.mappers) >= max(maxWriters, cap(f.mappers)) { // live ones stay, or an unlock would miss its pages
 		f.mappers = slices.DeleteFunc(f.mappers, f.fs.procs.Gone)
 	}
-	if len(f.mappers) < maxWriters {
-		f.mappers = append(f.mappers, pid)
-	}
+	f.mappers = append(f.mappers, pid)
 }
 
 // adopt makes a published version the content. io is held.

@@ -11,9 +11,6 @@ import (
 // only when it is published, and few programs check close(2). Other errors are left to the operation itself.
 func (fs *FS) checkNodeWritable(ctx context.Context, node eggs.InodeID) error {
 	at, named := fs.names.get(node)
-	if !named {
-		at, named = fs.names.get(fs.inodes.versionOf(node))
-	}
 	if named {
 		if err := fs.client.CheckWritable(ctx, at.dir); client.IsReplica(err) {
 			return err

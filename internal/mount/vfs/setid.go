@@ -32,3 +32,7 @@ func withoutSetID(mode uint32) uint32 { return setid.Clear(mode) }
 func (c Caller) modeAfterChange(a *client.Attr) uint32 {
 	return setid.ClearBy(setid.Creator{UID: c.UID, GID: c.GID, Groups: callerGroups{c.PID, c.UID}}, a.Mode, a.GID)
 }
+
+func (c Caller) inGroup(gid uint32) bool {
+	return c.GID == gid || callerGroups{c.PID, c.UID}.Contains(gid)
+}

@@ -110,7 +110,9 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 		other.handles++
 		return other
 	}
-	f.body.SetBase(fs.openReader(f.id, f.user), a.Size)
+	reader := fs.openReader(f.id, f.user)
+	reader.node = f.node
+	f.body.SetBase(reader, a.Size)
 	t.insert(f)
 	if cmp.Or(f.inode.version, f.node) != f.id {
 		f.inode.pages.stale.Store(true)

@@ -125,7 +125,10 @@ func (o *outcome) writeBack(f *file) {
 	fs := f.fs
 	o.writing.Store(f, nil)
 	defer o.writing.Delete(f)
-	fs.kernel.InvalidatePages(f.node)
+	if err := f.writeBackPages(); err != nil {
+		fs.log.Warn("changes of a mapped file since the last msync(2) may be lost",
+			"path", fs.describe(f.info().at), "err", err)
+	}
 	if c, ok := fs.kernel.(Connection); ok && c.Disconnected() && f.isMapped() {
 		// Nothing tells whether it had dirty pages. If the shutdown failed, systemd would undo the operator's unmount.
 		fs.log.Warn("the kernel's connection has ended: changes of a mapped file since the last msync(2) may be lost",
@@ -183,13 +186,13 @@ func (f *file) reportLoss(operation string, cause error) {
 const unknownDir = "(directory "
 
 // describe returns the path of a name below the mount point, without a request to the cluster. Directories have the
-// names by which they were last looked up. One whose name is not cached is shown as its inode.
+// names by which they were last looked up. One whose name is not known is shown as its inode.
 func (fs *FS) describe(at dentry) string {
 	at = fs.viaOf(at)
 	name := at.name
 	for at.dir != fs.config.Root {
 		parent, ok := fs.names.get(at.dir)
-		if !ok || len(name) > unix.PathMax { // renames by other mounts can leave a cycle in the cache
+		if !ok || len(name) > unix.PathMax { // renames by other mounts can leave a cycle among the names
 			return fmt.Sprintf("%s%v)/%s", unknownDir, at.dir, name)
 		}
 		at, name = parent, path.Join(parent.name, name)

@@ -9,6 +9,9 @@ import (
 // MaxWrite is the size in bytes of the largest write request, which is the kernel's own limit.
 const MaxWrite = 1 << 20
 
+// SetMaxWrite must precede the first request on a kernel whose write requests have fewer bytes than MaxWrite.
+func (fs *FS) SetMaxWrite(bytes int64) { fs.maxWrite = bytes }
+
 // splitWriteTime is longer than the kernel takes from one request of a write(2) to the next, on a busy machine. It
 // delays a publish only when the last write ends at a page boundary.
 const splitWriteTime = time.Second
@@ -40,7 +43,7 @@ func (s *splitWrite) end() {
 func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
 	s.end()
 	page := int64(os.Getpagesize())
-	s.possible = (off+n)%page == 0 && (n < page || n > MaxWrite-page)
+	s.possible = (off+n)%page == 0 && (n < page || n > h.fs.maxWrite-page)
 	if s.possible {
 		s.last, s.lastAt = byteRange{off, off + n}, time.Now()
 	}

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -10,13 +11,14 @@ import (
 // The name by which a program has reached a file with hard links is its via. It matters for quotas, for the check of
 // paths, and for what a lock protects.
 
-// viaOf returns the name by which a home was reached last. It returns any other name, or one that it has forgotten, as
-// it is.
+// viaOf returns the name by which a home was reached last. It returns any other name, or a home that the kernel does
+// not know, as it is.
 func (fs *FS) viaOf(at dentry) dentry {
 	if at.inAnchor() {
-		if via, ok := fs.vias.get(at.dir); ok {
+		if via, ok := fs.vias.Peek(at.dir); ok {
 			return via
 		}
+		return cmp.Or(fs.names.info(fs.names.nodeAt(at)).shown, at)
 	}
 	return at
 }
@@ -88,7 +90,7 @@ func (fs *FS) linkRenamed(home, from, to dentry) {
 	if !home.inAnchor() {
 		return
 	}
-	fs.vias.put(home.dir, to)
+	fs.vias.Add(home.dir, to)
 	t := fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()

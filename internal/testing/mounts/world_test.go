@@ -185,6 +185,7 @@ func (w *world) start() *mount {
 		Backend: m.client, Kernel: m.kernel, Processes: m.kernel, Logger: logger, Root: eggs.Root,
 		Limits:       &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30},
 		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
+		TinyCaches:   true,             // the scenarios have full ones
 	})
 	m.finder = snapshots.NewFinder(m.fs.Context(), snapshots.Config{
 		Client: m.client, Root: eggs.Root, OnRemoved: func(snapshots.ID) {}, PollInterval: 1000 * time.Hour,

@@ -1,0 +1,69 @@
+package vfs
+
+import (
+	"context"
+
+	"eggsfs/eggs"
+)
+
+// A bind mount of a file holds its node, and the kernel opens that without a lookup. The node of a changeable file
+// follows its versions. But a replaced write-once file, and a version that is kept for its readers, cannot show the
+// current content of their name. Opening them through a bind mount fails. Through /proc/PID/fd, which also makes no
+// lookup, the old content is what the caller asks for.
+
+// BindFinder is Processes that can find bind mounts. procfs.Inspector documents the method.
+type BindFinder interface {
+	HasBound(thread uint32, path string) (bound, known bool)
+}
+
+// checkBound follows an open for reading that no lookup has preceded. It fails with Kind Stale if a bind mount would
+// show old content.
+func (fs *FS) checkBound(ctx context.Context, h *Handle) error {
+	finder, ok := fs.procs.(BindFinder)
+	if !ok {
+		return nil
+	}
+	if outdated, err := fs.isOutdated(ctx, h); !outdated {
+		return err
+	}
+	n := fs.names.info(h.node)
+	path := fs.describe(n.shown)
+	bound, known := finder.HasBound(h.opener, "/"+path)
+	if !known { // a path in /proc needs another descriptor
+		bound = n.age() > walkTime && fs.inodes.handlesOf(h.node) <= 1
+	}
+	if !bound {
+		return nil
+	}
+	const cause = "a bind mount has a version of the file that was replaced"
+	if logged, _ := fs.explained.ContainsOrAdd(explanation{h.node, cause}, struct{}{}); !logged {
+		fs.log.Warn("a program got ESTALE: "+cause, "path", path, "fix", "bind the file again, or its directory")
+	}
+	return eggs.E("fuse.open", eggs.Stale, cause)
+}
+
+// isOutdated reports whether the name of a handle's node has other content than the handle reads.
+func (fs *FS) isOutdated(ctx context.Context, h *Handle) (bool, error) {
+	if f := h.file; f != nil {
+		c := f.changeable.Load()
+		if c == nil {
+			return false, nil
+		}
+		f.io.Lock()
+		defer f.io.Unlock()
+		return c.isBehind(), nil
+	}
+	at, named := fs.names.get(h.node)
+	if !named {
+		return false, nil
+	}
+	e, _, err := fs.lookup(ctx, at)
+	return err == nil && e.Target != h.reader.id, ignoreNotExist(err)
+}
+
+// mayHaveMissedVersion reports whether a node that is not open may have changed since its lookup, as that of a bind
+// mount may.
+func (fs *FS) mayHaveMissedVersion(node eggs.InodeID) bool {
+	return node.Kind() == eggs.KindFile && fs.inodes.handlesOf(node) == 0 &&
+		!fs.names.followsLookup(node, fs.config.FileTimeout, false)
+}

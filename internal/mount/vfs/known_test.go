@@ -1,0 +1,80 @@
+package vfs
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// TestNameLastsUntilForget: a node can be written without a lookup, as through a bind mount, however many others the
+// kernel knows. A cache of 8,192 names had evicted its name.
+func TestNameLastsUntilForget(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		node := m.appendLine("log", "one\n")
+		var others []eggs.InodeID
+		for i := range uint64(20_000) {
+			a := &client.Attr{ID: eggs.MakeInodeID(eggs.KindFile, 1<<40+i)}
+			others = append(others, m.showVersion(a, dentry{eggs.Root, fmt.Sprint(i)}))
+		}
+		m.second().appendLine("log", "two\n")
+		h, err := m.Open(m.ctx, Caller{}, node, unix.O_WRONLY|unix.O_APPEND)
+		m.ok(err)
+		m.append(h, "three\n")
+		m.closeFile(h)
+		m.published("log", "one\ntwo\nthree\n")
+		for _, node := range append(others, node) {
+			m.Forget(node, 1)
+		}
+		if n := len(m.names.byNode) + len(m.names.byName); n != 0 {
+			m.t.Errorf("%d records are left after FORGET", n)
+		}
+	})
+}
+
+// TestEvictedDirectoryIsChecked: a change in a directory that has lost its name is refused even after the path check's
+// cache has evicted that.
+func TestEvictedDirectoryIsChecked(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		config := m.config
+		config.TinyCaches = true
+		tiny := m.mount(m.t, config)
+		dir := tiny.mkdir(eggs.Root, "out")
+		tiny.mkdir(eggs.Root, "other")
+		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "out", eggs.Root, "old", 0))
+		tiny.kind("create", tiny.createIn(Caller{PID: 1}, dir, "f"), eggs.Stale)
+	})
+}
+
+// TestOldestRefillCounts: a write drops a page that was read during it, however many reads have followed.
+func TestOldestRefillCounts(t *testing.T) {
+	var r refills
+	r.beginDrop(byteRange{0, 1})()
+	for i := range int64(2 * maxRefills) {
+		r.noteRead(byteRange{i, i + 1})
+	}
+	if got := r.noteWrite(byteRange{0, 1}); got != (byteRange{0, 1}) {
+		t.Errorf("the stale bytes are %v, want the first", got)
+	}
+}
+
+// liveProcesses have one thread each, and never end.
+type liveProcesses struct{ Processes }
+
+func (liveProcesses) ProcessOf(thread uint32) uint32 { return thread }
+func (liveProcesses) Gone(uint32) bool               { return false }
+
+// TestEveryMapperIsKnown: an unlock missed the dirty pages of the 17th process that had opened a file.
+func TestEveryMapperIsKnown(t *testing.T) {
+	f := &file{fs: &FS{procs: liveProcesses{}}}
+	for pid := range uint32(100) {
+		f.addMapper(pid)
+		if !slices.Contains(f.mappers, pid) {
+			t.Fatalf("process %d is not recorded", pid)
+		}
+	}
+}
