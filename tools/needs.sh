@@ -6,6 +6,7 @@ declare -A package=(
   [fusermount3]=fuse3 [setfattr]=attr [setfacl]=acl [protoc]=protobuf-compiler [ip]=iproute2 [tc]=iproute2 [nft]=nftables
   [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [systemd-analyze]=systemd [smbd]=samba
   [qemu-aarch64]=qemu-user [dpkg-deb]=dpkg [rpm2archive]=rpm2cpio [mkfs.xfs]=xfsprogs
+  [qemu-system-x86_64]=qemu-system-x86
 )
 list=false
 if [ "$1" = --list ]; then list=true && shift; fi

@@ -15,13 +15,13 @@ MODULES   := . $(S3) $(CSI)
 PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
 PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
 SUBMAKE   := $(MAKE) --no-print-directory
-CHECKS    := check-main check-lint check-s3 check-csi check-upgrade check-faults
+CHECKS    := check-main check-lint check-s3 check-csi check-upgrade check-faults check-kernel
 
-.PHONY: test check $(CHECKS) deps needs explore race lint golden
+.PHONY: test check $(CHECKS) deps needs explore race lint golden kernel-test
 
 # These targets use the same compiler flags, so that each finds what another has compiled. They need no C compiler, and
 # programs compile and link faster without debug information.
-SAME_FLAGS := cluster test check $(CHECKS) lint upgrade
+SAME_FLAGS := cluster test check $(CHECKS) lint upgrade kernel-test
 $(SAME_FLAGS): export CGO_ENABLED = 0
 $(SAME_FLAGS): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-s
 $(SAME_FLAGS): LDFLAGS += -s
@@ -51,7 +51,8 @@ GIVE_BACK := trap 'chown -f --reference=. run || :; chown -fhR --reference=. $(B
   trap 'exit 130' INT;
 
 deps: ## install the programs that make check needs; starts no service (as root, on Debian)
-	@$(GIVE_BACK) GO='$(GO)' tools/deps.sh $(TOOLS) $(PROGRAMS)
+	@$(GIVE_BACK) GO='$(GO)' tools/deps.sh $(TOOLS) $(PROGRAMS) qemu-system-x86_64 /usr/bin/python3 && \
+	  $(SUBMAKE) $(DEBIAN_KERNEL)/vmlinuz
 
 # What the tests run, beside promtool and helm.
 PROGRAMS := fusermount3 rsync git tar curl python3 sqlite3 setfattr setfacl ip tc nft mkfs.xfs systemd-analyze \
@@ -61,7 +62,7 @@ needs:
 
 check: ## run everything that gates a change, and fail on a skipped test (half an hour, as root, after make deps)
 	@[ "$$(id -u)" = 0 ] || { echo "make check needs root, for mounts and network namespaces. make test does not." >&2; exit 1; }
-	@tools/needs.sh $(PROGRAMS) promtool helm
+	@tools/needs.sh $(PROGRAMS) promtool helm qemu-system-x86_64
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
 	+@$(GIVE_BACK) $(PHASE) build $(SUBMAKE) build $(TOOLS)/gotestsum LDFLAGS='$(LDFLAGS)'
@@ -94,6 +95,23 @@ check-faults: jepsen-short
 	+@$(SUBMAKE) -o build jepsen-disks-short
 
 check-lint: lint
+
+DEBIAN_KERNEL := $(TOOLS)/kernel
+$(DEBIAN_KERNEL)/vmlinuz: tools/kernel/fetch.sh
+	@tools/kernel/fetch.sh $(DEBIAN_KERNEL)
+
+# The tests whose subject differs most between kernels.
+KERNEL_SAMPLE := ^Test(UnlockAwaitsQueuedWriteback|FailedLookupKeepsMounts|BoundFile|ShutdownWritesBack|ReadFromCache|Mmap)
+check-kernel: $(DEBIAN_KERNEL)/vmlinuz
+	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse
+	@tools/kernel/run.sh $(DEBIAN_KERNEL) $(BIN)/kernel $(RESULTS)/kernel '$(KERNEL_SAMPLE)'
+
+kernel-test: $(if $(KERNEL),,$(DEBIAN_KERNEL)/vmlinuz) ## test mounts under qemu on Debian's kernel, or on KERNEL; PART=regexp chooses tests, RESUME=1 omits those that passed (over an hour)
+	@tools/needs.sh qemu-system-x86_64 fusermount3 mkfs.xfs setfacl setfattr /usr/bin/python3
+	@$(if $(KERNEL),tools/kernel/fetch.sh $(BIN)/kernel/given '$(KERNEL)')
+	@$(GO) build -o $(BIN)/kernel/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
+	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse ./jepsen
+	@tools/kernel/run.sh $(if $(KERNEL),$(BIN)/kernel/given,$(DEBIAN_KERNEL)) $(BIN)/kernel run/kernel '$(value PART)'
 
 lint: $(TOOLS)/staticcheck $(TOOLS)/gofumpt ## run gofumpt, vet and staticcheck on all code; part of make check
 	@files=$$(git ls-files -co --exclude-standard '*.go' ':!*.pb.go') && out=$$($(TOOLS)/gofumpt -l $$files) || exit 1; \

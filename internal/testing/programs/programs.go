@@ -34,6 +34,9 @@ func Build(sources ...string) (dir string, release func(), err error) {
 // changes. Go knows only what a test imports, and the files that it opens while it runs.
 func DependOn(t testing.TB, source string) {
 	t.Helper()
+	if os.Getenv("EGGS_TEST_BIN") != "" { // the programs are not built from the sources
+		return
+	}
 	const format = "{{if and .Module .Module.Main}}{{.Dir}}{{end}}"
 	list := exec.Command("go", "list", "-C", source, "-deps", "-f", format, "./...")
 	list.Stderr = os.Stderr
