@@ -33,7 +33,7 @@ func TestMeasure(t *testing.T) {
 			t.Errorf("%v, %v", value, seen)
 		}
 		hits, opens := value[metrics.MountCacheHits.Name] > 0, value[metrics.MountCacheOpens.Name] > 0
-		if opens != passthrough || hits == passthrough {
+		if byKernel := passthrough && r.hasPassthrough(); opens != byKernel || hits == byKernel {
 			t.Errorf("passthrough %v: %v", passthrough, value)
 		}
 	}
