@@ -108,3 +108,19 @@ func TestUnlockWithoutFusectl(t *testing.T) {
 		t.Errorf("the program says %q; want EOPNOTSUPP from its unlock", out)
 	}
 }
+
+// TestUnlockOfChildThatMaps: an unlock publishes the mapping of a process that has only inherited the descriptor.
+func TestUnlockOfChildThatMaps(t *testing.T) {
+	r := newChangeable(t)
+	r.ok(r.succeed("f", "...."))
+	r.runToPause(`
+import fcntl
+fd = os.open('f', os.O_RDWR)
+if os.fork():
+    sys.exit(os.wait()[1] != 0)
+fcntl.lockf(fd, fcntl.LOCK_EX)
+ctypes.memmove(mmap(fd, 4), b'm', 1)
+fcntl.lockf(fd, fcntl.LOCK_UN)
+pause()`)
+	r.reads("f", "m...")
+}

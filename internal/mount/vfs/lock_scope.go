@@ -154,9 +154,14 @@ type MappingLister interface {
 // mapped returns the changeable files that programs have mapped for writing. An empty file has no pages.
 func (s lockScope) mapped() []*file {
 	list := s.files(func(f *file) bool { return f.mappable.Load() && f.isChangeable() && !hasNoContent(f) })
+	mappersOf := func(f *file) []uint32 { // a holder of the lock may have inherited its descriptor
+		pids := slices.Concat(possibleMappers(f), s.locked.share.holders)
+		slices.Sort(pids)
+		return slices.Compact(pids)
+	}
 	lister := s.fs.mappings
 	if lister == nil || len(list) <= maxMappingSearches {
-		return slices.DeleteFunc(list, func(f *file) bool { return !f.isMapped() })
+		return slices.DeleteFunc(list, func(f *file) bool { return !s.fs.procs.Mapped(mappersOf(f), f.ino()) })
 	}
 	type mappings struct {
 		inodes map[uint64]bool
@@ -164,7 +169,7 @@ func (s lockScope) mapped() []*file {
 	}
 	byProcess := map[uint32]*mappings{}
 	return slices.DeleteFunc(list, func(f *file) bool {
-		return !slices.ContainsFunc(possibleMappers(f), func(pid uint32) bool {
+		return !slices.ContainsFunc(mappersOf(f), func(pid uint32) bool {
 			m := byProcess[pid]
 			if m == nil {
 				m = &mappings{}
