@@ -29,7 +29,8 @@ file appears atomically; a file that it replaces becomes an old version.
 
 With -r it copies directories recursively and in parallel, and preserves permissions, times and
 symlinks. DIR/. means the contents of DIR, without DIR itself. Existing files with the same size
-and modification time are skipped. Errors are reported, and the copy continues.
+and modification time are skipped, unless the cluster knows that their content is lost. Errors
+are reported, and the copy continues.
 The name .snapshot is reserved: such an entry is reported and left out.
 
 As with cp(1), "put -r DIR PATH" creates PATH if it does not exist, and PATH/DIR if it does.

@@ -17,6 +17,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/model/fileattr"
 )
 
@@ -29,7 +30,8 @@ type cluster struct {
 	clones    bool // the sources are in the cluster, too
 	verifies  bool
 
-	streams *semaphore.Weighted // see admitStream; nil: no limit
+	streams *semaphore.Weighted          // see admitStream; nil: no limit
+	survey  func() (*loss.Survey, error) // see isLost; nil: no file is skipped
 }
 
 // clusterNode is a node of the cluster, which is addressed by its id.

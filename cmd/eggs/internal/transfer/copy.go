@@ -304,6 +304,8 @@ func (t *copier) keep(ctx context.Context, dir, n node, want *attrs) (bool, erro
 		return false, nil
 	case have.isRegular() && !t.direction.isCurrent(have, want):
 		return false, nil
+	case have.isRegular() && isLost(ctx, n):
+		return false, nil
 	case !t.Preserve && (have.isSymlink() || have.mode == want.mode):
 		return true, nil
 	case !t.Preserve && have.links == 1:

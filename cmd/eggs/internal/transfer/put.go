@@ -60,6 +60,7 @@ func (t *Put) Run(ctx context.Context, r Reporter) (missing []error) {
 	}
 	s := &cluster{tree: t.c, c: t.c, preserve: t.Preserve, exclusive: t.exclusive}
 	s.streams = semaphore.NewWeighted(streamBytes)
+	s.survey = lazySurvey(ctx, t.c)
 	return t.run(ctx, r, copyFiles, s, t.sources, t.resolve)
 }
 

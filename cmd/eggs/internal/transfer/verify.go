@@ -183,6 +183,8 @@ func (t *copier) contentDifference(ctx context.Context, n, from node) (string, e
 		return "", err
 	}
 	defer b.close()
+	a = withRemedy(a, "remove this file, and copy it again")
+	b = withRemedy(b, "restore this file from another copy")
 	at, err := t.firstDifference(ctx, a, b, from.attrs().size)
 	if at < 0 {
 		return "", err
