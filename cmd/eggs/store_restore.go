@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path"
 
 	"github.com/spf13/cobra"
@@ -16,20 +17,23 @@ import (
 )
 
 func storeRestoreCommand(o *options) *cobra.Command {
-	var local bool
+	var local, skipDamaged bool
 	intoCluster := withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 		to, err := storeTargetAt(ctx, c, a[1])
 		if err != nil {
 			return err
 		}
-		return o.restoreFromStore(ctx, a[0], to)
+		return o.restoreFromStore(ctx, a[0], to, skipDamaged)
 	})
 	cmd := &cobra.Command{
 		Use: "restore STORE DIR", Short: "restore a copy into a new or empty directory", Args: args(cobra.ExactArgs(2)),
 		Long: `restore recreates the tree with its owners, modes, ACLs, extended attributes, times and links,
 and in a cluster with its policies and quotas. It does not need the source. It checks the whole
 manifest first, and each file before that gets its name. It prints a line for each path that is
-missing or differs. DIR is private until the end. The same command continues an interrupted restore.`,
+missing or differs. DIR is private until the end. The same command continues an interrupted restore.
+
+If objects are missing or damaged, DIR stays private. Put them back and repeat the command, or
+repeat it with --skip-damaged.`,
 		Example: "  eggs store restore store:backups/data /data\n" +
 			"  eggs store restore --local store:backups/data /srv/data",
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -38,10 +42,11 @@ missing or differs. DIR is private until the end. The same command continues an 
 			}
 			to := &target.Local{Path: a[1]}
 			defer to.Close()
-			return o.restoreFromStore(cmd.Context(), a[0], to)
+			return o.restoreFromStore(cmd.Context(), a[0], to, skipDamaged)
 		},
 	}
 	cmd.Flags().BoolVar(&local, "local", false, "DIR is on this machine, and no cluster is needed")
+	cmd.Flags().BoolVar(&skipDamaged, "skip-damaged", false, "finish DIR although objects are missing or damaged")
 	return cmd
 }
 
@@ -58,12 +63,18 @@ func storeTargetAt(ctx context.Context, c *client.Client, p string) (to *target.
 	return to, errorAt(p, fspath.CheckNewIn(ctx, c, to.Dir, to.Name))
 }
 
-func (o *options) restoreFromStore(ctx context.Context, remote string, to target.Target) error {
+func (o *options) restoreFromStore(ctx context.Context, remote string, to target.Target, skipDamaged bool) error {
 	return o.withStore(ctx, rclone.Config{Remote: remote}, func(s storecopy.Options) error {
+		s.SkipDamaged = skipDamaged
 		report, err := storecopy.Restore(ctx, s, to)
 		if err != nil {
 			return err
 		}
-		return o.printStoreReport("restored", report)
+		err = o.printStoreReport("restored", report)
+		if report.Unfinished {
+			return partlyError{fmt.Errorf("%w. The directory is unfinished and private: put the objects back and "+
+				"repeat the command, or repeat it with --skip-damaged to do without them", err)}
+		}
+		return err
 	})
 }

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/storecopy"
 	"eggsfs/internal/maintenance/storecopy/rclone"
 )
@@ -14,8 +16,9 @@ func storeStatusCommand(o *options) *cobra.Command {
 	var maxHours uint
 	cmd := &cobra.Command{
 		Use: "status STORE", Short: "show the age of a copy", Args: args(cobra.ExactArgs(1)),
-		Long: `status prints the record of a copy as JSON, with the age of its snapshot. It fails if there is
-no complete copy, or that is too old. It needs no cluster, and reads no file's object.`,
+		Long: `status prints the record of a copy as JSON, with the age of the last snapshot of which all files
+were copied. It fails if there is none, or that is too old. It needs no cluster, and reads no
+file's object.`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			return o.withStore(cmd.Context(), rclone.Config{Remote: a[0]}, func(s storecopy.Options) error {
 				record, err := storecopy.ReadRecord(cmd.Context(), s.Store)
@@ -25,19 +28,31 @@ no complete copy, or that is too old. It needs no cluster, and reads no file's o
 				if record.Snapshot == nil {
 					return fmt.Errorf("%s has no complete copy", s.Store)
 				}
-				age := time.Since(record.Snapshot.DataTime())
+				age := time.Since(record.AgesFrom())
 				err = printJSON(struct {
 					storecopy.Record
 					AgeSeconds int64 `json:"age_seconds"`
 				}{record, int64(age.Seconds())})
-				if age.Hours() >= float64(maxHours) {
-					return fmt.Errorf("the copy in %s is %d minutes old; the limit is %d hours",
-						s.Store, int64(age.Minutes()), maxHours)
-				}
-				return err
+				return cmp.Or(checkStoreAge(s.Store.String(), &record, age, maxHours), err)
 			})
 		},
 	}
-	cmd.Flags().UintVar(&maxHours, "max-age-hours", 3, "fail if the copy's snapshot is older")
+	cmd.Flags().UintVar(&maxHours, "max-age-hours", 3, "fail if the last complete copy is older")
 	return cmd
+}
+
+func checkStoreAge(store string, record *storecopy.Record, age time.Duration, maxHours uint) error {
+	cause := ""
+	if record.Behind != nil {
+		cause = fmt.Sprintf(". %s could not be copied: see %s/exceptions.txt",
+			display.Count(record.Exceptions, "file"), store)
+	}
+	switch {
+	case record.Behind != nil && record.Behind.Always:
+		return fmt.Errorf("%s has no complete copy%s", store, cause)
+	case age.Hours() >= float64(maxHours):
+		return fmt.Errorf("the copy in %s is %d minutes old; the limit is %d hours%s",
+			store, int64(age.Minutes()), maxHours, cause)
+	}
+	return nil
 }

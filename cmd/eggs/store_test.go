@@ -25,9 +25,12 @@ func TestStoreCommands(t *testing.T) {
 	s.lose("lost")
 	tenant.run(exitPartly, run+" --job j", "lost: not copied", "1 uploaded")
 	tenant.run(exitRefused, run+" --job other", "belongs to the job")
-	s.run(exitOK, "store status "+store, `"exceptions": 1`, `"age_seconds"`)
+	s.run(exitFailure, "store status "+store, "no complete copy", `"exceptions": 1`, `"age_seconds"`)
 	s.run(exitPartly, "store restore "+store+" /back", "lost: not copied")
 	s.output("cat /back/f", "text")
 	require.NoError(t, os.Remove(store+"/tree/f"))
 	s.run(exitFailure, "store verify "+store, "1 missing or damaged object")
+	s.run(exitPartly, "store restore "+store+" /again", "f: not restored", "--skip-damaged")
+	s.run(exitPartly, "store restore --skip-damaged "+store+" /again", "f: not restored")
+	s.output("ls /again", "")
 }

@@ -253,6 +253,7 @@ rclone deletefile "$DESTINATION/tree/many/1"
 echo 7 | rclone rcat "$DESTINATION/tree/many/2"
 run 1 "2 missing or damaged objects" --verify
 run 6 "many/2: not restored" --restore-local "$work/damaged"
+run 6 "many/2: not restored" --skip-damaged --restore-local "$work/damaged"
 run 0 ": 2 uploaded" --resync
 run 0 verified --verify
 

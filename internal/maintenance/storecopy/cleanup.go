@@ -27,6 +27,9 @@ func (r *run) cleanUp(ctx context.Context) error {
 		return err
 	}
 	if !r.record.Cleanup.Deleted {
+		if err := r.holdLastCopies(ctx, former, parts); err != nil {
+			return err
+		}
 		if err := r.deleteSurplus(ctx, former, parts); err != nil {
 			return err
 		}
@@ -35,6 +38,9 @@ func (r *run) cleanUp(ctx context.Context) error {
 		return err
 	}
 	if err := r.writeExceptions(ctx, parts); err != nil {
+		return err
+	}
+	if err := r.releaseLastCopies(ctx); err != nil {
 		return err
 	}
 	r.record.Cleanup = nil
@@ -107,20 +113,36 @@ func (r *run) deleteSurplus(ctx context.Context, former, parts manifest.Parts) e
 	return r.temp.Err()
 }
 
+// joinChanged visits the paths of the parts that two manifests do not share.
+func (r *run) joinChanged(
+	ctx context.Context, former, parts manifest.Parts, visit func(old, now *manifest.Entry) error,
+) error {
+	return join(former.Without(parts).Entries(ctx, r.Store), parts.Without(former).Entries(ctx, r.Store), visit)
+}
+
+// vacatesKey reports whether a path no longer needs the key of its former object. Either entry may be nil.
+func vacatesKey(old, now *manifest.Entry) bool {
+	return old.HasObject() && (!now.HasObject() || now.Keys()[0] != old.Keys()[0])
+}
+
+// awaitsMove reports whether this run has uploaded the object of an entry, which may be nil, to next/.
+func (r *run) awaitsMove(e *manifest.Entry) bool {
+	return e != nil && e.Place == manifest.Next && e.Run == r.record.Cleanup.Run
+}
+
 // findRemoved collects the keys, and the topmost directories, that only the former manifest has.
 func (r *run) findRemoved(ctx context.Context, former, parts manifest.Parts, keys, dirs *spill.Strings) error {
 	if len(former) == 0 {
 		return nil
 	}
 	var lastDir manifest.Text
-	before, after := former.Without(parts).Entries(ctx, r.Store), parts.Without(former).Entries(ctx, r.Store)
-	return join(before, after, func(old, now *manifest.Entry) error {
+	return r.joinChanged(ctx, former, parts, func(old, now *manifest.Entry) error {
 		wasDir, isDir := old != nil && old.IsDir(), now != nil && now.IsDir()
 		if wasDir && !isDir && old.FitsTree() && !manifest.Below(old.Path, lastDir) {
 			lastDir = old.Path
 			dirs.Add(old.KeyIn(manifest.Tree))
 		}
-		if old.HasObject() && (!now.HasObject() || now.Keys()[0] != old.Keys()[0]) {
+		if vacatesKey(old, now) {
 			keys.Add(old.Keys()[0])
 		}
 		return nil
@@ -145,8 +167,7 @@ func (r *run) findStrays(ctx context.Context, parts manifest.Parts, strays *spil
 		for _, key := range e.Keys() {
 			known.Add(key)
 		}
-		awaitsMove := e.Place == manifest.Next && e.Run == r.record.Cleanup.Run
-		if e.HasObject() && !awaitsMove {
+		if e.HasObject() && !r.awaitsMove(e) {
 			expected.Add(e.Keys()[0])
 		} else if e.Problem != "" {
 			unaccounted = e.KeyIn(manifest.Tree)
@@ -167,7 +188,7 @@ func (r *run) emptyNext(ctx context.Context, changed manifest.Parts) error {
 	moves := batch[*manifest.Entry]{limit: r.BatchFiles}
 	moves.process = func(all []*manifest.Entry) error { return r.move(ctx, all) }
 	for e, err := range changed.Entries(ctx, r.Store) {
-		if err == nil && e.Place == manifest.Next && e.Run == r.record.Cleanup.Run {
+		if err == nil && r.awaitsMove(e) {
 			moves.weigh(e)
 			err = moves.add(e)
 		}
@@ -251,11 +272,15 @@ func (r *run) writeExceptions(ctx context.Context, parts manifest.Parts) error {
 			r.Problem(string(e.Path), fmt.Errorf("%s: %s", exceptionOf(e), e.Problem))
 		}
 	}
+	return r.putText(ctx, exceptionsKey, text)
+}
+
+func (r *run) putText(ctx context.Context, key string, text io.WriterTo) error {
 	write := func(w io.Writer) error {
 		_, err := text.WriteTo(w)
 		return err
 	}
-	return r.Store.Put(ctx, []objects.Upload{{Object: objects.Object{Key: exceptionsKey}, Write: write}})
+	return r.Store.Put(ctx, []objects.Upload{{Object: objects.Object{Key: key}, Write: write}})
 }
 
 // deleteOtherManifests also notices a missing part that the run had no need to read.

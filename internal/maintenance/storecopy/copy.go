@@ -33,6 +33,8 @@ type Options struct {
 	Progress   *Progress
 	// Problem is told of each path that is not copied, intact or restored. Its calls do not overlap.
 	Problem func(path string, err error)
+	// SkipDamaged has Restore finish its target although objects are missing or damaged.
+	SkipDamaged bool
 }
 
 func (o Options) withDefaults() Options {
@@ -213,8 +215,7 @@ func (r *run) carryOut(ctx context.Context, p *plan, pending *Pending) error {
 	}
 	r.record.Pending = nil
 	r.record.Cleanup = &Cleanup{Run: pending.Run, Resync: pending.Resync, Former: r.record.Manifest}
-	r.record.Snapshot, r.record.Manifest = &pending.Snapshot, sum
-	r.record.Files, r.record.Exceptions = totals.Objects, totals.Problems
+	r.record.setBase(&pending.Snapshot, sum, totals)
 	if err := r.save(ctx); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@
 //	tree/           an object for each file and symlink, under its path
 //	other/          the objects whose paths cannot be keys
 //	next/           during a run: the objects that will replace some in tree/
+//	held/           former objects, among which may be the last copy of an unreadable file (held.go)
 //	exceptions.txt  the manifest's problems, for people
 //
 // # A run

@@ -132,7 +132,7 @@ func (s *site) copy(problems ...string) []string {
 		s.Fatalf("the record is %+v, and the store has %q", record, s.store.Keys(""))
 	}
 	return selected(s.store.Uploaded, func(key string) bool {
-		return strings.Contains(key, "/") && !strings.HasPrefix(key, "manifest/")
+		return strings.Contains(key, "/") && !strings.HasPrefix(key, "manifest/") && !strings.HasPrefix(key, heldDir)
 	})
 }
 

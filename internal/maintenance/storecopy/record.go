@@ -39,8 +39,39 @@ type Record struct {
 	Exceptions int64     `json:"exceptions"`
 	Pending    *Pending  `json:"pending,omitempty"`
 	Cleanup    *Cleanup  `json:"cleanup,omitempty"`
+	Behind     *Behind   `json:"behind,omitempty"`
+	Held       bool      `json:"held,omitempty"` // held/ has objects
 
 	fromSpare bool
+}
+
+// Behind says that the last run has failed to copy some content. Exceptions does not tell that: in format 1 it counts
+// the names and attributes that the store could not have.
+type Behind struct {
+	Since  time.Time `json:"since"`            // the data time of the last complete run, or else of the first
+	Always bool      `json:"always,omitempty"` // no run has copied all files
+}
+
+// AgesFrom returns the time from which the age of the copy counts. The record must have a Snapshot.
+func (r *Record) AgesFrom() time.Time {
+	if r.Behind != nil {
+		return r.Behind.Since
+	}
+	return r.Snapshot.DataTime()
+}
+
+// setBase records the result of a run.
+func (r *Record) setBase(s *Snapshot, sum string, totals manifest.Totals) {
+	switch {
+	case totals.Problems == 0:
+		r.Behind = nil
+	case r.Snapshot == nil:
+		r.Behind = &Behind{Since: s.DataTime(), Always: true}
+	case r.Behind == nil:
+		r.Behind = &Behind{Since: r.Snapshot.DataTime()}
+	}
+	r.Snapshot, r.Manifest = s, sum
+	r.Files, r.Exceptions = totals.Objects, totals.Problems
 }
 
 // Snapshot identifies a named snapshot of the source.

@@ -14,6 +14,9 @@ import (
 	"eggsfs/internal/maintenance/treesync"
 )
 
+// unreadablePrefix begins the problem of a file whose content the source may have lost.
+const unreadablePrefix = "the source cannot read it: "
+
 // rescue gives each file that could not be copied its problem, and the best object that the store has for it.
 func (u *uploader) rescue(ctx context.Context, files []*file) error {
 	moved, err := u.findMoved(ctx, files)
@@ -40,7 +43,7 @@ func (u *uploader) rescue(ctx context.Context, files []*file) error {
 			u.keep(f, f.old)
 		}
 		if f.readErr != nil {
-			f.Problem = "the source cannot read it: " + display.ErrorText(f.readErr)
+			f.Problem = unreadablePrefix + display.ErrorText(f.readErr)
 		} else {
 			f.Problem = "the upload has failed: " + display.ErrorText(f.putErr)
 		}
@@ -140,27 +143,30 @@ func (u *uploader) listRenamedDirs() error {
 	return nil
 }
 
-// keepMoved copies the object of a file's former path, which the run is going to delete.
+// keepMoved copies the object of a file's former path, which the run is going to delete. It reads the object first,
+// since any of its keys may have the remains of a failed write.
 func (u *uploader) keepMoved(ctx context.Context, f *file, from *manifest.Entry) error {
-	keys := from.Keys()
-	if from.Place == manifest.Next { // other/ has it only if tree/ has not taken it
-		keys = []string{from.KeyIn(manifest.Other), from.KeyIn(manifest.Tree)}
-	}
-	for _, key := range keys {
-		found, err := u.Store.Stat(ctx, []string{key})
-		if err != nil {
+	for _, key := range from.Keys() {
+		d := &download{entry: from, key: key, use: discard}
+		if err := u.get(ctx, []*download{d}); err != nil {
 			return err
 		}
-		if len(found) > 0 {
-			u.keep(f, from)
-			f.Place, f.Run = manifest.Other, u.pending.Run
-			return u.Store.Copy(ctx, key, f.KeyIn(manifest.Other))
+		if !d.used {
+			continue
 		}
+		u.keep(f, from)
+		f.Place, f.Run = manifest.Other, u.pending.Run
+		err := u.Store.Copy(ctx, key, f.KeyIn(manifest.Other))
+		if err != nil {
+			u.deleteRemains(ctx, []string{f.KeyIn(manifest.Other)})
+		}
+		return err
 	}
 	return nil
 }
 
 // keepUnlisted takes the object at a file's path in a store without a manifest. Nothing tells which version that is.
+// An empty object counts as the remains of a failed write.
 func (u *uploader) keepUnlisted(ctx context.Context, f *file) error {
 	object := objects.Object{Key: f.KeyIn(manifest.Tree), Size: f.Size}
 	found := manifest.Content{Place: manifest.Tree}
@@ -171,7 +177,7 @@ func (u *uploader) keepUnlisted(ctx context.Context, f *file) error {
 			found.Size, readErr = io.Copy(hash, r)
 			found.SHA256 = hex.EncodeToString(hash.Sum(nil))
 		})
-		if err = cmp.Or(err, readErr); err == nil && found.SHA256 != "" {
+		if err = cmp.Or(err, readErr); err == nil && found.Size > 0 {
 			f.Content, f.Outdated = found, true
 		}
 		return err

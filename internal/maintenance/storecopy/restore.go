@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
@@ -21,6 +22,7 @@ type restorer struct {
 	*reading
 	to      target.Target
 	resumed bool
+	lacks   atomic.Bool // an object is missing or damaged
 	temp    *spill.Dir
 	// Entries for later, each after a sort key and a newline.
 	linked, dirs *spill.Strings
@@ -131,7 +133,12 @@ func (r *restorer) createLinked(context.Context) error {
 	return r.files.flush()
 }
 
+// finishDirs opens the tree to its users. No restore can continue after that, since it would undo their changes.
 func (r *restorer) finishDirs(ctx context.Context) error {
+	if r.lacks.Load() && !r.SkipDamaged {
+		r.report.Unfinished = true
+		return nil
+	}
 	return r.eachPostponed(r.dirs, func(_ string, e *manifest.Entry) error {
 		r.Progress.advance()
 		return r.check(e, r.to.FinishDir(ctx, e))
@@ -182,6 +189,7 @@ func (r *restorer) finishFile(ctx context.Context, file names, d *download) erro
 		var err error
 		switch {
 		case !d.used:
+			r.lacks.Store(true)
 			r.note(&r.report.Failures, e.Path, fmt.Errorf("not restored: %w", d.err))
 		case i == 0:
 			err = d.err

@@ -109,6 +109,7 @@ func TestDamagedObjects(t *testing.T) {
 			s.Fatalf("got %+v, %v", report, err)
 		}
 		s.problems = nil
+		s.job.SkipDamaged = true
 		dir := s.restore("flipped: not restored", "long: not restored", "missing: not restored")
 		s.expectContent(dir, "linked", "linked")
 		if got := s.describe(dir); len(got) != 3 {
@@ -267,5 +268,32 @@ func TestLinkedFilesKeepTheirPolicies(t *testing.T) {
 		require.NoError(s, s.c.SetPolicy(ctx, file.Anchor, own, 0))
 		s.expect("uploads", s.copy())
 		s.expect("with own tags", policiesIn(s.restore()), policiesIn(s.job.Root)...)
+	})
+}
+
+// After a missing object was put back, the restore refused its own directory as not empty.
+func TestRestoreContinuesWithRepairedObjects(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.fillWithEverything()
+		s.copy()
+		dir, _ := s.newDir()
+		targets := []target.Target{&target.Cluster{Client: s.c, Dir: dir}}
+		if needs.Privileged() {
+			local := &target.Local{Path: s.TempDir()}
+			defer local.Close()
+			targets = append(targets, local)
+		}
+		for _, to := range targets {
+			delete(s.store.Objects, "tree/a/b")
+			if report, err := Restore(s.Context(), s.job.Options, to); err != nil || !report.Unfinished {
+				s.Fatalf("got %+v, %v", report, err)
+			}
+			s.expectProblems("a/b: not restored")
+			s.store.Objects["tree/a/b"] = []byte("a/b")
+			s.must(Restore(s.Context(), s.job.Options, to))
+			s.expectProblems()
+			s.expectNotEmpty(to)
+		}
+		s.expect("restored", s.describe(dir), s.describe(s.job.Root)...)
 	})
 }

@@ -212,13 +212,23 @@ func (u *uploader) put(ctx context.Context, files []*file) error {
 			return err
 		}
 	}
+	var failed []string
 	for _, f := range files {
 		if putErr != nil && f.wanted {
 			f.putErr = putErr
+			failed = append(failed, key(f))
 			continue
 		}
 		f.wanted = false
 		u.uploaded++
 	}
+	u.deleteRemains(ctx, failed)
 	return nil
+}
+
+// deleteRemains deletes the truncated objects that failed writes may have left. No manifest needs their keys.
+func (r *run) deleteRemains(ctx context.Context, keys []string) {
+	if len(keys) > 0 {
+		_ = r.Store.Delete(ctx, keys) // a store that has refused a key may refuse its deletion too
+	}
 }

@@ -16,6 +16,8 @@ type Report struct {
 	// Exceptions counts what the runs could not copy, and Failures all other problems.
 	Exceptions int64 `json:"exceptions"`
 	Failures   int64 `json:"failures"`
+	// Unfinished says that a restore lacks objects, and has left its target private, so that it can be continued.
+	Unfinished bool `json:"unfinished,omitempty"`
 }
 
 // reading is the state of a pass over a whole copy.
