@@ -30,7 +30,7 @@ upgrade: needs ## upgrade a cluster from each release while clients work; FROM=l
 KUBE_TOOLS ?= $(BIN)/kubernetes
 KUBE_FLAGS  = -tools $(abspath $(KUBE_TOOLS)) -programs $(abspath $(BIN))/static
 kubernetes-test: export CGO_ENABLED = 0
-kubernetes-test: ## install the Helm chart in a real Kubernetes, in a sandbox; PART=use/snapshots runs one part, KEEP=1 keeps the sandbox (14 minutes, as root)
+kubernetes-test: ## install the Helm chart in a real Kubernetes, in a sandbox; PART=use/snapshots runs one part, KEEP=1 keeps the sandbox (25 minutes, as root)
 	@tools/needs.sh curl
 	@GO='$(GO)' tools/kubernetes-tools.sh $(KUBE_TOOLS) $(KUBE_PREFIX)
 	@$(MAKE) --no-print-directory build BIN=$(BIN)/static
