@@ -86,7 +86,12 @@ mmap(g, 4, at)`)
 	g := r.version("g")
 	defer r.block(func(c memcluster.Call) bool { return c.Inode == g })()
 	p.resume()
-	r.eventually("mmap(2) waits", func() bool { return procfs.SyscallOf(uint32(p.cmd.Process.Pid)) == unix.SYS_MMAP })
+	r.eventually("mmap(2) waits", func() bool {
+		if r.m.fs.kernel.writesLate() { // only its writeback does
+			return r.m.fs.requests.anyActive(func(q *request) bool { return q.writesBack != 0 })
+		}
+		return procfs.SyscallOf(uint32(p.cmd.Process.Pid)) == unix.SYS_MMAP
+	})
 	done := make(chan error, 1)
 	go func() { done <- os.Truncate(r.path("f"), 2) }()
 	r.eventually("truncate(2) returns", func() bool { return len(done) > 0 })
