@@ -34,7 +34,10 @@ run() {
   if [ "$1" = TestMainJob ]; then
     TMPDIR=/var/tmp /programs/jepsen.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
   else
-    /programs/fuse.test -test.v -test.timeout ${limit}s -test.run "^$1\$" $(cat /flags)
+    # A child closes the files of the mount during execve(2). While its parent waits for that, it keeps a processor and
+    # holds up a garbage collection, and with it the mount.
+    GOGC=off GOMEMLIMIT=2GiB GOMAXPROCS=8 \
+      /programs/fuse.test -test.v -test.timeout ${limit}s -test.run "^$1\$" $(cat /flags)
   fi
 }
 
