@@ -71,7 +71,7 @@ import (
 //	20 2026-12-31  write leases (since fb0765c0). A registration has leases on the files that its mount writes, and a
 //	               link names its lease: see packages writelease, raftshard and vfs.
 //	               A link inherits the attributes of the version that it replaces: see packages inherit and cdc
-//	21 2026-12-31  recovery (since 19a76cc4). A snapshot schedule records the path for which it was set. A snapshot of
+//	21 2026-12-31  recovery (since 2ee889b8). A snapshot schedule records the path for which it was set. A snapshot of
 //	               a mirror's replica shows a finished round, and has its time: see package cdc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
