@@ -138,6 +138,7 @@ type applier struct {
 	keptDirs     map[string]bool // directories that are in the way of a file that cannot be read
 	hasSurplus   bool
 	keepsSurplus atomic.Bool // such a file is missing from the destination, and may have been renamed
+	hasFailed    atomic.Bool // some path has
 
 	mu     sync.Mutex      // also held during callbacks
 	linked *spill.Strings  // the names that writeEntries leaves to writeLinked
@@ -185,6 +186,7 @@ func (a *applier) report(ctx context.Context, op Op, c *Change, err error) {
 	case a.Failed == nil || a.Mirror && AffectsAll(err):
 		a.stop(&eggs.Error{Op: "treesync.Apply", Name: c.Path, Err: err})
 	default:
+		a.hasFailed.Store(true)
 		if c.IsDir() {
 			if a.failed == nil || len(a.failed) == maxFailedDirs {
 				a.failed = map[string]bool{}

@@ -132,7 +132,7 @@ func (a *applier) vacate(ctx context.Context, f *File) error {
 	if f.Replaces == nil {
 		return nil
 	}
-	if err := f.CheckQuotas(ctx, a.Client); err != nil {
+	if err := a.checkVacate(ctx, f); err != nil {
 		return err
 	}
 	return ignoreNotExist(a.Client.Unlink(ctx, f.Dir, f.Name, 0))

@@ -1,6 +1,7 @@
 package treesync
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -162,4 +163,21 @@ func (f *File) CheckQuotas(ctx context.Context, c *client.Client) error {
 		}
 	}
 	return err
+}
+
+// checkVacate fails with Kind Quota if a quota might keep a name from getting its new file once it is free. A restore's
+// result fits unless a path fails and keeps a larger file. So it waits until the first attempt has shown that, and
+// after a failure needs room for both files.
+func (a *applier) checkVacate(ctx context.Context, f *File) error {
+	needed := *f
+	if a.isRestore() && !a.isRetry() {
+		quotas, err := a.Client.Quotas(ctx, f.Dir)
+		if err != nil || len(quotas) > 0 {
+			return cmp.Or(err, error(eggs.Quota))
+		}
+	}
+	if a.isRestore() && a.hasFailed.Load() {
+		needed.Replaces = nil
+	}
+	return needed.CheckQuotas(ctx, a.Client)
 }

@@ -191,3 +191,28 @@ func TestRestoreKeepsRenamedFile(t *testing.T) {
 			"remove renamed", "remove z", "remove z/y", "update ", "f"+failed, "x"+failed)
 	})
 }
+
+// TestRestoreKeepsNameOfLink: a lost file kept its larger present version, so the quota refused a link whose name had
+// just been freed for it.
+func TestRestoreKeepsNameOfLink(t *testing.T) {
+	onSite(t, func(s *site) {
+		go usage.NewReporter(usage.Config{Client: s.c}).Run(s.Context())
+		dir := memcluster.Mkdir(s, s.c, s.root, "d")
+		put := func(name string, size int) eggs.InodeID { return s.put(dir, name, strings.Repeat("x", size), plain) }
+		lost := put("lost", 100_000)
+		put("grows", 1000)
+		put("a", 1000)
+		_, err := s.c.Link(s.Context(), dir, "a", dir, "b")
+		require.NoError(s, err)
+		old := s.snapshot()
+		put("lost", 100_500)
+		put("grows", 0)
+		put("b", 100)
+		s.w.LoseContent(s.c, lost, false)
+		time.Sleep(usageLag)
+		s.setTags(s.root, "quota=103000")
+		_, failures := s.restore(old)
+		s.expect("failures", failures, "d/b: "+eggs.Quota.String(), "d/lost: "+eggs.IO.String())
+		s.attr("d/b")
+	})
+}
