@@ -20,8 +20,8 @@ func TestOverwriteOfDiscardedReplacement(t *testing.T) {
 		loser := a.open("f", toCopy)
 		b.closeFile(b.startCopy("f", "winner"))
 		a.closeFile(loser)
-		_, err = a.other.Stat(a.ctx, loser.node)
-		a.fails("Stat in the cluster", err, eggs.NotExist)
+		a.has("f", "winner")
+		a.setBackend(collected{a.backend, loser.node}) // it may have left an empty file under construction
 
 		_, err = a.GetAttr(a.ctx, loser.node, false)
 		a.ok(err)
