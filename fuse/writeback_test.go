@@ -23,7 +23,7 @@ func helpCount(args []string) error {
 	}
 	a, errA := unix.Open(args[0], unix.O_RDWR, 0)
 	b, errB := unix.Open(args[1], unix.O_RDWR, 0)
-	runtime.LockOSThread() // the priority is the thread's, and lets it outrun the daemon on one processor
+	runtime.LockOSThread() // the priority is the thread's, and lets it preempt the daemon on one processor
 	if err := errors.Join(errA, errB, unix.Setpriority(unix.PRIO_PROCESS, 0, -15)); err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func setLocalAttrs(dir int, name string, e *manifest.Entry) error {
 	setXattr := func(x manifest.Xattr) error {
 		return call(fmt.Sprintf("set the attribute %q", x.Name), func() error {
 			err := unix.Lsetxattr(pathIn(dir, name), string(x.Name), x.Value, 0)
-			if err == unix.ENOSPC { // the inode has no room, whatever the disk has
+			if err == unix.ENOSPC { // the inode has no space, whatever the disk has
 				return unix.E2BIG
 			}
 			return err
