@@ -111,8 +111,10 @@ func (k killable) SetAttr(c <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.A
 		o.waits = false // the kernel holds back dirty pages during a truncate
 		defer k.trackContent(&in.InHeader, o, in.NodeId)()
 	}
-	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
-		return st
+	if in.Valid&gofuse.FATTR_FH == 0 { // otherwise it follows no lookup
+		if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+			return st
+		}
 	}
 	return k.fileSystem.SetAttr(c, in, out)
 }
@@ -166,6 +168,12 @@ func (k killable) Rmdir(c <-chan struct{}, in *gofuse.InHeader, name string) gof
 	return k.fileSystem.Rmdir(c, in, name)
 }
 
+func (k killable) OpenDir(c <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
+	r := k.requests.begin(&in.InHeader, order{})
+	defer k.requests.end(r, func() { k.ReleaseDir(&gofuse.ReleaseIn{Fh: out.Fh}) })
+	return k.fileSystem.OpenDir(c, in, out)
+}
+
 func (k killable) ReadDir(c <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
 	defer k.track(&in.InHeader, lists(in.NodeId))()
 	return k.fileSystem.ReadDir(c, in, out)
@@ -178,8 +186,10 @@ func (k killable) FsyncDir(c <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status 
 
 func (k killable) GetAttr(c <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.AttrOut) gofuse.Status {
 	defer k.track(&in.InHeader, order{})()
-	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
-		return st
+	if in.Flags()&gofuse.FUSE_GETATTR_FH == 0 { // otherwise it follows no lookup
+		if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
+			return st
+		}
 	}
 	return k.fileSystem.GetAttr(c, in, out)
 }
@@ -255,6 +265,13 @@ func (k killable) CopyFileRange(c <-chan struct{}, in *gofuse.CopyFileRangeIn) (
 func (k killable) Lseek(c <-chan struct{}, in *gofuse.LseekIn, out *gofuse.LseekOut) gofuse.Status {
 	defer k.track(&in.InHeader, order{})()
 	return k.fileSystem.Lseek(c, in, out)
+}
+
+func (k killable) Ioctl(
+	c <-chan struct{}, in *gofuse.IoctlIn, input []byte, out *gofuse.IoctlOut, output []byte,
+) gofuse.Status {
+	defer k.track(&in.InHeader, transfers(in.Fh))()
+	return k.fileSystem.Ioctl(c, in, input, out, output)
 }
 
 func (k killable) Flush(c <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
