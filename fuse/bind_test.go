@@ -1,6 +1,8 @@
 package fuse
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -78,6 +80,46 @@ func TestBoundFileIsNeverOld(t *testing.T) {
 	r.ok(reader.Close())
 	r.finished()
 	r.readsAt(bound, "two")
+}
+
+// TestBoundFileLosesNoWrite: an append through the bind mount of a file that had lost its name succeeded, and was gone
+// after the close.
+func TestBoundFileLosesNoWrite(t *testing.T) {
+	for _, change := range []string{`echo new > t; mv t f`, `echo new > $O/t; mv $O/t $O/f`, `rm f`, `rm $O/f`} {
+		r := newChangeable(t)
+		bound := r.bindNewFile()
+		r.sh(change)
+		for _, flags := range []int{unix.O_WRONLY | unix.O_APPEND, unix.O_WRONLY | unix.O_TRUNC, unix.O_RDONLY} {
+			f, err := os.OpenFile(bound, flags, 0)
+			if err == nil {
+				f.Close()
+			}
+			r.errno(fmt.Sprintf("open with flags %#o after %q", flags, change), err, unix.ESTALE)
+		}
+	}
+}
+
+// TestBoundFileUnderAnotherName: a bind mount notices changes that are made through a new name of its file.
+func TestBoundFileUnderAnotherName(t *testing.T) {
+	for _, newName := range []string{`mv $O/f $O/g`, `ln f g; stat g`} {
+		r := newTestMount(t)
+		bound := r.bindNewFile()
+		r.sh(newName)
+		r.readsAt(bound, "one")
+		r.sh(`echo two > $O/g`)
+		r.eventually("ESTALE after "+newName, func() bool {
+			_, err := os.ReadFile(bound)
+			return errors.Is(err, unix.ESTALE)
+		})
+	}
+	r := newChangeable(t)
+	bound := r.bindNewFile()
+	r.finished()
+	r.sh(`mv $O/f $O/g; echo -n two >> $O/g`)
+	r.eventually("stat(2) shows the new size", func() bool {
+		info, err := os.Stat(bound)
+		return err == nil && info.Size() == 6
+	})
 }
 
 // TestFailedLookupKeepsMounts: programs get the error of a lookup, and the mounts on and below the name stay. Linux 6.1

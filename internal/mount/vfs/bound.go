@@ -3,21 +3,22 @@ package vfs
 import (
 	"context"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
 // A bind mount of a file holds its node, and the kernel opens that without a lookup. The node of a changeable file
-// follows its versions. But a replaced write-once file, and a version that is kept for its readers, cannot show the
-// current content of their name. Opening them through a bind mount fails. Through /proc/PID/fd, which also makes no
-// lookup, the old content is what the caller asks for.
+// follows its versions. But a replaced or removed file, and a version that is kept for its readers, cannot show the
+// current content of their name, and writes to them would end with the last close. Opening them through a bind mount
+// fails. Through /proc/PID/fd, which also makes no lookup, the old content is what the caller asks for.
 
 // BindFinder is Processes that can find bind mounts. procfs.Inspector documents the method.
 type BindFinder interface {
 	HasBound(thread uint32, path string) (bound, known bool)
 }
 
-// checkBound follows an open for reading that no lookup has preceded. It fails with Kind Stale if a bind mount would
-// show old content.
+// checkBound follows an open that no lookup has preceded. It fails with Kind Stale if a bind mount would show old
+// content, or lose its writes.
 func (fs *FS) checkBound(ctx context.Context, h *Handle) error {
 	finder, ok := fs.procs.(BindFinder)
 	if !ok {
@@ -29,13 +30,15 @@ func (fs *FS) checkBound(ctx context.Context, h *Handle) error {
 	n := fs.names.info(h.node)
 	path := fs.describe(n.shown)
 	bound, known := finder.HasBound(h.opener, "/"+path)
-	if !known { // a path in /proc needs another descriptor
+	mayHaveOtherName := n.at.inAnchor() && !bound
+	mayBeLastRetry := h.file != nil && !h.file.isChangeable() // see otrunc.go
+	if (!known || mayHaveOtherName) && !mayBeLastRetry {      // a path in /proc needs another descriptor
 		bound = n.age() > walkTime && fs.inodes.handlesOf(h.node) <= 1
 	}
 	if !bound {
 		return nil
 	}
-	const cause = "a bind mount has a version of the file that was replaced"
+	const cause = "a bind mount has a version of the file that was replaced or removed"
 	if logged, _ := fs.explained.ContainsOrAdd(explanation{h.node, cause}, struct{}{}); !logged {
 		fs.log.Warn("a program got ESTALE: "+cause, "path", path, "fix", "bind the file again, or its directory")
 	}
@@ -46,8 +49,8 @@ func (fs *FS) checkBound(ctx context.Context, h *Handle) error {
 func (fs *FS) isOutdated(ctx context.Context, h *Handle) (bool, error) {
 	if f := h.file; f != nil {
 		c := f.changeable.Load()
-		if c == nil {
-			return false, nil
+		if s := f.info(); c == nil || !s.linked {
+			return !s.linked, nil
 		}
 		f.io.Lock()
 		defer f.io.Unlock()
@@ -58,7 +61,28 @@ func (fs *FS) isOutdated(ctx context.Context, h *Handle) (bool, error) {
 		return false, nil
 	}
 	e, _, err := fs.lookup(ctx, at)
-	return err == nil && e.Target != h.reader.id, ignoreNotExist(err)
+	if eggs.KindOf(err) == eggs.NotExist {
+		a, err := fs.followRename(ctx, h.node, at)
+		return a == nil && err == nil, err
+	}
+	return err == nil && e.Target != h.reader.id, err
+}
+
+// followRename returns the newest version of a node that has lost a name, if another mount has renamed it, or nil.
+func (fs *FS) followRename(ctx context.Context, node eggs.InodeID, lost dentry) (*client.Attr, error) {
+	if lost.inAnchor() {
+		return nil, nil
+	}
+	first := fs.inodes.firstOf(node)
+	moved, err := fs.client.Moved(ctx, lost.dir, lost.name, first)
+	if !moved || err != nil {
+		return nil, ignoreNotExist(err)
+	}
+	at, a, err := fs.searchVersion(ctx, lost.dir, first)
+	if a != nil {
+		fs.names.put(node, homeOf(a, at))
+	}
+	return a, err
 }
 
 // mayHaveMissedVersion reports whether a node that is not open may have changed since its lookup, as that of a bind

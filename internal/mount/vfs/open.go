@@ -163,7 +163,7 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 	if err != nil {
 		return nil, staleIfCollected(node, err)
 	}
-	if !lookedUp && !Mutates(flags) {
+	if !lookedUp {
 		if err := fs.checkBound(ctx, h); err != nil {
 			h.Release()
 			return nil, err

@@ -24,6 +24,9 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 		return nil
 	}
 	a, err := fs.lookupVersion(ctx, at, fs.inodes.firstOf(node))
+	if a == nil && err == nil && fs.mayHaveMissedVersion(node) {
+		a, err = fs.followRename(ctx, node, at)
+	}
 	if a != nil && fs.inodes.setVersion(node, a.ID) {
 		fs.kernel.InvalidatePages(node)
 	}
@@ -130,7 +133,7 @@ func (f *file) addMapper(thread uint32) {
 		return
 	}
 	if len(f.mappers) >= max(maxWriters, cap(f.mappers)) { // live ones stay, or an unlock would miss its pages
-		f.mappers = slices.DeleteFunc(f.mappers, f.fs.procs.Gone)
+		f.mappers = slices.DeleteFunc(f.mappers, func(pid uint32) bool { return pid != 0 && f.fs.procs.Gone(pid) })
 	}
 	f.mappers = append(f.mappers, pid)
 }
