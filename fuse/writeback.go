@@ -140,25 +140,29 @@ func (w *lateWriter) isQueueEmpty() (bool, error) {
 
 // AwaitHeldWriteback implements vfs.LateWriter. The kernel holds writeback back only under the inode's lock. It takes
 // that lock to invalidate a name in the inode, before it finds that this is no directory.
-func (w *lateWriter) AwaitHeldWriteback(id eggs.InodeID) {
+func (w *lateWriter) AwaitHeldWriteback(id eggs.InodeID) bool {
 	t, node := &w.fs.requests, w.fs.node(id)
 	hasLock := func(r *request) bool { return r.locks == node }
 	if t.anyActive(hasLock) {
-		return
+		return true
 	}
 	passed := make(chan struct{})
 	go func() {
 		defer close(passed)
 		w.fs.InvalidateName(id, "none")
 	}()
-	for idle := time.Duration(0); idle < maxHoldWait && !t.anyActive(hasLock); idle += longestQueuePoll {
+	for idle := time.Duration(0); idle < maxHoldWait; idle += longestQueuePoll {
+		if t.anyActive(hasLock) {
+			return true
+		}
 		select {
 		case <-passed:
-			return
+			return true
 		case <-time.After(longestQueuePoll):
 		}
 		if t.anyActive(func(r *request) bool { return r.writesBack == node }) {
 			idle = 0
 		}
 	}
+	return false
 }

@@ -124,3 +124,40 @@ fcntl.lockf(fd, fcntl.LOCK_UN)
 pause()`)
 	r.reads("f", "m...")
 }
+
+// TestUnlockAfterMprotect: a mapping that has become read-only keeps its dirty pages.
+func TestUnlockAfterMprotect(t *testing.T) {
+	r := newChangeable(t)
+	r.ok(r.succeed("f", "...."))
+	r.runToPause(`
+import fcntl
+fd = os.open('f', os.O_RDWR)
+fcntl.lockf(fd, fcntl.LOCK_EX)
+p = mmap(fd, 4)
+ctypes.memmove(p, b'm', 1)
+assert ctypes.CDLL(None).mprotect(ctypes.c_void_p(p), 4, 1) == 0
+fcntl.lockf(fd, fcntl.LOCK_UN)
+pause()`)
+	r.reads("f", "m...")
+}
+
+// TestUnlockWhileChildMaps: an unlock publishes the mapping of a child that takes no lock itself.
+func TestUnlockWhileChildMaps(t *testing.T) {
+	r := newChangeable(t)
+	r.ok(r.succeed("f", "...."))
+	r.runToPause(`
+import fcntl, socket
+fd = os.open('f', os.O_RDWR)
+fcntl.lockf(fd, fcntl.LOCK_EX)
+parent, child = socket.socketpair()
+if not os.fork():
+    parent.close()
+    ctypes.memmove(mmap(fd, 4), b'm', 1)
+    child.send(b'x')
+    child.recv(1)
+    os._exit(0)
+parent.recv(1)
+fcntl.lockf(fd, fcntl.LOCK_UN)
+pause()`)
+	r.reads("f", "m...")
+}

@@ -135,18 +135,20 @@ func descriptorAccess(pid uint32, name []byte, writes bool) Access {
 }
 
 // HasMapped reports whether a process has a shared, writable mapping of f. It can block; see Query.
-func HasMapped(pid uint32, f File) bool { return mappedInodes(pid, f.Major, f.Minor)[f.Ino] }
+func HasMapped(pid uint32, f File) bool { return mappedInodes(pid, f.Major, f.Minor, true)[f.Ino] }
 
-// mappedInodes returns the inodes of a device of which a process has a shared, writable mapping. It can block.
-func mappedInodes(pid, major, minor uint32) map[uint64]bool {
+// mappedInodes returns the inodes of a device of which a process has a shared mapping. It returns nil if the process
+// may exist, but cannot be inspected. It can block.
+func mappedInodes(pid, major, minor uint32, onlyWritable bool) map[uint64]bool {
 	text, err := os.ReadFile(procPath(pid, "/maps"))
-	if err != nil {
+	if err != nil && (pid == 0 || unix.Kill(int(pid), 0) != unix.ESRCH) { // hidepid makes a process look absent
 		return nil
 	}
 	dev, inodes := hex2(major)+":"+hex2(minor), map[uint64]bool{}
 	for line := range bytes.Lines(text) {
 		w := bytes.Fields(line) // range, permissions, offset, device, inode, path
-		if len(w) >= 5 && len(w[1]) == 4 && w[1][1] == 'w' && w[1][3] == 's' && string(w[3]) == dev {
+		shared := len(w) >= 5 && len(w[1]) == 4 && w[1][3] == 's' && string(w[3]) == dev
+		if shared && (w[1][1] == 'w' || !onlyWritable) {
 			if ino, err := strconv.ParseUint(string(w[4]), 10, 64); err == nil {
 				inodes[ino] = true
 			}

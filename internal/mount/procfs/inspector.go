@@ -1,6 +1,7 @@
 package procfs
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -31,19 +32,47 @@ func (in *Inspector) Close() { in.forks.Close() }
 // Forks is ForkCounter.Count.
 func (in *Inspector) Forks() uint64 { return in.forks.Count() }
 
-// Mapped reports whether one of the processes has the inode mapped for writing, or cannot be inspected now.
+// Mapped reports whether one of the processes or of their descendants has the inode mapped for writing, or cannot be
+// inspected now.
 func (in *Inspector) Mapped(pids []uint32, ino uint64) bool {
 	file := File{in.Major, in.Minor, ino, true}
 	mapped, ok := Query(mapsTimeout, func() bool {
-		return slices.ContainsFunc(pids, func(pid uint32) bool { return HasMapped(pid, file) })
+		return slices.ContainsFunc(withDescendants(pids...), func(pid uint32) bool { return HasMapped(pid, file) })
 	})
 	return mapped || !ok
 }
 
-// MappedInodes returns the inodes of the mount that a process has mapped for writing. It reports false if the process
-// cannot be inspected now.
+// MappedInodes returns the inodes of the mount of which a process or a descendant has a shared mapping. A read-only one
+// may have dirty pages from before mprotect(2). It reports false if they cannot all be inspected now.
 func (in *Inspector) MappedInodes(pid uint32) (inodes map[uint64]bool, ok bool) {
-	return Query(mapsTimeout, func() map[uint64]bool { return mappedInodes(pid, in.Major, in.Minor) })
+	inodes, ok = Query(mapsTimeout, func() map[uint64]bool {
+		family := withDescendants(pid)
+		if len(family) > maxDescendants {
+			return nil
+		}
+		all := map[uint64]bool{}
+		for _, member := range family {
+			mapped := mappedInodes(member, in.Major, in.Minor, false)
+			if mapped == nil {
+				return nil
+			}
+			maps.Copy(all, mapped)
+		}
+		return all
+	})
+	return inodes, ok && inodes != nil
+}
+
+// withDescendants lists processes, and those that may have inherited their descriptors, once each.
+func withDescendants(pids ...uint32) []uint32 {
+	var all []uint32
+	for _, pid := range pids {
+		if !slices.Contains(all, pid) {
+			all = append(append(all, pid), Descendants(pid)...)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // ProcessOf is the function of the same name, but also knows the threads of Remember.

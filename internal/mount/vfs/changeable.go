@@ -93,7 +93,9 @@ func (f *changeable) delaysRelease(h *Handle, start time.Time) bool {
 func (f *changeable) onRelease(h *Handle) {
 	due := f.unclosed == 0 || h.changed > f.publishes
 	if h.publishes && due && f.err == nil && f.on(onRelease) {
-		_ = f.commit() // it logs a failure
+		if err := f.commit(); err != nil && f.wroteBack.Load() { // it logs a failure
+			f.inode.lostMapping.Store(&err)
+		}
 	}
 	if f.err != nil && len(f.writable) == 0 && f.id != 0 {
 		f.revert()

@@ -136,6 +136,7 @@ func (fs *FS) Rename(
 	if noReplace {
 		defer func() { err = fs.refusals.noteRename(ctx, c, from, to, err) }()
 	}
+	fs.awaitWritebackAt(from)
 	var moved client.Entry
 	if oldDir != newDir && fs.writeLeases() != nil {
 		moved, _ = fs.client.Lookup(ctx, oldDir, oldName) // the rename reports an error
@@ -183,6 +184,9 @@ func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace b
 	}
 	if err := fs.checkNoNewFiles(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err // a directory that is not empty is not replaced
+	}
+	if err := fs.takeLostMapping(from); err != nil {
+		return err
 	}
 	if err := locked.publishAnnounced(from); err != nil {
 		return err

@@ -7,9 +7,10 @@ import (
 	"eggsfs/eggs"
 )
 
-// discardedFile describes a replacement that has ended without being published, because a later one has won. A lookup
-// may have found it just before. The kernel repeats a call only once after ESTALE, and open(O_TRUNC) needs that retry
-// for itself. So the node keeps its attributes and its name until the kernel forgets it.
+// discardedFile describes a write-once file whose node has never become a version: a later replacement has won, or the
+// file was sent again under another id. A lookup may have found the node just before the file ended. The kernel repeats
+// a call only once after ESTALE, and open(O_TRUNC) needs that retry for itself. So the node keeps its attributes and
+// its name until the kernel forgets it.
 type discardedFile struct {
 	attr client.Attr
 	at   dentry
@@ -18,7 +19,8 @@ type discardedFile struct {
 // asDiscarded returns what remains if the file ends now, which is nil for any other kind of file. io is held.
 func (f *file) asDiscarded() *discardedFile {
 	s := f.info()
-	if s.id != 0 || s.pending || !s.replaces || f.isChangeable() {
+	nodeIsVersion := s.id != 0 && !f.nodeUnused
+	if nodeIsVersion || s.pending || !s.replaces || f.isChangeable() {
 		return nil
 	}
 	return &discardedFile{f.currentAttr(), s.at}

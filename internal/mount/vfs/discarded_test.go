@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -38,5 +39,28 @@ func TestOverwriteOfDiscardedReplacement(t *testing.T) {
 		if a.inodes.get(loser.node) != nil {
 			t.Error("the node has a record after its FORGET")
 		}
+	})
+}
+
+// TestOverwriteOfResentFile: the same holds for a file that was published under another id than its node.
+func TestOverwriteOfResentFile(t *testing.T) {
+	runTwo(t, false, func(a, _ *testFS) {
+		a.putElsewhere("f", "old")
+		resent := a.startCopy("f", "resent")
+		resent.file.io.Lock()
+		resent.file.body.SetWriterStale(true) // as after a lost race
+		resent.file.io.Unlock()
+		a.closeFile(resent)
+		a.setBackend(collected{a.backend, resent.node})
+		time.Sleep(concurrentTime)
+
+		_, err := a.GetAttr(a.ctx, resent.node, false)
+		a.ok(err)
+		_, err = a.Open(a.ctx, Caller{}, resent.node, toCopy)
+		a.fails("the first OPEN", err, eggs.Stale)
+		h := a.open("f", toCopy)
+		a.writeAt(h, 0, "last")
+		a.closeFile(h)
+		a.has("f", "last")
 	})
 }

@@ -33,6 +33,7 @@ type file struct {
 	changeable  atomic.Pointer[changeable] // nil: the file is write-once
 	mappable    atomic.Bool                // one of writable is open for reading, too, so that it may be mapped
 	wroteBack   atomic.Bool                // the kernel has written back pages of a mapping
+	unawaited   atomic.Pointer[error]      // why a call could not wait for such pages
 	truncations atomic.Int32               // in progress
 
 	binding // under inodeTable.mu
@@ -82,6 +83,8 @@ type data struct {
 	deleted   bool   // it has lost its name, and is known to have no other
 	charge    *client.Charge
 	counted   linkSize // as resizeLink has reported it
+
+	nodeUnused bool // it was first published under another id than its node, as after a lost race
 
 	// How it was written. This is recorded for write-once files, too, since they may become changeable.
 	changes spool.Changes // since the last version

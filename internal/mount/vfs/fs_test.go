@@ -34,8 +34,10 @@ func (noKernel) InvalidateTimes(eggs.InodeID)               {}
 func (noKernel) InvalidateName(eggs.InodeID, string)        {}
 func (noKernel) StorePage(eggs.InodeID, int64, []byte)      {}
 
-// blind answers as /proc does for another pid namespace.
+// blind answers as /proc does for another pid namespace, but knows that nothing is mapped.
 type blind struct{ *procfs.Inspector }
+
+func (blind) MappedInodes(uint32) (map[uint64]bool, bool) { return nil, true }
 
 func (blind) Mapped([]uint32, uint64) bool          { return false }
 func (blind) Forks() uint64                         { return 0 }

@@ -125,8 +125,9 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 		return ErrNotWritable
 	}
 	defer func() { f.mode().dropStalePages(false) }() // the kernel holds the last page until it has this answer
+	var overtaken error
 	if writeback {
-		f.wroteBack.Store(true)
+		overtaken = f.noteWriteback()
 	}
 	err := h.checkLocks()
 	if err == nil {
@@ -147,7 +148,7 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	if flags&unix.O_DSYNC != 0 && !writeback && h.direct.Load() {
 		return f.makeDurable()
 	}
-	return nil
+	return overtaken
 }
 
 // Allocate is fallocate(2). It extends a file or zeroes a range, and fails if a write to it would. It reserves no

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/client"
@@ -37,7 +38,8 @@ type inode struct {
 	first   eggs.InodeID // of the file whose versions it shows; 0: the node itself
 	pages   pageCache    // not guarded by the table's mutex
 
-	discarded *discardedFile
+	discarded   *discardedFile
+	lostMapping atomic.Pointer[error] // why the writes of a mapping were not published at its end
 }
 
 func newInodeTable() *inodeTable {

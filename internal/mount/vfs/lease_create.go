@@ -136,10 +136,11 @@ func (f *file) announceBeforeStream() error {
 }
 
 // publishAnnounced precedes the rename of files. One that other mounts know only as empty gets its content first, or it
-// would replace a complete file by an empty one.
+// would replace a complete file by an empty one. So does one with writes of a mapping, whose RELEASE may come later.
 func (list lockedFiles) publishAnnounced(from dentry) error {
 	for _, f := range changeableOf(list) {
-		if s := f.info(); f.naming == announced && s.unpublished && s.linked && s.at == from && f.err == nil {
+		incomplete := f.naming == announced || f.wroteBack.Load()
+		if s := f.info(); incomplete && s.unpublished && s.linked && s.at == from && f.err == nil {
 			if err := f.commit(); err != nil {
 				return err
 			}

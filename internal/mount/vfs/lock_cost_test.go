@@ -41,9 +41,9 @@ func (p countedProcesses) Mapped(pids []uint32, ino uint64) bool {
 	return p.lockProcesses.Mapped(pids, ino)
 }
 
-func (p countedProcesses) MappedInodes(uint32) (map[uint64]bool, bool) {
+func (p countedProcesses) MappedInodes(pid uint32) (map[uint64]bool, bool) {
 	p.calls.Add(1)
-	return map[uint64]bool{p.mapped.Ino(): true}, true
+	return p.lockProcesses.MappedInodes(pid)
 }
 
 func (p countedProcesses) Related(pid uint32, to []uint32) bool {

@@ -22,6 +22,7 @@ func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
 	if err != nil {
 		return err
 	}
+	var search mappingSearch
 	for _, f := range files {
 		switch name := t.fs.inodes.openName(f.node); {
 		case !f.isChangeable() && name == w.file && !w.isOtherFile(f):
@@ -32,10 +33,10 @@ func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
 		case eggs.KindOf(f.failure()) == eggs.Evicted && s.usesLock(t.fs.inodes.openersOf(name)):
 			err = f.failure()
 		case name == w.file, f.hasWriters(), s.usesLock(t.fs.inodes.openersOf(name)):
-			if f.isMapped() {
+			if search.mayBeDirty(f) {
 				t.fs.kernel.InvalidatePages(f.node) // this writes them back, as changes of the old version
 			}
-			if f.wroteBack.Load() {
+			if f.wroteBack.Load() || name == w.file && f.mappable.Load() {
 				err = t.fs.awaitWriteback(f)
 			}
 			if err == nil {
@@ -60,8 +61,9 @@ func (t *locks) reconcileNodes(ctx context.Context, w *lockWait) error {
 	files := slices.DeleteFunc(s.files(func(f *file) bool { return forked[f] }), func(f *file) bool {
 		return !s.isLocked(f) && !s.usesLock(t.fs.inodes.openersOf(t.fs.inodes.openName(f.node)))
 	})
+	var search mappingSearch
 	for _, f := range files {
-		if f.isMapped() {
+		if search.mayBeDirty(f) {
 			t.fs.kernel.InvalidatePages(f.node) // this writes them back
 		}
 	}
@@ -269,6 +271,9 @@ func (w *lockWait) needsWholeFile() bool {
 		if n, _ := f.read(head[:], 0, false); n == len(head) && string(head[:len(sqliteMagic)]) == sqliteMagic {
 			return head[sqliteVersionAt] == sqliteWAL
 		}
+	}
+	if f.wroteBack.Load() { // this also finds the mapping of a process that cannot be inspected
+		return new(mappingSearch).mayBeDirty(f)
 	}
 	return f.isMapped()
 }

@@ -14,8 +14,6 @@ const (
 	maxLookups = 8
 	// namesPerLookup is how many names of a listing take about as long as a request for one name.
 	namesPerLookup = 64
-	// maxMappingSearches is for how many files an unlock searches the mappings of their processes one by one.
-	maxMappingSearches = 4
 )
 
 // lockScope is what the locks of a file may protect: that file, and the other open files of its directory, unless
@@ -146,39 +144,11 @@ func targetsIn(ctx context.Context, b Backend, dir eggs.InodeID, n int) (func(de
 	}, nil
 }
 
-// MappingLister is Processes that can list all mappings of a process at once. procfs.Inspector documents the method.
-type MappingLister interface {
-	MappedInodes(pid uint32) (inodes map[uint64]bool, ok bool)
-}
-
-// mapped returns the changeable files that programs have mapped for writing. An empty file has no pages.
+// mapped returns the changeable files whose mappings may have dirty pages. An empty file has no pages.
 func (s lockScope) mapped() []*file {
 	list := s.files(func(f *file) bool { return f.mappable.Load() && f.isChangeable() && !hasNoContent(f) })
-	mappersOf := func(f *file) []uint32 { // a holder of the lock may have inherited its descriptor
-		pids := slices.Concat(possibleMappers(f), s.locked.share.holders)
-		slices.Sort(pids)
-		return slices.Compact(pids)
-	}
-	lister := s.fs.mappings
-	if lister == nil || len(list) <= maxMappingSearches {
-		return slices.DeleteFunc(list, func(f *file) bool { return !s.fs.procs.Mapped(mappersOf(f), f.ino()) })
-	}
-	type mappings struct {
-		inodes map[uint64]bool
-		known  bool
-	}
-	byProcess := map[uint32]*mappings{}
-	return slices.DeleteFunc(list, func(f *file) bool {
-		return !slices.ContainsFunc(mappersOf(f), func(pid uint32) bool {
-			m := byProcess[pid]
-			if m == nil {
-				m = &mappings{}
-				m.inodes, m.known = lister.MappedInodes(pid)
-				byProcess[pid] = m
-			}
-			return !m.known || m.inodes[f.ino()]
-		})
-	})
+	search := mappingSearch{others: s.locked.share.holders}
+	return slices.DeleteFunc(list, func(f *file) bool { return !search.mayBeDirty(f) })
 }
 
 // hasNoContent reports whether a file is empty. It takes only meta.

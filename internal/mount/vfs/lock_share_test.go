@@ -45,6 +45,10 @@ type lockProcesses struct {
 func (p *lockProcesses) Mapped(_ []uint32, ino uint64) bool { return ino == p.mapped.Ino() }
 func (*lockProcesses) ProcessOf(thread uint32) uint32       { return thread % exitedThread }
 
+func (p *lockProcesses) MappedInodes(uint32) (map[uint64]bool, bool) {
+	return map[uint64]bool{p.mapped.Ino(): true}, true
+}
+
 func (*lockProcesses) Related(pid uint32, to []uint32) bool {
 	return slices.Contains(to, pid)
 }

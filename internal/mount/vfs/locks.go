@@ -203,6 +203,9 @@ func (t *locks) lock(signal <-chan struct{}, w *lockWait, waits bool) error {
 
 // attempt gives a request its lock, or returns what is in the way.
 func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle, error) {
+	if f := w.by.file; f != nil && f.isChangeable() && w.by.mayMap() && w.PID != w.by.opener {
+		f.addMapper(w.PID) // it may have got the descriptor from an unrelated process
+	}
 	if err := t.takeTurnOf(ctx, w.by); err != nil {
 		return nil, err
 	}

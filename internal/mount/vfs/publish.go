@@ -12,6 +12,9 @@ import (
 
 // committed records that send has published the file. first is the first version of a changeable file. io is held.
 func (f *file) committed(first eggs.InodeID, start time.Time) {
+	if f.id == 0 {
+		f.nodeUnused = f.writer.ID() != f.node
+	}
 	t := f.fs.inodes
 	t.mu.Lock()
 	f.id, f.first, f.replaces, f.blank = f.writer.ID(), first, true, notBlank
@@ -20,6 +23,7 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	at := f.at // another mount may have renamed a changeable file
 	t.mu.Unlock()
 	f.publishes++
+	f.inode.lostMapping.Store(nil)
 	f.writer, f.sent = nil, nil
 	f.guests = nil
 	f.changeBase(func(*client.Attr) { f.accessDeferred = false }) // what was observed is of the replaced version

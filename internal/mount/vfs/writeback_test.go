@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -12,10 +13,15 @@ import (
 type lateKernel struct {
 	h            *Handle
 	queued, held []int64 // offsets
+	err          error   // why it cannot wait
 }
 
-func (k *lateKernel) AwaitHeldWriteback(eggs.InodeID) {
+func (k *lateKernel) AwaitHeldWriteback(eggs.InodeID) bool {
+	if k.h.file.truncations.Load() > 0 {
+		return false
+	}
 	k.queued, k.held = append(k.queued, k.held...), nil
+	return true
 }
 
 func (k *lateKernel) AwaitWriteback([]eggs.InodeID) error {
@@ -24,7 +30,7 @@ func (k *lateKernel) AwaitWriteback([]eggs.InodeID) error {
 			return err
 		}
 	}
-	return nil
+	return k.err
 }
 
 // TestLateWriteback: what publishes a file includes the writes of a mapping that has ended, which it has overtaken.
@@ -49,6 +55,76 @@ func TestLateWriteback(t *testing.T) {
 				publish(m, k.h)
 				m.published("f", ".mm.")
 			})
+		})
+	}
+}
+
+// lockOnLateKernel opens and locks the file f, whose content is "....".
+func lockOnLateKernel(m *testFS) *lateKernel {
+	k := &lateKernel{}
+	m.SetLateWriter(k)
+	m.appendLine("f", "....")
+	k.h = m.open("f", unix.O_RDWR)
+	m.tryLock(k.h, flock(1, true), nil)
+	return k
+}
+
+// TestUnlockOutlastsTruncation: the kernel holds writeback back during another thread's truncation. The unlock waited
+// for only a second.
+func TestUnlockOutlastsTruncation(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		k := lockOnLateKernel(m)
+		k.held = []int64{1}
+		k.h.file.truncations.Add(1)
+		time.AfterFunc(3*time.Second, func() { k.h.file.truncations.Add(-1) })
+		m.ok(k.h.Unlock(flock(1, true)))
+		m.published("f", ".m..")
+	})
+}
+
+// TestOvertakenWritebackIsReported: without fusectl, an unlock that had overtaken all writes of a mapping succeeded,
+// and so did they.
+func TestOvertakenWritebackIsReported(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		k := lockOnLateKernel(m)
+		k.err = eggs.Unsupported
+		m.ok(k.h.Unlock(flock(1, true)))
+		m.fails("the late write", k.h.Write(Caller{}, []byte("m"), 1, 0, true), eggs.Unsupported)
+		m.closeFile(k.h)
+		m.published("f", ".m..")
+	})
+}
+
+// TestRenameFollowsWriteback: after close(2), munmap(2) and rename(2), other mounts read the new name without the
+// writes of the mapping.
+func TestRenameFollowsWriteback(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		k := &lateKernel{}
+		m.SetLateWriter(k)
+		m.appendLine("f", "....")
+		k.h = m.open("f", unix.O_RDWR)
+		m.ok(k.h.Flush(Caller{}, 0))
+		k.queued = []int64{1}
+		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0))
+		m.published("g", ".m..")
+	})
+}
+
+// TestRenameReportsLostMapping: on full disks, such a rename replaced a complete file by one without those writes.
+func TestRenameReportsLostMapping(t *testing.T) {
+	for _, released := range []bool{false, true} {
+		runChangeable(t, func(m *testFS) {
+			m.appendLine("g", "good")
+			m.appendLine("f", "....")
+			h := m.open("f", unix.O_RDWR)
+			m.ok(h.Flush(Caller{}, 0))
+			m.ok(h.Write(Caller{}, []byte("m"), 1, 0, true))
+			m.setBackend(failingCreates{m.backend})
+			if released {
+				h.Release()
+			}
+			m.fails("rename", m.Rename(m.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0), eggs.Timeout)
+			m.published("g", "good")
 		})
 	}
 }
