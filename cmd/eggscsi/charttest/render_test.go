@@ -54,8 +54,11 @@ func values(overrides ...string) []string {
 	return args
 }
 
+// kubeVersion replaces the default, which depends on the release of Helm.
+const kubeVersion = "--kube-version=1.34.0"
+
 func template(release string, overrides ...string) []string {
-	return slices.Concat([]string{"template", release, chart, "--namespace=default"}, values(overrides...))
+	return append([]string{"template", release, chart, "--namespace=default", kubeVersion}, values(overrides...)...)
 }
 
 func (s shell) render(t *testing.T, overrides ...string) []object {

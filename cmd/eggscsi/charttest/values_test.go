@@ -20,7 +20,7 @@ func readObject(t *testing.T, file string) object {
 func TestLint(t *testing.T) {
 	s := newShell(t)
 	for _, overrides := range [][]string{nil, values(), values("testdata/all.yaml")} {
-		s.run(t, "helm", append([]string{"lint", "--strict", chart}, overrides...)...)
+		s.run(t, "helm", append([]string{"lint", "--strict", chart, kubeVersion}, overrides...)...)
 	}
 }
 
@@ -120,7 +120,8 @@ func TestMountOptions(t *testing.T) {
 func TestRules(t *testing.T) {
 	s := newShell(t)
 	s.run(t, "helm", "package", chart, "--version=1.0.0", "--destination="+s.home)
-	objects := parse(t, s.run(t, "helm", append([]string{"template", "x", s.path("eggsfs-1.0.0.tgz"), "-n", "y"},
+	args := []string{"template", "x", s.path("eggsfs-1.0.0.tgz"), "-n", "y", kubeVersion}
+	objects := parse(t, s.run(t, "helm", append(args,
 		values("prometheus.rules=true,prometheus.serviceMonitor=true,nodes.http.expose=true")...)...))
 	want := readObject(t, repository+"/packaging/prometheus/eggsfs.rules.yml")
 	if got := at[object](find(t, objects, "PrometheusRule/eggsfs-x-rules"), "spec"); !reflect.DeepEqual(got, want) {
@@ -167,7 +168,8 @@ func TestKubeletDir(t *testing.T) {
 func TestCopy(t *testing.T) {
 	s := newShell(t)
 	check(t, os.CopyFS(s.path("copy"), os.DirFS(chart)))
-	s.run(t, "helm", append([]string{"template", "x", s.path("copy")}, values("prometheus.rules=true")...)...)
+	s.run(t, "helm", append([]string{"template", "x", s.path("copy"), kubeVersion},
+		values("prometheus.rules=true")...)...)
 }
 
 // Argo CD deletes claims that have its tracking label, which they inherit from the selector, unless they are annotated.
@@ -204,5 +206,18 @@ func TestNodeProtection(t *testing.T) {
 		if strings.Contains(format(t, s.render(t, "driver.enabled=false", c.values)), c.text) != c.present {
 			t.Errorf("with %q: want %q to be present: %v", c.values, c.text, c.present)
 		}
+	}
+}
+
+// From Kubernetes 1.37 on, a rolling update deletes all unready pods at once. All are unready while one node restarts.
+func TestRollingUpdateOfUnreadyPods(t *testing.T) {
+	s := newShell(t)
+	on := func(version, set string) []string { return append(template("eggsfs", set), "--kube-version="+version) }
+	for _, version := range []string{"1.37.0", "v1.38.1-vendor.2"} {
+		s.refuse(t, "would stop all nodes at once", on(version, "")...)
+	}
+	s.run(t, "helm", on("1.36.9", "")...)
+	for _, set := range []string{"nodes.updateStrategy=OnDelete", "nodes.readiness=node", "nodes.replicas=1"} {
+		s.run(t, "helm", on("1.37.0", set)...)
 	}
 }

@@ -41,7 +41,8 @@ nodes:
     size: 100Gi
   disks: []
   #  - {name: d1, storageClass: local-hdd, size: 16Ti, class: hdd}
-  # OnDelete lets you restart each node yourself, after `eggs node ok-to-stop`.
+  # OnDelete lets you restart each node yourself, after `eggs node ok-to-stop`. From Kubernetes 1.37 on,
+  # `readiness: cluster` needs it.
   updateStrategy: RollingUpdate
   minReadySeconds: 30 # a further pause between two nodes of a rolling update, from Kubernetes 1.34 on
   # cluster: the pods are ready only while any one node can be stopped. Evictions and rolling updates wait for that.

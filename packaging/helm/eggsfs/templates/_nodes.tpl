@@ -23,6 +23,37 @@ app.kubernetes.io/instance for its own, and delete them.
 eggsfs/node-of: {{ quote .Release.Name }}
 {{- end }}
 
+{{/*
+Not empty if the StatefulSet needs the selector and the claim templates of release 0.3. They are immutable, and a new
+StatefulSet must select the pods that a deleted one has left.
+*/}}
+{{- define "eggsfs.keepsOldSelector" -}}
+{{- $name := print (include "eggsfs.name" .) "-node" }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- dig "spec" "selector" "matchLabels" "app.kubernetes.io/instance" "" . }}
+{{- else }}
+  {{- range until (int .Values.nodes.replicas) }}
+    {{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
+      {{- if not (dig "metadata" "labels" "eggsfs/node-of" "" .) }}true{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+The nodes' image, if the chart of release 0.3 has installed it. A tag does not show the release, so an annotation
+remembers it.
+*/}}
+{{- define "eggsfs.outdatedImage" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "eggsfs.name" .) "-node") }}
+  {{- $old := dig "metadata" "annotations" "eggsfs/outdated-image" "" . }}
+  {{- if not (dig "metadata" "annotations" "eggsfs/rollout" "" .) }}
+    {{- $old = (first .spec.template.spec.containers).image }}
+  {{- end }}
+  {{- if eq $old (include "eggsfs.image" $ | fromYaml).image }}{{ $old }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* Changes whenever an upgrade may start a rolling update. */}}
 {{- define "eggsfs.rollout" -}}
 {{ list (include "eggsfs.nodePod" . | fromYaml) .Values.nodes.updateStrategy | toJson | sha256sum }}

@@ -1,11 +1,14 @@
 {{- /*
 Compares the values with the objects that exist, and rejects a change that would be harmful or would fail halfway.
-`helm template` finds no objects, and so skips these checks.
+`helm template` finds no objects, and so skips the comparisons.
 */}}
 {{- $name := include "eggsfs.name" . }}
 {{- $namespace := .Release.Namespace }}
 
 {{- if .Values.nodes.enabled }}
+  {{- $rolling := eq .Values.nodes.updateStrategy "RollingUpdate" }}
+  {{- /* Whether a rolling update may meet pods that probe the cluster. Without a StatefulSet, the values decide. */}}
+  {{- $rollsUnready := and $rolling (include "eggsfs.probesCluster" .) }}
   {{- with lookup "apps/v1" "StatefulSet" $namespace (print $name "-node") }}
     {{- $old := dig "metadata" "annotations" "eggsfs/claims" "" . }}
     {{- $new := include "eggsfs.claims" $ }}
@@ -19,7 +22,8 @@ Compares the values with the objects that exist, and rejects a change that would
     {{- end }}
     {{- /* A rolling update stops the last pod at once, whatever the state of the others. */}}
     {{- $changed := ne (dig "metadata" "annotations" "eggsfs/rollout" "" .) (include "eggsfs.rollout" $) }}
-    {{- $rolls := and $changed (eq $.Values.nodes.updateStrategy "RollingUpdate") }}
+    {{- $rolls := and $changed $rolling }}
+    {{- $rollsUnready = and $rolls (toJson .spec.template | contains "/readyz?redundant") }}
     {{- $degraded := lt (dig "status" "readyReplicas" 0 . | int) (int .spec.replicas) }}
     {{- if and $rolls $degraded (include "eggsfs.probesCluster" $) }}
       {{- $first := printf "%s-%d" .metadata.name (sub .spec.replicas 1) }}
@@ -30,6 +34,15 @@ Compares the values with the objects that exist, and rejects a change that would
         {{- end }}
       {{- end }}
     {{- end }}
+  {{- end }}
+  {{- /* These releases delete all outdated pods that are unready, and all are while one node restarts. */}}
+  {{- $deletesUnready := semverCompare ">=1.37.0-0" .Capabilities.KubeVersion.Version }}
+  {{- if and $rollsUnready $deletesUnready (ge (int .Values.nodes.replicas) 3) }}
+    {{- fail (print "from Kubernetes 1.37 on, a rolling update would stop all nodes at once: "
+      "set nodes.updateStrategy=OnDelete, and see Upgrade in docs/guide/kubernetes.md") }}
+  {{- end }}
+  {{- with and .Values.nodes.standby (include "eggsfs.outdatedImage" .) }}
+    {{- fail (printf "%s is the image of release 0.3, which ignores nodes.standby: set image.tag to a newer one" .) }}
   {{- end }}
 {{- end }}
 

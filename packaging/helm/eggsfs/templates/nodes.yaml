@@ -2,9 +2,7 @@
 {{- $nodes := .Values.nodes }}
 {{- $id := list . "node" }}
 {{- $name := print (include "eggsfs.name" .) "-node" }}
-{{- /* The selector and the claim templates are immutable, so a StatefulSet of release 0.3 keeps its own. */}}
-{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $protected := not (dig "spec" "selector" "matchLabels" "app.kubernetes.io/instance" "" $installed) }}
+{{- $protected := not (include "eggsfs.keepsOldSelector" .) }}
 # These settings matter only when a node starts. They are not in the pod template, so that a change restarts no node.
 apiVersion: v1
 kind: ConfigMap
@@ -39,6 +37,9 @@ metadata:
   annotations: # for check-upgrade.yaml
     eggsfs/claims: {{ include "eggsfs.claims" . | quote }}
     eggsfs/rollout: {{ include "eggsfs.rollout" . | quote }}
+    {{- with include "eggsfs.outdatedImage" . }}
+    eggsfs/outdated-image: {{ quote . }}
+    {{- end }}
 spec:
   replicas: {{ $nodes.replicas }}
   serviceName: {{ $name }}
