@@ -92,15 +92,15 @@ func (f *controllerFlags) serve(ctx context.Context, log *slog.Logger) error {
 	return g.Wait()
 }
 
-// watchCluster returns when ctx ends. It fails once another cluster has replaced this one, so that Kubernetes starts a
-// new controller.
+// watchCluster returns when ctx ends. It fails once another cluster has replaced this one, or the nodes refuse the
+// key, so that Kubernetes starts a new controller.
 func (f *controllerFlags) watchCluster(ctx context.Context, addrs []string, cluster eggs.ClusterID) error {
 	for backoff.Sleep(ctx, watchPause) {
 		key, err := auth.LoadKey(f.keyFile) // a rotation changes it
 		if err != nil {
 			continue // the client keeps its key until the file is valid again
 		}
-		if err := (seeds.Seeds{Addrs: addrs, Key: key}).CheckNotReplaced(ctx, cluster); err != nil {
+		if err := (seeds.Seeds{Addrs: addrs, Key: key}).Check(ctx, cluster); err != nil {
 			return err
 		}
 	}

@@ -44,6 +44,7 @@ func TestDriver(t *testing.T) {
 		{"Static", h.testStatic},
 		{"WrongKeys", h.testWrongKeys},
 		{"Restore", h.testRestore},
+		{"RestoreWithNewKey", h.testRestoreWithNewKey},
 		{"Rotation", h.testRotation},
 	} {
 		if !t.Run(part.name, part.run) {

@@ -64,9 +64,10 @@ type process struct {
 	command func() *exec.Cmd
 }
 
-func (p *process) start(t *testing.T) {
+func (p *process) start(t *testing.T, extraArgs ...string) {
 	t.Helper()
 	p.Cmd = p.command()
+	p.Args = append(p.Args, extraArgs...)
 	p.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	started := make(chan error)
 	go func() {

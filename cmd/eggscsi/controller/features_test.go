@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/history"
+	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
@@ -319,5 +320,31 @@ func testManyRecords(t *testing.T, f *fixture) {
 	changes, queries = f.world.Count(wire.MethodShard)-changes, f.world.Count(wire.MethodShardQuery)-queries
 	if changes > 20 || queries > 3*n+50 || len(f.api.Names()) != 1 {
 		t.Errorf("%d records took %d changes and %d queries; the Secrets are %q", n, changes, queries, f.api.Names())
+	}
+}
+
+// TestKeyNewerThanBackup: a leaked key was replaced after the backup. The restored cluster accepted the leaked one, and
+// never the one in the Secret.
+func TestKeyNewerThanBackup(t *testing.T) {
+	t.Parallel()
+	f, ctx := newFixture(t), t.Context()
+	require.NoError(t, f.createVolume(ctx, claim("a", 1, "")))
+	signer, err := auth.NewKey()
+	require.NoError(t, err)
+	key, err := signer.Issue(auth.Client, "a")
+	require.NoError(t, err)
+	leaked, unlisted := f.api.Key("a"), string(key.Text())
+	f.api.SetKey("a", unlisted)
+	require.NoError(t, f.RenewKeys(ctx))
+	if got := f.api.Key("a"); got == unlisted || got == leaked {
+		t.Fatal("the Secret has no new key")
+	}
+	f.checkOnly(0, "a")
+
+	require.NoError(t, f.admin.RevokeKey(ctx, "a"))
+	f.api.SetKey("a", unlisted)
+	require.NoError(t, f.RenewKeys(ctx))
+	if f.api.Key("a") != unlisted {
+		t.Error("a volume whose keys are all revoked has got a new one")
 	}
 }

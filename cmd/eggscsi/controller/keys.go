@@ -73,7 +73,7 @@ func (c *Controller) revokeKeys(ctx context.Context, matches func(client.KeyInfo
 
 // RenewKeys keeps the Secrets of all volumes usable through a rotation of the cluster key. A mount renews only its own
 // copy of a key. A key that has expired, because no controller ran during the rotation, is replaced. So is a key that
-// was removed from its Secret. A key that an administrator has revoked stays revoked.
+// was removed from its Secret, or that a restore has lost. A revoked key stays revoked.
 func (c *Controller) RenewKeys(ctx context.Context) error {
 	all, err := c.Secrets.List(ctx)
 	if err != nil || len(all) == 0 {
@@ -84,17 +84,33 @@ func (c *Controller) RenewKeys(ctx context.Context) error {
 		return err
 	}
 	var failures []error
+	var refused []string
 	for _, secret := range all {
 		var err error
 		switch k := keyIn(secret, keys); {
-		case len(secret.Key) == 0, k != nil && k.State == client.KeyExpired:
+		case len(secret.Key) == 0, k != nil && k.State == client.KeyExpired,
+			k == nil && isNewerThanBackup(secret, keys):
 			err = c.replaceKey(ctx, secret)
 		case k != nil && k.Revoked == 0:
 			err = c.renewKey(ctx, secret)
+		default:
+			refused = append(refused, secret.Name)
 		}
 		failures = append(failures, failure("renew the key of volume", secret.Name, err))
 	}
+	if len(refused) > 0 {
+		c.Logger.Warn("volumes have revoked or unknown keys: empty the field key of their Secrets to replace them",
+			"volumes", len(refused), "first", refused[0])
+	}
 	return errors.Join(failures...)
+}
+
+// isNewerThanBackup reports whether the cluster, which does not list the key of a Secret, has its predecessor instead.
+// Without one, the key may be a revoked one that a full list has dropped.
+func isNewerThanBackup(secret secrets.Secret, keys []client.KeyInfo) bool {
+	_, err := auth.ParseKey(secret.Key)
+	isPredecessor := func(k client.KeyInfo) bool { return k.Name == secret.Name && k.Revoked == 0 }
+	return err == nil && slices.ContainsFunc(keys, isPredecessor)
 }
 
 func (c *Controller) renewKey(ctx context.Context, secret secrets.Secret) (err error) {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -152,8 +153,13 @@ func TestRevokedKeyStaysRevoked(t *testing.T) {
 	require.NoError(t, f.createVolume(ctx, claim("a", 1, "")))
 	key := f.api.Key("a")
 	require.NoError(t, f.admin.RevokeKey(ctx, "a"))
+	var log strings.Builder
+	f.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	require.NoError(t, f.RenewKeys(ctx))
 	if f.api.Key("a") != key {
 		t.Error("the Secret has a new key")
+	}
+	if !strings.Contains(log.String(), "empty the field key") {
+		t.Errorf("the log lacks the remedy: %s", &log)
 	}
 }

@@ -67,8 +67,8 @@ func (s *Service) checkDaemon(ctx context.Context, volume, staging string, key *
 	if cluster == 0 {
 		return false, s.forgetCluster(staging)
 	}
-	replaced := s.seeds(key).CheckNotReplaced(ctx, cluster)
-	if replaced == nil {
+	replaced := s.seeds(key).Check(ctx, cluster)
+	if !errors.Is(replaced, eggs.WrongCluster) { // a daemon whose key is refused fails its calls, and awaits another
 		return true, nil
 	}
 	s.Logger.Error("ending a mount daemon; what it has not saved is lost", "volume", volume, "err", replaced)

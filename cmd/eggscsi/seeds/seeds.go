@@ -30,18 +30,21 @@ func (s Seeds) Cluster(ctx context.Context) eggs.ClusterID {
 	return cluster
 }
 
-// CheckNotReplaced fails with Kind WrongCluster if another cluster answers, and this one does not. An outage is no
-// error, and neither is a cluster with an unrelated key.
-func (s Seeds) CheckNotReplaced(ctx context.Context, cluster eggs.ClusterID) error {
+// Check fails if nodes answer, and all of them refuse a client of this cluster. An outage is no error. Only Kind
+// WrongCluster proves that the cluster was replaced: Kind Permission may also follow a rotation or a revocation.
+func (s Seeds) Check(ctx context.Context, cluster eggs.ClusterID) error {
 	_, refusal := s.ask(ctx, cluster)
-	if refusal == nil || ctx.Err() != nil { // a node of this cluster may have been about to answer
+	switch {
+	case refusal == nil || ctx.Err() != nil: // a node of this cluster may have been about to answer
 		return nil
+	case errors.Is(refusal, eggs.WrongCluster):
+		return fmt.Errorf("cluster %s was replaced, as by a restore from a backup: %w", cluster, refusal)
 	}
-	return fmt.Errorf("cluster %s was replaced, as by a restore from a backup: %w", cluster, refusal)
+	return fmt.Errorf("no node accepts the key, as after a restore with a new one: update its Secret: %w", refusal)
 }
 
 // ask sends a hello as a client of a cluster, or of any. It returns the cluster of the first node that accepts it, or
-// else the refusal of a node of another cluster, if there is one.
+// else a refusal, if there is one. A refusal of the cluster takes precedence over one of the key.
 func (s Seeds) ask(ctx context.Context, cluster eggs.ClusterID) (_ eggs.ClusterID, refusal error) {
 	ctx, cancel := progress.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -60,7 +63,7 @@ func (s Seeds) ask(ctx context.Context, cluster eggs.ClusterID) (_ eggs.ClusterI
 		switch a := <-answers; {
 		case a.err == nil:
 			return a.cluster, nil
-		case errors.Is(a.err, eggs.WrongCluster):
+		case errors.Is(a.err, eggs.WrongCluster), refusal == nil && errors.Is(a.err, eggs.Permission):
 			refusal = a.err
 		}
 	}
