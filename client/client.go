@@ -24,6 +24,7 @@ import (
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/client/streams"
 	"eggsfs/internal/lru"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/delta"
 	"eggsfs/internal/model/erasure"
@@ -204,10 +205,11 @@ func New(o Options) (*Client, error) {
 		c.root = cmp.Or(o.Key.Holder().Volume, eggs.Root)
 	}
 	c.files.writers = map[*writer]struct{}{}
+	dirs := capacity.Of(maxPolicies)
 	c.policy = policyCache{
-		lru.New[eggs.InodeID, ownTags](maxPolicies), lru.New[eggs.InodeID, effective](maxPolicies),
-		&parentCache{byDir: lru.New[eggs.InodeID, seenParent](maxPolicies)},
-		lru.New[eggs.InodeID, eggs.InodeID](maxPolicies),
+		lru.New[eggs.InodeID, ownTags](dirs), lru.New[eggs.InodeID, effective](dirs),
+		&parentCache{byDir: lru.New[eggs.InodeID, seenParent](dirs)},
+		lru.New[eggs.InodeID, eggs.InodeID](dirs),
 	}
 	c.quotas = c.newQuotaCaches()
 	c.rpc = rpc.New(rpc.Config{

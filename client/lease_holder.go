@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/lru"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
@@ -28,7 +29,7 @@ type holder struct {
 func newHolder(l *leased) *holder {
 	return &holder{
 		c: l.c, layer: l, id: l.c.o.Random() | 1, nodes: map[eggs.NodeID]*leaseNode{},
-		misses: lru.New[eggs.InodeID, *missedDir](maxMissedDirs),
+		misses: lru.New[eggs.InodeID, *missedDir](capacity.Of(maxMissedDirs)),
 		cache:  lease.NewCache(l.c.o.Clock, func(a *Attr) int64 { return int64(a.orderTime()) }),
 	}
 }
@@ -102,7 +103,7 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 		&wire.ShardQuery{Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Browse{Browse: b}}, answer, queryRefusal)
 	ans, _ := msg.(*wire.ShardAnswer)
 	got := ans.GetBrowse()
-	h.layer.noteWriters(dir, got)
+	h.layer.written.note(dir, got)
 	h.c.hideParent(got.GetDir())
 	h.c.policy.parents.note(got.GetDir())
 	for _, e := range got.GetEntries() {

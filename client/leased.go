@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
-	"eggsfs/internal/lru"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
 )
@@ -17,12 +16,10 @@ import (
 // leased is the metadata layer that serves reads from the cache of leased directories. Package lease has the rules.
 type leased struct {
 	metadata
-	c      *Client
-	holder atomic.Pointer[holder]
-	dirty  dirtyCache // set before the first request
-	// written has the directories in which other clients were registered when they were last read. A mount's first
-	// registration recalls their leases.
-	written lru.Cache[eggs.InodeID, struct{}]
+	c       *Client
+	holder  atomic.Pointer[holder]
+	dirty   dirtyCache // set before the first request
+	written *writtenDirs
 }
 
 // dirtyCache is what leased needs from the layer above it, which may apply changes to the cache before it sends them.
@@ -45,21 +42,9 @@ func (neverDirty) flushRecalled(*holder, *wire.Recall)              {}
 func (neverDirty) awaitHolder(*holder)                              {}
 
 func newLeased(c *Client, below metadata) *leased {
-	l := &leased{metadata: below, c: c, dirty: neverDirty{}, written: lru.New[eggs.InodeID, struct{}](maxWrittenDirs)}
+	l := &leased{metadata: below, c: c, dirty: neverDirty{}, written: newWrittenDirs()}
 	l.holder.Store(newHolder(l))
 	return l
-}
-
-// maxWrittenDirs bounds leased.written. An entry is needed from a recall to the next lookups, and takes 100 bytes.
-const maxWrittenDirs = 4096
-
-// noteWriters records whether other clients write in a directory. got is nil if that is unknown.
-func (l *leased) noteWriters(dir eggs.InodeID, got *wire.Browsed) {
-	if got == nil || got.OthersWrite {
-		l.written.Add(dir, struct{}{})
-	} else {
-		l.written.Remove(dir)
-	}
 }
 
 func (l *leased) lookupName(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
@@ -89,7 +74,7 @@ func (l *leased) findName(ctx context.Context, h *holder, dir eggs.InodeID, name
 	got, err := h.browse(ctx, &wire.Browse{Dir: uint64(dir), Name: name})
 	if got == nil {
 		if err == nil {
-			l.noteWriters(dir, nil)
+			l.written.note(dir, nil)
 			return l.metadata.lookupName(ctx, dir, name)
 		}
 		return Entry{}, err

@@ -48,5 +48,5 @@ func (p privateMethods) WriteLeases() *registration.Table {
 }
 
 func (p privateMethods) OthersMayWrite(dir eggs.InodeID) bool {
-	return p.c.leased == nil || p.c.leased.written.Contains(dir)
+	return p.c.leased == nil || p.c.leased.written.mayHave(dir)
 }

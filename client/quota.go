@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/quota"
+	"eggsfs/internal/lru/capacity"
 )
 
 // Quota is the limit and the usage of a directory's subtree.
@@ -28,7 +29,7 @@ func (c *Client) newQuotaCaches() *quota.Caches {
 			return reportOf(&a), err
 		},
 		Go: func(f func(context.Context)) bool { return c.spawn(func() { f(c.ctx) }) },
-	}, maxPolicies)
+	}, capacity.Of(maxPolicies))
 }
 
 func reportOf(a *Attr) quota.Report {

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/lru"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/lease"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
@@ -103,7 +104,7 @@ func newWriteBehind(below *leased) *writeBehind {
 	b := &writeBehind{
 		leased: below, all: map[*pendingOp]struct{}{}, last: map[lease.Touch]*pendingOp{},
 		overdue: map[eggs.GroupID]int{}, finished: make(chan struct{}), waiting: make(chan struct{}, 1),
-		leaseRequests: lru.New[eggs.InodeID, time.Time](maxPendingOps),
+		leaseRequests: lru.New[eggs.InodeID, time.Time](capacity.Of(maxPendingOps)),
 		uploads:       backlog.NewUploads(), buffers: backlog.NewBuffers(),
 		uploadSlots: make(chan struct{}, maxUploads), uploading: map[eggs.InodeID]*pendingFile{},
 	}

@@ -35,11 +35,10 @@ type acls struct {
 	}
 	served    *lru.Cache[eggs.InodeID, struct{}] // the inodes of which the kernel may have cached an ACL
 	anyServed atomic.Bool
-	oneSlot   bool
 }
 
 func (t *acls) show(id eggs.InodeID, hasACL bool) {
-	s := &t.shown[slotOf(id, aclSlotBits, t.oneSlot)]
+	s := &t.shown[slotOf(id, aclSlotBits)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.id, s.hasACL = id, hasACL || s.id == id && s.hasACL
@@ -47,7 +46,7 @@ func (t *acls) show(id eggs.InodeID, hasACL bool) {
 
 // shownWithout reports whether the attributes that the kernel has of an inode are known to have no ACL.
 func (t *acls) shownWithout(id eggs.InodeID) bool {
-	s := &t.shown[slotOf(id, aclSlotBits, t.oneSlot)]
+	s := &t.shown[slotOf(id, aclSlotBits)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.id == id && !s.hasACL

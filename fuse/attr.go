@@ -97,7 +97,9 @@ func (f *fileSystem) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	if n := f.snapshots.get(in.NodeId); n != nil {
-		out.SetTimeout(snapshotTimeout)
+		if !f.failedLookups.has(in.NodeId) {
+			out.SetTimeout(snapshotTimeout)
+		}
 		return statusOf(f.fillSnapshot(ctx, &out.Attr, n))
 	}
 	r := f.dirTimes.begin(in.Pid)

@@ -99,17 +99,8 @@ type testConfig struct {
 	pollInterval  time.Duration // for tests that decide themselves when a log is published, or a removal is noticed
 	shutdownLimit time.Duration // for tests of a cluster that does not answer
 	blind         bool          // find out nothing about processes, as if they might not be looked at
-	tinyCaches    bool          // each bounded cache has one entry
 	oldKernel     bool          // use the workarounds of kernel.go whatever the kernel's version is
 	noControl     bool          // as if fusectl could not be opened
-}
-
-// cacheSize returns the number of entries of a cache.
-func (c *testConfig) cacheSize(full int) int {
-	if c.tinyCaches {
-		return 1
-	}
-	return full
 }
 
 const (

@@ -46,21 +46,33 @@ func (f *fileSystem) Lookup(
 	defer f.observe(opLookup, time.Now())
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
+	err := f.lookup(ctx, in, name, out)
+	if err != nil && f.keepName(in, name, err, out) {
+		return gofuse.OK
+	}
+	st := statusOf(err)
+	if st.Ok() {
+		f.failedLookups.clear(out.NodeId)
+	}
+	if st != gofuse.EINTR { // after which the kernel keeps the name
+		f.notePastName(in, name, out)
+	}
+	return st
+}
+
+func (f *fileSystem) lookup(ctx context.Context, in *gofuse.InHeader, name string, out *gofuse.EntryOut) error {
 	if f.inSnapshot(in.NodeId) {
-		return statusOf(f.lookupSnapshot(ctx, in, name, out))
+		return f.lookupSnapshot(ctx, in, name, out)
 	}
 	r := f.dirTimes.begin(in.Pid)
 	e, err := f.vfs.Lookup(ctx, callerOf(in, false), f.inode(in.NodeId), name)
 	if name == snapshotDirName && isAbsent(&e, err) {
-		return statusOf(f.lookupSnapshot(ctx, in, name, out))
+		return f.lookupSnapshot(ctx, in, name, out)
 	}
 	dir := f.inode(in.NodeId)
 	if isAbsent(&e, err) && f.vfs.OthersMayCreate(dir) && procfs.OpensExistingToWrite(in.Pid) {
 		f.vfs.AwaitCreator(ctx, callerOf(in, false), dir, name)
 		e, err = f.vfs.Lookup(ctx, callerOf(in, false), dir, name)
-	}
-	if err != nil && f.keepName(in, name, statusOf(err), out) {
-		return gofuse.OK
 	}
 	limit, denied := f.checkPastLookup(ctx, in, name, &e.Attr.Attr, err)
 	if err == nil && denied != nil && e.ID != 0 {
@@ -70,9 +82,8 @@ func (f *fileSystem) Lookup(
 	st := f.replyFound(r, out, &e, denied)
 	if st.Ok() {
 		f.passthrough.shown(out)
-		f.failedLookups.clear(out.NodeId)
 	}
-	return st
+	return denied
 }
 
 // Forget says that the kernel has forgotten a node.
@@ -82,6 +93,7 @@ func (f *fileSystem) Forget(node, lookups uint64) {
 	} else {
 		f.vfs.Forget(f.inode(node), lookups)
 	}
+	f.forgetPastNames(node)
 }
 
 // Mkdir creates a directory.
@@ -201,16 +213,19 @@ func (f *fileSystem) readDirPlus(
 	cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList,
 ) (found []*gofuse.EntryOut, st gofuse.Status) {
 	var last *gofuse.EntryOut
+	var name string // of last
 	add := func(e gofuse.DirEntry) bool {
-		last = out.AddDirLookupEntry(e)
+		last, name = out.AddDirLookupEntry(e), e.Name
 		return last != nil
 	}
 	r := f.dirTimes.begin(in.Pid)
 	st = f.readDir(cancel, in, add, func(e vfs.Entry) {
 		f.replyFound(r, last, &e, nil)
+		f.notePastName(&in.InHeader, name, last)
 		found = append(found, last)
 	}, func(ctx context.Context, n *snapshotNode) {
 		if f.replySnapshot(ctx, last, n) == nil { // otherwise the name goes without attributes
+			f.notePastName(&in.InHeader, name, last)
 			found = append(found, last)
 		}
 	})

@@ -17,7 +17,6 @@ import (
 type dirTimes struct {
 	omitted atomic.Uint64 // counts the invalidations that were left out
 	slots   [1 << dirSlotBits]dirSlot
-	oneSlot bool
 }
 
 // dirSlotBits gives 1,024 slots of 40 bytes: far more than there are directories that are written at once.
@@ -38,7 +37,7 @@ type attrRequest struct {
 }
 
 func (t *dirTimes) lock(dir eggs.InodeID) *dirSlot {
-	s := &t.slots[slotOf(dir, dirSlotBits, t.oneSlot)]
+	s := &t.slots[slotOf(dir, dirSlotBits)]
 	s.mu.Lock()
 	return s
 }

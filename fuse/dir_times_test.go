@@ -12,7 +12,7 @@ import (
 func TestDirTimes(t *testing.T) {
 	dir := eggs.MakeInodeID(eggs.KindDirectory, 5)
 	rival := dir + 1
-	for slotOf(rival, dirSlotBits, false) != slotOf(dir, dirSlotBits, false) {
+	for slotOf(rival, dirSlotBits) != slotOf(dir, dirSlotBits) {
 		rival++
 	}
 	show := func(d *dirTimes, thread uint32) { d.show(d.begin(thread), dir) }

@@ -29,27 +29,40 @@ type failedLookup struct {
 	expiry *time.Timer
 }
 
-// keepName answers a lookup that has failed with st, and reports false if the kernel should get the error now.
-func (f *fileSystem) keepName(in *gofuse.InHeader, name string, st gofuse.Status, out *gofuse.EntryOut) bool {
+// keepName answers a lookup that has failed with err, and reports false if the kernel should get the error now.
+func (f *fileSystem) keepName(in *gofuse.InHeader, name string, err error, out *gofuse.EntryOut) bool {
+	st := statusOf(err)
 	gone := st == gofuse.ENOENT || st == gofuse.Status(syscall.ESTALE)
-	if gone || st == gofuse.EINTR || f.config.At != 0 || !f.kernel.dropsFailedNames() {
+	if gone || st == gofuse.EINTR || !f.kernel.dropsFailedNames() {
 		return false
 	}
-	id, fileType := f.vfs.RepeatLookup(f.inode(in.NodeId), name)
-	if id == 0 {
+	e := f.repeatLookup(in, name, err)
+	if e.NodeId == 0 {
 		return false
 	}
-	e := gofuse.EntryOut{NodeId: f.node(id), Generation: 1, Attr: gofuse.Attr{Ino: id.Ino(), Mode: fileType, Nlink: 1}}
-	f.passthrough.shown(&e)
 	f.failedLookups.add(e.NodeId, in.Pid, st) // first, so that no other request makes the attributes valid again
 	// The kernel follows a symlink without another request. After the invalidation it ignores the reply's attributes.
-	if fileType == syscall.S_IFLNK || !f.server.InodeNotify(e.NodeId, -1, 0).Ok() {
+	if e.Mode == syscall.S_IFLNK || !f.server.InodeNotify(e.NodeId, -1, 0).Ok() {
 		f.failedLookups.take(e.NodeId, in.Pid)
-		f.vfs.Forget(id, 1)
+		f.Forget(e.NodeId, 1)
 		return false
 	}
 	*out = e
 	return true
+}
+
+// repeatLookup returns the node and the type that the kernel has for a name, or node 0. It counts as a lookup.
+func (f *fileSystem) repeatLookup(in *gofuse.InHeader, name string, err error) gofuse.EntryOut {
+	e := gofuse.EntryOut{Generation: 1, Attr: gofuse.Attr{Nlink: 1}}
+	a := f.repeatPastName(in, name, err)
+	if a.node != 0 || f.isPast(in.NodeId) {
+		e.NodeId, e.Ino, e.Mode = a.node, a.ino, a.mode&syscall.S_IFMT
+		return e
+	}
+	id, fileType := f.vfs.RepeatLookup(f.inode(in.NodeId), name)
+	e.NodeId, e.Ino, e.Mode = f.node(id), id.Ino(), fileType
+	f.passthrough.shown(&e)
+	return e
 }
 
 func (t *failedLookups) add(node uint64, thread uint32, st gofuse.Status) {

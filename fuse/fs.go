@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/past"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/snapshots"
@@ -44,6 +45,7 @@ type fileSystem struct {
 	acls           acls
 	dirTimes       dirTimes
 	failedLookups  failedLookups
+	pastNames      pastNames
 	writeback      *lateWriter // nil: the kernel is none
 	unknownCaller  sync.Once   // see checkCaller
 
@@ -114,9 +116,9 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 	f.requests.active, f.requests.procs = map[*request]struct{}{}, f.procs
 	f.handles.open = map[uint64]handle{}
 	f.failedLookups.byNode = map[uint64]map[uint32]*failedLookup{}
+	f.pastNames.byName, f.pastNames.byNode = map[kernelName]*pastAnswer{}, map[uint64][]kernelName{}
 	f.releases = make(chan struct{}, maxReleases)
-	f.acls.served, _ = lru.NewWithEvict(c.cacheSize(maxServedACLs), f.dropACL) // the size is valid
-	f.acls.oneSlot, f.dirTimes.oneSlot = c.tinyCaches, c.tinyCaches
+	f.acls.served, _ = lru.NewWithEvict(capacity.Of(maxServedACLs), f.dropACL) // the size is valid
 	f.past = past.NewChecker(querier, c.Root, c.NoACL)
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
@@ -125,7 +127,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 		RootPath: c.RootPath, Mountpoint: c.Mountpoint,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,
 		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly,
-		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit, TinyCaches: c.tinyCaches,
+		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,
 	})
 	f.startSnapshots(untraced)
 	f.shutdown = sync.OnceValue(func() error { return f.vfs.Shutdown(f.gate.close) })
@@ -179,12 +181,9 @@ func (f *fileSystem) nodesOf(id eggs.InodeID) []uint64 {
 	return nodes
 }
 
-// slotOf hashes an inode to one of 2^bits slots. Tests set oneSlot.
-func slotOf(id eggs.InodeID, bits uint, oneSlot bool) uint64 {
-	if oneSlot {
-		return 0
-	}
-	return uint64(id) * 0x9e3779b97f4a7c15 >> (64 - bits)
+// slotOf hashes an inode to one of 2^bits slots.
+func slotOf(id eggs.InodeID, bits uint) uint64 {
+	return uint64(id) * 0x9e3779b97f4a7c15 >> (64 - bits) & uint64(capacity.Of(1<<bits)-1)
 }
 
 // invalidateAttr has the kernel forget the attributes and ACLs of an inode. It waits for no lock of the inode.

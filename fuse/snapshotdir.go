@@ -136,6 +136,16 @@ func (s *snapshotNodes) put(n *snapshotNode) uint64 {
 	return node
 }
 
+func (s *snapshotNodes) addLookups(node, lookups uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.byNode[node]
+	if n != nil {
+		n.lookups += lookups
+	}
+	return n != nil
+}
+
 func (s *snapshotNodes) forget(node, lookups uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,8 +17,7 @@ func (f *fileSystem) startSnapshots(backend client.API) {
 		return
 	}
 	f.finder = snapshots.NewFinder(f.vfs.Context(), snapshots.Config{
-		CacheSize: f.config.cacheSize(0),
-		Client:    c, Root: f.config.Root, NoACL: f.config.NoACL, OnRemoved: f.dropSnapshot,
+		Client: c, Root: f.config.Root, NoACL: f.config.NoACL, OnRemoved: f.dropSnapshot,
 		PollInterval: f.config.pollInterval,
 	})
 	if s := f.config.Snapshot; s != nil {

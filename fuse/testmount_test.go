@@ -22,6 +22,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
@@ -97,7 +98,7 @@ func newTestMount(t *testing.T, change ...func(*Config)) *testMount {
 // With EGGS_TEST_CLUSTER=ADDR[,ADDR…] and EGGS_KEY_FILE it uses a new directory of a running cluster instead. With
 // EGGS_TEST_WRITE_BEHIND=1 the mounts of all tests have write-behind. Some tests apply to neither. With
 // EGGS_TEST_VOLUME=1 the mounts of a cluster in memory have a key that is confined to a volume.
-// EGGS_TEST_TINY_CACHES=1 and EGGS_TEST_OLD_KERNEL=1 set those fields of testConfig.
+// EGGS_TEST_TINY_CACHES=1 minimizes all caches, and EGGS_TEST_OLD_KERNEL=1 sets testConfig.oldKernel.
 func newUnmounted(t *testing.T) *testMount {
 	t.Helper()
 	if os.Getenv("EGGS_TEST_CLUSTER") == "" {
@@ -141,6 +142,9 @@ func newFixture(t *testing.T) *testMount {
 	t.Helper()
 	needs.Mount(t)
 	r := &testMount{T: t, root: eggs.Root, log: &lockedBuffer{}}
+	if os.Getenv("EGGS_TEST_TINY_CACHES") != "" {
+		t.Cleanup(capacity.Minimize())
+	}
 	r.writeBehind = strings.HasPrefix(t.Name(), "TestWriteBehind/") || os.Getenv("EGGS_TEST_WRITE_BEHIND") != ""
 	t.Cleanup(func() {
 		if log := r.log.String(); t.Failed() {
@@ -199,7 +203,6 @@ func (r *testMount) mount(change ...func(*Config)) (*Mounted, string) {
 	r.Helper()
 	dir := r.TempDir()
 	c := Config{Client: r.newClient(), Root: r.root, Mountpoint: dir, Logger: r.logger(), SpillDir: os.TempDir()}
-	c.tinyCaches = strings.HasPrefix(r.Name(), "TestTinyCaches/") || os.Getenv("EGGS_TEST_TINY_CACHES") != ""
 	c.oldKernel = os.Getenv("EGGS_TEST_OLD_KERNEL") != ""
 	for _, f := range change {
 		f(&c)

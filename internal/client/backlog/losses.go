@@ -7,8 +7,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// maxLossDirs bounds the memory for directories with an unreported loss. A sync reports further losses all the same.
-const maxLossDirs = 4096
+// maxLoggedDirs bounds the directories whose paths are looked up for the log between two syncs.
+const maxLoggedDirs = 4096
 
 // Losses counts the acknowledged changes of one client that were never committed, and how many of them were reported.
 // The zero value is empty. It is safe for concurrent use.
@@ -24,8 +24,8 @@ type Losses struct {
 	inDir   map[eggs.InodeID]error // since flushed
 }
 
-// Add records the loss of a change in a directory, and reports whether it is the first unreported one there.
-func (l *Losses) Add(dir eggs.InodeID, err error) (first bool) {
+// Add records the loss of a change in a directory, and reports whether to log the directory.
+func (l *Losses) Add(dir eggs.InodeID, err error) (log bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.count++
@@ -33,10 +33,11 @@ func (l *Losses) Add(dir eggs.InodeID, err error) (first bool) {
 	if l.inDir == nil {
 		l.inDir = map[eggs.InodeID]error{}
 	}
-	if first = l.inDir[dir] == nil && len(l.inDir) < maxLossDirs; first {
-		l.inDir[dir] = err
+	if l.inDir[dir] != nil {
+		return false
 	}
-	return first
+	l.inDir[dir] = err
+	return len(l.inDir) <= maxLoggedDirs
 }
 
 // Begin starts a sync, or a flush, whose report does not count for later syncs. The caller waits for the pending

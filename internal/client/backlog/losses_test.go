@@ -37,3 +37,14 @@ func TestLosses(t *testing.T) {
 		t.Errorf("a close after the sync: %v", err)
 	}
 }
+
+// TestLossInEveryDirectory: fsync(2) of the 4,097th directory with a loss succeeded.
+func TestLossInEveryDirectory(t *testing.T) {
+	var l Losses
+	for dir := range eggs.InodeID(5000) {
+		l.Add(dir, eggs.Timeout)
+	}
+	if l.TakeIn(4999) == nil {
+		t.Error("the last directory reports no loss")
+	}
+}

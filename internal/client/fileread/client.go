@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/lru"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -65,11 +66,11 @@ type Client struct {
 // New returns a Client.
 func New(cfg Config) *Client {
 	c := &Client{cfg: cfg, rpc: cfg.RPC, blocks: cfg.Blocks, readers: map[*Reader]struct{}{}}
-	c.scans, c.prefetched = lru.New[eggs.InodeID, *scan](maxScans), map[eggs.InodeID]*prefetched{}
+	c.scans, c.prefetched = lru.New[eggs.InodeID, *scan](capacity.Of(maxScans)), map[eggs.InodeID]*prefetched{}
 	if cfg.Cache {
 		c.spans = newSpanCache()
 	}
-	c.reports.reported = lru.New[uint64, time.Time](maxReported)
+	c.reports.reported = lru.New[uint64, time.Time](capacity.Of(maxReported))
 	c.inline.contents = lru.New[eggs.InodeID, []byte](inlineMemory/inlineOverhead + 1)
 	return c
 }

@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/lru"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/erasure"
 )
 
@@ -35,7 +36,7 @@ func (s *inlineFiles) put(id eggs.InodeID, content []byte) {
 	}
 	s.contents.Add(id, bytes.Clone(content))
 	s.bytes += len(content) + inlineOverhead
-	for s.bytes > inlineMemory {
+	for s.bytes > capacity.Of(inlineMemory) {
 		_, oldest, _ := s.contents.RemoveOldest()
 		s.bytes -= len(oldest) + inlineOverhead
 	}

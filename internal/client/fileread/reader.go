@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
@@ -325,7 +326,7 @@ func (r *Reader) cacheSpans(spans []*blockio.Span) {
 	lo, hi := spans[0].Offset, spans[len(spans)-1].End()
 	r.smu.Lock()
 	defer r.smu.Unlock()
-	if len(r.spans)+len(spans) > maxCachedSpans {
+	if len(r.spans)+len(spans) > capacity.Of(maxCachedSpans) {
 		r.spans = nil
 	}
 	out := make([]*blockio.Span, 0, len(r.spans)+len(spans))

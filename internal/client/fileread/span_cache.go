@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/wire"
 )
 
@@ -79,7 +80,7 @@ func (s *spanCache) put(id eggs.InodeID, w *wire.Spans, neighbor bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.delete(id)
-	if s.bytes >= generationBytes {
+	if s.bytes >= capacity.Of(generationBytes) {
 		s.rotate(time.Now())
 	}
 	s.new[id] = cachedSpan{encoded, neighbor}

@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/acl"
 	"eggsfs/wire"
 )
@@ -54,7 +55,7 @@ type cachedDir struct {
 // NewChecker returns the Checker of a mount of the directory root. With noACL only modes are checked.
 func NewChecker(c Querier, root eggs.InodeID, noACL bool) *Checker {
 	p := &Checker{client: c, root: root, noACL: noACL}
-	p.dirs, _ = lru.New[eggs.InodeID, cachedDir](maxPastDirs) // the size is valid
+	p.dirs, _ = lru.New[eggs.InodeID, cachedDir](capacity.Of(maxPastDirs)) // the size is valid
 	return p
 }
 
@@ -66,9 +67,8 @@ type Place struct {
 }
 
 func (at Place) denied(reason string) error {
-	err := eggs.E("fuse.checkPast", eggs.Permission, reason)
-	err.Inode, err.Name = at.Dir, at.Name
-	return err
+	cause := acl.Denial(reason)
+	return &eggs.Error{Op: "fuse.checkPast", Inode: at.Dir, Name: at.Name, Kind: eggs.Permission, Err: cause}
 }
 
 const widened = "permissions have been extended since that time, or a directory has moved"

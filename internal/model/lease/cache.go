@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 )
 
 // Limits of a cache.
@@ -283,7 +284,7 @@ func (c *Cache[A]) unset(d *directory[A], of string) {
 
 // evict drops rarely used directories other than keep until the cache is within maxNames. mu is held.
 func (c *Cache[A]) evict(keep uint64) {
-	for c.count+dirNames*len(c.dirs) > maxNames && len(c.dirs) > 1 {
+	for c.count+dirNames*len(c.dirs) > capacity.Of(maxNames) && len(c.dirs) > 1 {
 		var oldest *directory[A]
 		var id uint64
 		samples := 0

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/wire"
 )
 
@@ -96,7 +97,7 @@ func (c *cache[K, V]) get(key K, load func() (V, error)) (V, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.values == nil || len(c.values) >= maxCached {
+	if c.values == nil || len(c.values) >= capacity.Of(maxCached) {
 		c.values = map[K]V{}
 	}
 	c.values[key] = v

@@ -1,5 +1,7 @@
 package filecache
 
+import "eggsfs/internal/lru/capacity"
+
 // Shares of a file that was read, in eighths.
 const (
 	most         = 4  // it was read once, as far as anybody can say
@@ -14,12 +16,12 @@ const historySlots = 1 << 20
 // hash and 4 for the eighths, the high half the number of the last use. It takes 8 MiB.
 type history []uint64
 
-func newHistory() history { return make(history, historySlots) }
+func newHistory() history { return make(history, capacity.Of(historySlots)) }
 
 func (h history) find(k Key) (slot *uint64, mark uint64) {
 	x := uint64(k) * 0x9e3779b97f4a7c15 // the golden ratio: it spreads neighbours
 	x ^= x >> 32
-	return &h[x%historySlots], uint64(uint32(x>>20)) &^ historyLimit
+	return &h[x%uint64(len(h))], uint64(uint32(x>>20)) &^ historyLimit
 }
 
 // get returns how many eighths of a file were read, and when it was used last.

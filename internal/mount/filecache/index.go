@@ -1,5 +1,7 @@
 package filecache
 
+import "eggsfs/internal/lru/capacity"
+
 // entry is a whole copy on the disk.
 type entry struct {
 	key          Key
@@ -57,7 +59,7 @@ func (x *index) use(e *entry) {
 // pickVictims takes out the oldest copies, except those that must stay, until they free so many bytes and leave a place
 // for one more. It takes out none, and reports false, if that is not possible.
 func (x *index) pickVictims(bytes int64, stays func(*entry) bool) (victims []*entry, ok bool) {
-	for e := x.oldest; e != nil && (bytes > 0 || len(x.byKey)-len(victims) >= maxFiles); e = e.newer {
+	for e := x.oldest; e != nil && (bytes > 0 || len(x.byKey)-len(victims) >= capacity.Of(maxFiles)); e = e.newer {
 		if !stays(e) {
 			bytes -= costOf(e.size)
 			victims = append(victims, e)

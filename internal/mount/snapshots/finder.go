@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/acl"
 )
 
@@ -36,8 +37,6 @@ type Config struct {
 	// OnRemoved is called in its own goroutine when a snapshot in use turns out to be removed.
 	OnRemoved    func(ID)
 	PollInterval time.Duration // how long that may take; default 1 s
-
-	CacheSize int // results that are cached; default maxFound
 }
 
 // Finder finds the snapshots of one mount. It is safe for concurrent use.
@@ -67,7 +66,7 @@ func NewFinder(ctx context.Context, c Config) *Finder {
 		ctx: ctx, client: c.Client, onRemoved: c.OnRemoved, interval: cmp.Or(c.PollInterval, time.Second),
 		watches: map[ID]*watch{},
 	}}
-	f.found, _ = lru.New[place, *found](cmp.Or(c.CacheSize, maxFound)) // the size is valid
+	f.found, _ = lru.New[place, *found](capacity.Of(maxFound)) // the size is valid
 	return f
 }
 
@@ -105,8 +104,8 @@ func (f *Finder) Find(ctx context.Context, u User, dir eggs.InodeID, name string
 	}
 	for i := range r.ancestors {
 		if !u.may(&r.ancestors[i], acl.Execute, f.config.NoACL) {
-			return nil, nil, eggs.E("fuse.lookup", eggs.Permission,
-				"in the snapshot "+name+" the user may not search a directory above this one")
+			cause := acl.Denial("in the snapshot " + name + " the user may not search a directory above this one")
+			return nil, nil, &eggs.Error{Op: "fuse.lookup", Kind: eggs.Permission, Err: cause}
 		}
 	}
 	return r.view, &r.dir, nil

@@ -48,7 +48,8 @@ func (fs *FS) noteLink(a *client.Attr, via dentry) dentry {
 
 // lookupLink answers a lookup that found a link. The kernel must not cache the name: an OPEN names only the node, and
 // the lookup before it tells the via.
-func (fs *FS) lookupLink(ctx context.Context, c Caller, at dentry, a *client.Attr) (Entry, error) {
+func (fs *FS) lookupLink(ctx context.Context, c Caller, at dentry, a *client.Attr) (e Entry, err error) {
+	defer func() { fs.names.addLink(e.ID, at) }()
 	if err := fs.inodes.updatePlaceholders(ctx, at); err != nil {
 		return Entry{}, err
 	}
@@ -59,7 +60,7 @@ func (fs *FS) lookupLink(ctx context.Context, c Caller, at dentry, a *client.Att
 	if f := fs.unpublishedAt(ctx, home, c.PID); f != nil {
 		return fs.lookupOpen(ctx, f)
 	}
-	e, err := fs.lookupFile(ctx, home, a)
+	e, err = fs.lookupFile(ctx, home, a)
 	e.NameTimeout = 0
 	return e, err
 }

@@ -82,8 +82,8 @@ func (f *file) inspect(h *Handle, pid uint32, start time.Time, mapped bool) (c p
 		PID: pid, Opener: f.opener, Writers: f.writersNow(), Holders: f.holders, ForksAtOpen: f.forksAtOpen,
 		Ino: f.ino(), Writes: h.mayWrite(), Mapped: mapped, Empty: f.body.Size() == 0, Torn: f.state == torn,
 	})
-	if c.Child != 0 && !slices.Contains(f.holders, c.Child) && len(f.holders) < maxWriters {
-		f.holders = append(f.holders, c.Child)
+	if c.Child != 0 && !slices.Contains(f.holders, c.Child) {
+		f.holders = withProcess(f.fs.procs, f.holders, c.Child)
 	}
 	return c, c.Retry && time.Since(start) < startTime
 }

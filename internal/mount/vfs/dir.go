@@ -143,8 +143,12 @@ func (fs *FS) Rename(
 	}
 	move := fs.beginMove(from, moved.Attr)
 	defer move.end()
+	replacesOpen := fs.inodes.openAt(to) != nil
 	if err := fs.rename(ctx, c, from, to, noReplace); err != nil {
 		return err
+	}
+	if !replacesOpen {
+		fs.locks.moves.replaced(from, to)
 	}
 	fs.names.renamed(from, to, false)
 	move.follow(to)

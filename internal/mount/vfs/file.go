@@ -14,7 +14,7 @@ import (
 	"eggsfs/internal/mount/spool"
 )
 
-// maxWriters is how many processes that wrote to a file are remembered. The others are found as relatives of these.
+// maxWriters is the length from which a list of processes drops those that have ended. Each check reads /proc.
 const maxWriters = 16
 
 // file is the state that the handles of a node share while it is open for writing or, if it is changeable, open at all.
@@ -304,13 +304,7 @@ func (f *file) addWriter(thread uint32) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(f.writers) >= maxWriters {
-		f.writers = slices.DeleteFunc(f.writers, func(p uint32) bool { return p != f.opener && f.fs.procs.Gone(p) })
-	}
-	if len(f.writers) >= maxWriters {
-		f.writers = slices.Delete(f.writers, 1, 2)
-	}
-	f.writers = append(f.writers, pid)
+	f.writers = withProcess(f.fs.procs, f.writers, pid)
 }
 
 // writersNow is a copy of the processes that wrote, the opener first.

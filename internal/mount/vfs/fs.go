@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
@@ -67,19 +68,10 @@ type Config struct {
 
 	PollInterval  time.Duration // between two polls of a file; default 5 s
 	ShutdownLimit time.Duration // how long Shutdown waits without progress; default 45 s
-	TinyCaches    bool          // for tests: each bounded cache has one entry; default: its full size
 }
 
 // maxHints is the number of entries of FS.vias and of FS.explained. One takes about 150 bytes.
 const maxHints = 8192
-
-// cacheSize returns the number of entries of a cache.
-func (c *Config) cacheSize(full int) int {
-	if c.TinyCaches {
-		return 1
-	}
-	return full
-}
 
 // Caller is the thread that makes a request.
 type Caller struct {
@@ -134,8 +126,8 @@ func New(c Config) *FS {
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
 	fs.names = fs.inodes.known
-	fs.vias, _ = lru.New[eggs.InodeID, dentry](c.cacheSize(maxHints)) // the sizes are positive
-	fs.explained, _ = lru.New[explanation, struct{}](c.cacheSize(maxHints))
+	fs.vias, _ = lru.New[eggs.InodeID, dentry](capacity.Of(maxHints)) // the sizes are positive
+	fs.explained, _ = lru.New[explanation, struct{}](capacity.Of(maxHints))
 	fs.setProcesses(c.Processes)
 	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
 	fs.refusals.fs, fs.refusals.byName = fs, map[refusalKey]*refusal{}

@@ -17,7 +17,7 @@ import (
 type knownNodes struct {
 	mu     sync.RWMutex // no other lock is taken while it is held
 	byNode map[eggs.InodeID]*knownNode
-	byName map[dentry]eggs.InodeID // by knownNode.shown, and by the home of a file with hard links
+	byName map[dentry]eggs.InodeID // by knownNode.shown and links, and by the home of a file with hard links
 }
 
 type knownNode struct {
@@ -27,6 +27,8 @@ type knownNode struct {
 	shownAt  int64  // when, in ns since 1970
 	unopened uint32 // recent lookups that no OPEN has followed
 	fileType uint32 // the S_IFMT bits
+
+	links map[dentry]struct{} // of a file with hard links: its names in byName. knownNodes.mu guards the entries
 }
 
 // walkTime is how long after a lookup a request counts as part of the same system call. A later one costs a check of
@@ -70,16 +72,60 @@ func (k *knownNodes) count(node eggs.InodeID, fileType uint32, at, shown dentry)
 	n.unopened++
 	n.shownAt = now
 	k.move(node, cmp.Or(at, n.at), shown)
-	k.byName[n.shown] = node
+	k.setName(node, shown)
+}
+
+// addLink records a name of a file with hard links. count may have got that of a concurrent lookup instead.
+func (k *knownNodes) addLink(node eggs.InodeID, at dentry) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if n := k.byNode[node]; n != nil {
+		k.keepLinks(node)
+		k.setName(node, at)
+	}
+}
+
+// keepLinks makes a known node keep each name until the kernel drops it. mu is held.
+func (k *knownNodes) keepLinks(node eggs.InodeID) {
+	n := k.byNode[node]
+	if n.links != nil {
+		return
+	}
+	n.links = map[dentry]struct{}{}
+	if k.byName[n.shown] == node {
+		n.links[n.shown] = struct{}{}
+	}
+}
+
+// setName gives a name to a known node. mu is held.
+func (k *knownNodes) setName(node eggs.InodeID, at dentry) {
+	if k.byName[at] != node {
+		k.unsetName(at)
+		k.byName[at] = node
+	}
+	if links := k.byNode[node].links; links != nil {
+		links[at] = struct{}{}
+	}
+}
+
+// unsetName takes a name from its node, if it has one. mu is held.
+func (k *knownNodes) unsetName(at dentry) {
+	if n := k.byNode[k.byName[at]]; n != nil {
+		delete(n.links, at)
+	}
+	delete(k.byName, at)
 }
 
 // move changes the names of a known node. The caller adds shown to byName. mu is held.
 func (k *knownNodes) move(node eggs.InodeID, at, shown dentry) {
 	n := k.byNode[node]
-	if n.shown != shown {
-		k.dropName(node, n.shown)
-		n.shown = shown
+	if at.inAnchor() {
+		k.keepLinks(node)
 	}
+	if n.shown != shown && n.links == nil {
+		k.dropName(node, n.shown)
+	}
+	n.shown = shown
 	if n.at != at {
 		if n.at.inAnchor() {
 			k.dropName(node, n.at)
@@ -93,7 +139,7 @@ func (k *knownNodes) move(node eggs.InodeID, at, shown dentry) {
 
 func (k *knownNodes) dropName(node eggs.InodeID, at dentry) {
 	if k.byName[at] == node {
-		delete(k.byName, at)
+		k.unsetName(at)
 	}
 }
 
@@ -108,6 +154,9 @@ func (k *knownNodes) forget(node eggs.InodeID, lookups uint64) bool {
 		return false
 	default:
 		k.move(node, dentry{}, dentry{})
+		for at := range n.links {
+			k.dropName(node, at)
+		}
 		delete(k.byNode, node)
 	}
 	return true
@@ -149,7 +198,7 @@ func (k *knownNodes) nodeAt(at dentry) eggs.InodeID {
 func (k *knownNodes) removed(at dentry) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	delete(k.byName, at)
+	k.unsetName(at)
 }
 
 // renamed follows a rename by this mount, as the kernel does.
@@ -162,12 +211,12 @@ func (k *knownNodes) renamed(from, to dentry, exchange bool) {
 				n.at = to
 			}
 			n.shown = to
-			k.byName[to] = node
+			k.setName(node, to)
 		}
 	}
 	moved, other := k.byName[from], k.byName[to]
-	delete(k.byName, from)
-	delete(k.byName, to)
+	k.unsetName(from)
+	k.unsetName(to)
 	follow(moved, from, to)
 	if exchange {
 		follow(other, to, from)
@@ -205,6 +254,18 @@ func (fs *FS) RepeatLookup(dir eggs.InodeID, name string) (node eggs.InodeID, fi
 	}
 	n.lookups++
 	return node, n.fileType
+}
+
+// AddLookups counts further lookups of a node, and reports false if the kernel has forgotten it.
+func (fs *FS) AddLookups(node eggs.InodeID, lookups uint64) bool {
+	k := fs.names
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	n := k.byNode[node]
+	if n != nil {
+		n.lookups += lookups
+	}
+	return n != nil
 }
 
 // nameOfVersion returns the name of the version id, which a request for node leads to.

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 )
 
 // TestNameLastsUntilForget: a node can be written without a lookup, as through a bind mount, however many others the
@@ -36,15 +37,18 @@ func TestNameLastsUntilForget(t *testing.T) {
 	})
 }
 
-// TestEvictedDirectoryIsChecked: a change in a directory that has lost its name is refused even after the path check's
-// cache has evicted that.
-func TestEvictedDirectoryIsChecked(t *testing.T) {
+// TestSweepKeepsKnownDirectories: the path check drops only the directories that the kernel has forgotten.
+func TestSweepKeepsKnownDirectories(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
-		config := m.config
-		config.TinyCaches = true
-		tiny := m.mount(m.t, config)
+		defer capacity.Minimize()()
+		tiny := m.mount(m.t, m.config)
 		dir := tiny.mkdir(eggs.Root, "out")
-		tiny.mkdir(eggs.Root, "other")
+		for i := range 10 {
+			tiny.Forget(tiny.mkdir(eggs.Root, fmt.Sprint(i)), 1)
+		}
+		if n := len(tiny.paths.dirs); n > 4 {
+			m.t.Errorf("%d directories are left, though the kernel knows one", n)
+		}
 		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "out", eggs.Root, "old", 0))
 		tiny.kind("create", tiny.createIn(Caller{PID: 1}, dir, "f"), eggs.Stale)
 	})

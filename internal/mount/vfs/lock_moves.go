@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -10,15 +11,9 @@ import (
 	"eggsfs/eggs"
 )
 
-const (
-	// moveMemory is how long a move is remembered. By then the holder of a lock has followed the file (followMove),
-	// or has been silent for long enough to be evicted.
-	moveMemory = time.Minute
-	// maxMoves is how many names a generation of recentMoves has. One takes about 150 bytes.
-	maxMoves = 1 << 14
-	// maxMoveSources is how many earlier directories of one file are remembered. Each costs its locks a query.
-	maxMoveSources = 4
-)
+// moveMemory is how long a move is remembered, in about 150 bytes. By then the holder of a lock has followed the file
+// (followMove), or has been silent for long enough to be evicted.
+const moveMemory = time.Minute
 
 // byFileOnly stands for the name in a test that only the ids of a file should match: another file may have its name.
 const byFileOnly = "(moved file)"
@@ -26,9 +21,8 @@ const byFileOnly = "(moved file)"
 // recentMoves remembers from which directories this mount has moved files. Another mount's locks stay there until that
 // mount notices the move. A rename must not ask for them: it would wait for a mount that has the delegation.
 type recentMoves struct {
-	mu       sync.Mutex
-	new, old map[dentry][]moveSource // two generations, by the present name
-	begun    time.Time               // of new
+	mu     sync.Mutex
+	byName expiring[dentry, []moveSource] // by the present name
 }
 
 type moveSource struct {
@@ -40,31 +34,34 @@ type moveSource struct {
 func (m *recentMoves) note(from, to dentry) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var list []moveSource
-	if from.dir != to.dir {
-		list = append(list, moveSource{from.dir, time.Now().Add(moveMemory)})
-	}
-	for _, s := range slices.Concat(m.sourcesOf(from), m.sourcesOf(to)) {
-		known := slices.ContainsFunc(list, func(other moveSource) bool { return other.dir == s.dir })
-		if !known && s.dir != to.dir && len(list) < maxMoveSources {
-			list = append(list, s)
-		}
-	}
+	m.set(from, to, m.sourcesOf(to))
+}
+
+// replaced follows a rename that has succeeded, and forgets the moves of the name's previous file. Each would cost the
+// locks of the name a query.
+func (m *recentMoves) replaced(from, to dentry) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.set(from, to, nil)
+}
+
+// set gives the name to the sources of the file at from, and further ones. mu is held.
+func (m *recentMoves) set(from, to dentry, further []moveSource) {
+	list := slices.Concat([]moveSource{{from.dir, time.Now().Add(moveMemory)}}, m.sourcesOf(from), further)
+	list = slices.DeleteFunc(list, func(s moveSource) bool { return s.dir == to.dir })
 	if len(list) == 0 {
+		m.byName.remove(to)
 		return
 	}
-	if m.new == nil || len(m.new) >= maxMoves || time.Since(m.begun) >= moveMemory {
-		m.new, m.old, m.begun = map[dentry][]moveSource{}, m.new, time.Now()
-	}
-	m.new[to] = list
+	slices.SortFunc(list, func(a, b moveSource) int {
+		return cmp.Or(cmp.Compare(a.dir, b.dir), b.until.Compare(a.until))
+	})
+	m.byName.put(to, slices.CompactFunc(list, func(a, b moveSource) bool { return a.dir == b.dir }))
 }
 
 // sourcesOf returns the records of a name that have not expired. mu is held.
 func (m *recentMoves) sourcesOf(at dentry) []moveSource {
-	list, ok := m.new[at]
-	if !ok {
-		list = m.old[at]
-	}
+	list, _ := m.byName.get(at)
 	return slices.DeleteFunc(slices.Clone(list), func(s moveSource) bool { return time.Now().After(s.until) })
 }
 

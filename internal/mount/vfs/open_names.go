@@ -96,10 +96,7 @@ func (n *openName) addOpener(h *Handle, pid uint32) {
 	if h.flags&execFlag != 0 || slices.Contains(n.openers, pid) {
 		return
 	}
-	if len(n.openers) == maxWriters {
-		n.openers = slices.Delete(n.openers, 1, 2)
-	}
-	n.openers = append(n.openers, pid)
+	n.openers = withProcess(h.fs.procs, n.openers, pid)
 }
 
 // openersOf returns the processes that opened a name, which may be nil.

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 )
 
 // Limits of the path check.
@@ -29,8 +29,7 @@ const (
 	// maxExpiryWait is how long a refusal waits for that. It covers several moves at the default DirTimeout.
 	maxExpiryWait = 5 * time.Second
 
-	maxShownDirs = 1 << 16          // others are restored from knownNodes; about 300 bytes each
-	maxRetries   = 4096             // threads between their two tries
+	minSweptDirs = 1 << 16          // fewer are not worth a sweep; about 300 bytes each
 	maxPathDepth = unix.PathMax / 2 // renames by other mounts can leave a cycle among the names
 )
 
@@ -43,9 +42,10 @@ type pathCheck struct {
 	fs *FS
 
 	mu      sync.Mutex
-	dirs    *simplelru.LRU[eggs.InodeID, shownDir] // in the order in which they were shown
+	dirs    map[eggs.InodeID]shownDir // at least until the kernel forgets them
+	kept    int                       // of dirs, by the last sweep
 	byName  map[dentry]eggs.InodeID
-	retries *simplelru.LRU[uint32, retry] // by thread
+	retries expiring[uint32, retry] // by thread
 }
 
 // shownDir is how the kernel knows a directory.
@@ -75,9 +75,8 @@ type retry struct {
 }
 
 func newPathCheck(fs *FS) *pathCheck {
-	p := &pathCheck{fs: fs, byName: map[dentry]eggs.InodeID{}}
-	p.dirs, _ = simplelru.NewLRU(fs.config.cacheSize(maxShownDirs), p.dropName) // the sizes are positive
-	p.retries, _ = simplelru.NewLRU[uint32, retry](maxRetries, nil)
+	p := &pathCheck{fs: fs, dirs: map[eggs.InodeID]shownDir{}, byName: map[dentry]eggs.InodeID{}}
+	p.retries.keep = reopenTimeout
 	return p
 }
 
@@ -96,21 +95,35 @@ func (p *pathCheck) show(dir eggs.InodeID, at dentry, thread uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	s, known := p.dirs.Peek(dir)
+	s, known := p.dirs[dir]
 	if known && s.at != at {
 		s.formerUntil, s.foundBy = now.Add(formerNameMargin), []uint32{thread}
-	} else if p.retries.Contains(thread) && s.hasFormerName(thread) {
+	} else if _, retries := p.retries.get(thread); retries && s.hasFormerName(thread) {
 		s.foundBy = append(s.foundBy, thread)
 	}
 	s.shown, s.lost, s.checked = now, time.Time{}, time.Time{}
 	p.rename(dir, s, at)
+	if len(p.dirs) > max(2*p.kept, capacity.Of(minSweptDirs)) {
+		p.sweep()
+	}
+}
+
+// sweep drops the directories that the kernel has forgotten. mu is held.
+func (p *pathCheck) sweep() {
+	for dir, s := range p.dirs {
+		if p.fs.names.info(dir).lookups == 0 {
+			p.dropName(dir, s)
+			delete(p.dirs, dir)
+		}
+	}
+	p.kept = len(p.dirs)
 }
 
 // rename stores a directory under a name. mu is held.
 func (p *pathCheck) rename(dir eggs.InodeID, s shownDir, to dentry) {
 	p.dropName(dir, s)
 	s.at, p.byName[to] = to, dir
-	p.dirs.Add(dir, s)
+	p.dirs[dir] = s
 }
 
 // renamed follows a rename by this mount, as the kernel does.
@@ -118,10 +131,10 @@ func (p *pathCheck) renamed(from, to dentry, exchange bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	moved, other := p.byName[from], p.byName[to]
-	if s, ok := p.dirs.Peek(moved); ok {
+	if s, ok := p.dirs[moved]; ok {
 		p.rename(moved, s, to)
 	}
-	if s, ok := p.dirs.Peek(other); ok && exchange {
+	if s, ok := p.dirs[other]; ok && exchange {
 		p.rename(other, s, from)
 	}
 }
@@ -130,12 +143,7 @@ func (p *pathCheck) renamed(from, to dentry, exchange bool) {
 func (p *pathCheck) shownAs(dir eggs.InodeID) (shownDir, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s, ok := p.dirs.Peek(dir)
-	if !ok && p.fs.config.DirTimeout > 0 {
-		if n := p.fs.names.info(dir); n.lookups > 0 {
-			return shownDir{at: n.shown, shown: time.Unix(0, n.shownAt)}, true
-		}
-	}
+	s, ok := p.dirs[dir]
 	if !s.lost.IsZero() && min(s.checked.Sub(s.lost), s.checked.Sub(s.shown)-p.fs.config.DirTimeout) > pathMargin {
 		return s, false
 	}
@@ -146,13 +154,13 @@ func (p *pathCheck) shownAs(dir eggs.InodeID) (shownDir, bool) {
 func (p *pathCheck) markLost(dir eggs.InodeID, was shownDir) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s, ok := p.dirs.Peek(dir); ok && s.at == was.at && s.shown.Equal(was.shown) {
+	if s, ok := p.dirs[dir]; ok && s.at == was.at && s.shown.Equal(was.shown) {
 		now := time.Now()
 		if now.Sub(s.checked) > maxCheckGap {
 			s.lost = now
 		}
 		s.checked = now
-		p.dirs.Add(dir, s)
+		p.dirs[dir] = s
 	}
 }
 
@@ -160,7 +168,7 @@ func (p *pathCheck) markLost(dir eggs.InodeID, was shownDir) {
 func (p *pathCheck) refuse(thread uint32, dir eggs.InodeID, moved []eggs.InodeID) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.retries.Add(thread, retry{time.Now(), true, moved})
+	p.retries.put(thread, retry{time.Now(), true, moved})
 	return staleDir(dir)
 }
 
@@ -175,16 +183,16 @@ func staleDir(dir eggs.InodeID) error {
 func (p *pathCheck) takeRetry(thread uint32) retry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, ok := p.retries.Peek(thread)
+	r, ok := p.retries.get(thread)
 	if !ok {
 		return retry{}
 	}
-	p.retries.Remove(thread)
+	p.retries.remove(thread)
 	if time.Since(r.since) > reopenTimeout {
 		return retry{}
 	}
 	if thread == 0 {
-		p.retries.Add(thread, retry{since: r.since, moved: r.moved})
+		p.retries.put(thread, retry{since: r.since, moved: r.moved})
 	}
 	return r
 }

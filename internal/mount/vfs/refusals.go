@@ -11,9 +11,6 @@ import (
 )
 
 const (
-	// maxRefusals is how many refused names are remembered, each for reopenTimeout. One takes about 200 bytes, and
-	// exists only after a race with another mount.
-	maxRefusals = 4096
 	// publishGrace is how long after a refusal a lookup waits for the other mount's file. That is long enough for the
 	// close of a small file that follows its creation or rename at once.
 	publishGrace = 250 * time.Millisecond
@@ -23,6 +20,8 @@ const (
 
 // refusals remembers the names that exclusive operations have found taken. Such a name may belong to a file that
 // another mount has not published yet. The programs that were refused then find a placeholder under it.
+//
+// A record takes about 200 bytes, exists only after a race with another mount, and expires after reopenTimeout.
 type refusals struct {
 	fs     *FS
 	mu     sync.Mutex
@@ -85,30 +84,19 @@ func (t *refusals) add(c Caller, at dentry, mode uint32, byLock bool) {
 	defer t.mu.Unlock()
 	r := t.byName[key]
 	if r == nil {
-		for other, old := range t.byName {
-			if len(t.byName) < maxRefusals {
-				break
-			}
-			t.remove(other, old)
-		}
 		r = &refusal{}
 		r.expiry, t.byName[key] = time.AfterFunc(reopenTimeout, func() { t.forget(key, r) }), r
 	}
 	r.expiry.Reset(reopenTimeout)
 	r.at, r.mode, r.byLock = time.Now(), mode&0o666|0o600, r.byLock || byLock
 	if !slices.Contains(r.programs, program) {
-		r.programs = append(slices.Clone(r.programs[max(0, len(r.programs)+1-maxWriters):]), program)
+		r.programs = withProcess(t.fs.procs, r.programs, program)
 	}
 }
 
 func (t *refusals) forget(key refusalKey, r *refusal) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.remove(key, r)
-}
-
-// remove is forget for a caller that holds mu.
-func (t *refusals) remove(key refusalKey, r *refusal) {
 	if r.expiry.Stop(); t.byName[key] == r {
 		delete(t.byName, key)
 	}

@@ -3,6 +3,7 @@ package vfs
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -114,7 +115,9 @@ func (t *inodeTable) mergeName(n *openName) {
 	}
 	twin.nodes, n.nodes = twin.nodes+n.nodes, 0
 	for _, pid := range n.openers {
-		twin.addOpener(&Handle{}, pid)
+		if !slices.Contains(twin.openers, pid) {
+			twin.openers = append(twin.openers, pid)
+		}
 	}
 	n.merged.Store(twin)
 }

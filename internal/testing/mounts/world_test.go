@@ -20,6 +20,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
@@ -131,6 +132,7 @@ func run(t *testing.T, s uint64, p protocol) (history string, err error) {
 }
 
 func newWorld(t *testing.T, s uint64, p protocol, history io.Writer) *world {
+	t.Cleanup(capacity.Minimize()) // the scenarios have full caches
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(s, 0)), net: memnet.New(s), history: log.New(history, "", 0),
 		top: changeableDir, dirIDs: map[eggs.InodeID]bool{},
@@ -185,7 +187,6 @@ func (w *world) start() *mount {
 		Backend: m.client, Kernel: m.kernel, Processes: m.kernel, Logger: logger, Root: eggs.Root,
 		Limits:       &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30},
 		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
-		TinyCaches:   true,             // the scenarios have full ones
 	})
 	m.finder = snapshots.NewFinder(m.fs.Context(), snapshots.Config{
 		Client: m.client, Root: eggs.Root, OnRemoved: func(snapshots.ID) {}, PollInterval: 1000 * time.Hour,

@@ -22,6 +22,7 @@
 // TestModel looks for faults between features. It runs one operation at a time on a cluster whose disks are small file
 // systems in memory, and compares the cluster with a model after each. A seed enables a random subset of the
 // operations. model_properties_test.go lists what is checked. A run that fails leaves its logs in run/model/SEED.
+// In every second shared write the mounts have the smallest caches. One of them always opens without a lookup.
 //
 //	make sim SUITE=features RUNS=50 FROM=1000
 //	make sim SUITE=features SEED=7

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/procfs"
@@ -53,10 +54,18 @@ func (m *model) writeShared() {
 	m.note("%s has %d bytes; hard link: %t", v.path, len(v.data), v.counted)
 	m.awaitDrops(func(l version) bool { return l.anchor == v.anchor })
 	f := &sharedFile{model: m, path: v.path, states: [][]byte{v.data}, maxSize: m.maxSharedSize(v)}
+	if m.tinyCaches {
+		m.note("the mounts have the smallest caches")
+		defer capacity.Minimize()()
+	}
+	m.tinyCaches = !m.tinyCaches
 	var mounts []*writingMount
 	for range 2 + m.rng.IntN(2) {
-		mounts = append(mounts, m.openOnNewMount(v.path))
+		w := m.bindOnNewMount(v.path, pick(m, []int64{64 << 10, maxContent}))
+		m.openNode(w, os.O_RDWR)
+		mounts = append(mounts, w)
 	}
+	bound := m.bindOnNewMount(v.path, maxContent)
 	around, truncation, pause := m.rng.IntN(len(v.data)+1), m.rng.IntN(sharedChanges), m.rng.IntN(sharedChanges)
 	for i := range sharedChanges {
 		w, at := mounts[i%len(mounts)], max(0, around-m.rng.IntN(maxSharedWrite))
@@ -75,11 +84,28 @@ func (m *model) writeShared() {
 	for _, i := range m.rng.Perm(len(mounts)) {
 		m.closeAndUnmount(mounts[i])
 	}
+	f.useBound(bound)
 	f.noteVersions()
 	if got := m.at(v.path).data; !bytes.Equal(got, f.data()) {
 		m.failf("%s has %d bytes that differ from the %d that its writers have left", v.path, len(got), len(f.data()))
 	}
 	time.Sleep(client.PolicyKeep) // the model's client then checks quotas against the present usage
+}
+
+// useBound reads and changes the file on a mount whose only lookup of it preceded the other mounts' changes.
+func (f *sharedFile) useBound(w *writingMount) {
+	f.note("%s opens without a lookup", w.name)
+	time.Sleep(time.Second) // an earlier open would belong to the system call of the lookup
+	f.openNode(w, os.O_RDONLY)
+	f.readOn(w)
+	if data := slices.Clone(f.data()); len(data) > 0 {
+		w.handle.Release()
+		f.openNode(w, os.O_RDWR)
+		data[0]++
+		f.must(w.handle.Write(writerProcess, data[:1], 0, uint32(os.O_RDWR), false))
+		f.states = append(f.states, data)
+	}
+	f.closeAndUnmount(w)
 }
 
 // maxSharedSize returns the size to which a file may grow within the quotas above all its names.
@@ -193,7 +219,7 @@ func (f *sharedFile) checkPublished(v version) {
 	}
 }
 
-// writingMount is a mount without a kernel, on which one process has one file open for reading and writing.
+// writingMount is a mount without a kernel, on which one process has one file open.
 type writingMount struct {
 	name   string
 	client *client.Client
@@ -204,29 +230,45 @@ type writingMount struct {
 
 var writerProcess = vfs.Caller{PID: 1}
 
-// openOnNewMount mounts on the host of the model's client, so that the faults of the network hit both.
-func (m *model) openOnNewMount(p string) *writingMount {
+// bindOnNewMount looks up a file and keeps its node, as a bind mount does. Other files then displace it from small
+// caches. The mount is on the host of the model's client, so that the faults of the network hit both.
+func (m *model) bindOnNewMount(p string, fileMemory int64) *writingMount {
 	logger := slog.New(slog.NewTextHandler(m.trace, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	c, name, err := m.clientWith(m.ctx, client.Config{
 		KeyFile: m.key(), Timeout: 2 * time.Minute, Lease: true, Network: m.Net.Host(m.host), Logger: logger,
 	})
 	m.must(err)
-	w := &writingMount{name: name, client: c, node: eggs.Root}
+	w := &writingMount{name: name, client: c}
 	w.fs = vfs.New(vfs.Config{
 		Backend: c, Kernel: noKernel{}, Processes: noKernel{}, Logger: logger, Root: eggs.Root, CrossVolumes: true,
 		Limits: &spool.Limits{
-			FileMemory: pick(m, []int64{64 << 10, maxContent}), TotalMemory: 1 << 30, SpillDir: m.dir, SpillMax: 1 << 30,
+			FileMemory: fileMemory, TotalMemory: 1 << 30, SpillDir: m.dir, SpillMax: 1 << 30,
 		},
 		PollInterval: 1000 * time.Hour, // only calls publish, so that the model knows what a snapshot shows
 	})
-	for _, name := range []string{path.Base(path.Dir(p)), path.Base(p)} {
-		e, err := w.fs.Lookup(w.fs.Context(), writerProcess, w.node, name)
-		m.must(err)
-		w.node = e.ID
+	w.node = m.lookUpOn(w, p)
+	for _, other := range m.all(isCurrent) {
+		if other.path != p && !other.counted { // another link would become the name that quotas charge
+			m.lookUpOn(w, other.path)
+		}
 	}
-	w.handle, err = w.fs.Open(w.fs.Context(), writerProcess, w.node, uint32(os.O_RDWR))
-	m.must(err)
 	return w
+}
+
+func (m *model) lookUpOn(w *writingMount, p string) eggs.InodeID {
+	node := eggs.Root
+	for _, name := range []string{path.Base(path.Dir(p)), path.Base(p)} {
+		e, err := w.fs.Lookup(w.fs.Context(), writerProcess, node, name)
+		m.must(err)
+		node = e.ID
+	}
+	return node
+}
+
+func (m *model) openNode(w *writingMount, flags int) {
+	var err error
+	w.handle, err = w.fs.Open(w.fs.Context(), writerProcess, w.node, uint32(flags))
+	m.must(err)
 }
 
 func (m *model) closeAndUnmount(w *writingMount) {

@@ -91,6 +91,7 @@ type model struct {
 	real    float64 // when it began, in real time
 
 	firstCluster uint64 // its id before any restore
+	tinyCaches   bool   // the mounts of the next shared write have the smallest caches
 
 	disks     []*testDisk
 	noWrites  bool     // too many disks may be full or read-only for a write
@@ -138,6 +139,7 @@ func runModel(t *testing.T, seed uint64) {
 	m.Cluster, err = NewCluster(0, seed, os.Getenv(dataEnv), os.Getenv(outEnv), m.note)
 	m.must(err)
 	m.enabled, m.done = enabledBy(seed), map[string]bool{}
+	m.tinyCaches = seed%2 == 1
 	var names []string
 	for _, op := range m.enabled {
 		names = append(names, op.name)
