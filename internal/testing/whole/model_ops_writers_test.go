@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"eggsfs/internal/lru/capacity"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/vfs"
