@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"eggsfs/internal/lru/capacity"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -57,7 +59,7 @@ func (c *procCache) take(pid uint32) procFiles {
 func (c *procCache) put(p procFiles) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.list) == maxProcs {
+	if len(c.list) >= capacity.Of(maxProcs) {
 		c.list[0].close()
 		c.list = slices.Delete(c.list, 0, 1)
 	}
