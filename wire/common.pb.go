@@ -243,6 +243,83 @@ func (x *Process) GetMountPoint() []byte {
 	return nil
 }
 
+// Actor is who makes a request. The node that receives it sets key and host. Since version 22.
+type Actor struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           uint64                 `protobuf:"fixed64,1,opt,name=key,proto3" json:"key,omitempty"` // id of a key with a role; 0 for the cluster key
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Uid           *uint32                `protobuf:"varint,3,opt,name=uid,proto3,oneof" json:"uid,omitempty"`
+	Program       string                 `protobuf:"bytes,4,opt,name=program,proto3" json:"program,omitempty"`
+	Job           string                 `protobuf:"bytes,5,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Actor) Reset() {
+	*x = Actor{}
+	mi := &file_wire_common_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Actor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Actor) ProtoMessage() {}
+
+func (x *Actor) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Actor.ProtoReflect.Descriptor instead.
+func (*Actor) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Actor) GetKey() uint64 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
+}
+
+func (x *Actor) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Actor) GetUid() uint32 {
+	if x != nil && x.Uid != nil {
+		return *x.Uid
+	}
+	return 0
+}
+
+func (x *Actor) GetProgram() string {
+	if x != nil {
+		return x.Program
+	}
+	return ""
+}
+
+func (x *Actor) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
 // Attr is what stat shows of an inode.
 type Attr struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -295,7 +372,7 @@ type Attr struct {
 
 func (x *Attr) Reset() {
 	*x = Attr{}
-	mi := &file_wire_common_proto_msgTypes[2]
+	mi := &file_wire_common_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -307,7 +384,7 @@ func (x *Attr) String() string {
 func (*Attr) ProtoMessage() {}
 
 func (x *Attr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[2]
+	mi := &file_wire_common_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -320,7 +397,7 @@ func (x *Attr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attr.ProtoReflect.Descriptor instead.
 func (*Attr) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{2}
+	return file_wire_common_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Attr) GetId() uint64 {
@@ -553,7 +630,7 @@ type AttrHistory struct {
 
 func (x *AttrHistory) Reset() {
 	*x = AttrHistory{}
-	mi := &file_wire_common_proto_msgTypes[3]
+	mi := &file_wire_common_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +642,7 @@ func (x *AttrHistory) String() string {
 func (*AttrHistory) ProtoMessage() {}
 
 func (x *AttrHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[3]
+	mi := &file_wire_common_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,7 +655,7 @@ func (x *AttrHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttrHistory.ProtoReflect.Descriptor instead.
 func (*AttrHistory) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{3}
+	return file_wire_common_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *AttrHistory) GetOrigin() uint64 {
@@ -622,7 +699,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -634,7 +711,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[4]
+	mi := &file_wire_common_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -647,7 +724,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{4}
+	return file_wire_common_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Presence) GetDir() uint64 {
@@ -686,7 +763,7 @@ type Confinement struct {
 
 func (x *Confinement) Reset() {
 	*x = Confinement{}
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -698,7 +775,7 @@ func (x *Confinement) String() string {
 func (*Confinement) ProtoMessage() {}
 
 func (x *Confinement) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[5]
+	mi := &file_wire_common_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -711,7 +788,7 @@ func (x *Confinement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confinement.ProtoReflect.Descriptor instead.
 func (*Confinement) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{5}
+	return file_wire_common_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Confinement) GetVolume() uint64 {
@@ -760,7 +837,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +849,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[6]
+	mi := &file_wire_common_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +862,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{6}
+	return file_wire_common_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *VolumeStatus) GetId() uint64 {
@@ -864,7 +941,7 @@ type VolumeList struct {
 
 func (x *VolumeList) Reset() {
 	*x = VolumeList{}
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +953,7 @@ func (x *VolumeList) String() string {
 func (*VolumeList) ProtoMessage() {}
 
 func (x *VolumeList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[7]
+	mi := &file_wire_common_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,7 +966,7 @@ func (x *VolumeList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeList.ProtoReflect.Descriptor instead.
 func (*VolumeList) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{7}
+	return file_wire_common_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *VolumeList) GetVolumes() []*VolumeStatus {
@@ -927,7 +1004,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -939,7 +1016,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[8]
+	mi := &file_wire_common_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -952,7 +1029,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{8}
+	return file_wire_common_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Usage) GetFiles() uint64 {
@@ -1000,7 +1077,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1089,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[9]
+	mi := &file_wire_common_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1102,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{9}
+	return file_wire_common_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Policies) GetSnapshot() *SnapshotPolicy {
@@ -1094,7 +1171,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1183,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[10]
+	mi := &file_wire_common_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1196,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{10}
+	return file_wire_common_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StoredPolicy) GetMaxBytes() uint64 {
@@ -1139,7 +1216,7 @@ type SnapshotPolicy struct {
 
 func (x *SnapshotPolicy) Reset() {
 	*x = SnapshotPolicy{}
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1228,7 @@ func (x *SnapshotPolicy) String() string {
 func (*SnapshotPolicy) ProtoMessage() {}
 
 func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1241,7 @@ func (x *SnapshotPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotPolicy.ProtoReflect.Descriptor instead.
 func (*SnapshotPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{11}
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SnapshotPolicy) GetKeepForNs() int64 {
@@ -1190,7 +1267,7 @@ type SpanPolicy struct {
 
 func (x *SpanPolicy) Reset() {
 	*x = SpanPolicy{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1279,7 @@ func (x *SpanPolicy) String() string {
 func (*SpanPolicy) ProtoMessage() {}
 
 func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,7 +1292,7 @@ func (x *SpanPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanPolicy.ProtoReflect.Descriptor instead.
 func (*SpanPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SpanPolicy) GetClasses() []*SpanClass {
@@ -1237,7 +1314,7 @@ type SpanClass struct {
 
 func (x *SpanClass) Reset() {
 	*x = SpanClass{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1326,7 @@ func (x *SpanClass) String() string {
 func (*SpanClass) ProtoMessage() {}
 
 func (x *SpanClass) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1339,7 @@ func (x *SpanClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanClass.ProtoReflect.Descriptor instead.
 func (*SpanClass) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SpanClass) GetMaxSize() uint64 {
@@ -1302,7 +1379,7 @@ type StripePolicy struct {
 
 func (x *StripePolicy) Reset() {
 	*x = StripePolicy{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1391,7 @@ func (x *StripePolicy) String() string {
 func (*StripePolicy) ProtoMessage() {}
 
 func (x *StripePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1404,7 @@ func (x *StripePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StripePolicy.ProtoReflect.Descriptor instead.
 func (*StripePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StripePolicy) GetCellSize() uint32 {
@@ -1346,7 +1423,7 @@ type InlinePolicy struct {
 
 func (x *InlinePolicy) Reset() {
 	*x = InlinePolicy{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1435,7 @@ func (x *InlinePolicy) String() string {
 func (*InlinePolicy) ProtoMessage() {}
 
 func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1448,7 @@ func (x *InlinePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlinePolicy.ProtoReflect.Descriptor instead.
 func (*InlinePolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *InlinePolicy) GetMaxSize() uint32 {
@@ -1391,7 +1468,7 @@ type FilesPolicy struct {
 
 func (x *FilesPolicy) Reset() {
 	*x = FilesPolicy{}
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1480,7 @@ func (x *FilesPolicy) String() string {
 func (*FilesPolicy) ProtoMessage() {}
 
 func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1493,7 @@ func (x *FilesPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesPolicy.ProtoReflect.Descriptor instead.
 func (*FilesPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{16}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FilesPolicy) GetChangeable() bool {
@@ -1437,7 +1514,7 @@ type VersionsPolicy struct {
 
 func (x *VersionsPolicy) Reset() {
 	*x = VersionsPolicy{}
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1526,7 @@ func (x *VersionsPolicy) String() string {
 func (*VersionsPolicy) ProtoMessage() {}
 
 func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1539,7 @@ func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsPolicy.ProtoReflect.Descriptor instead.
 func (*VersionsPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{17}
+	return file_wire_common_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *VersionsPolicy) GetDeletable() bool {
@@ -1484,7 +1561,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1573,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1586,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{18}
+	return file_wire_common_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ObjectLock) GetUntil() int64 {
@@ -1544,7 +1621,7 @@ type QuotaPolicy struct {
 
 func (x *QuotaPolicy) Reset() {
 	*x = QuotaPolicy{}
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1633,7 @@ func (x *QuotaPolicy) String() string {
 func (*QuotaPolicy) ProtoMessage() {}
 
 func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[19]
+	mi := &file_wire_common_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1646,7 @@ func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaPolicy.ProtoReflect.Descriptor instead.
 func (*QuotaPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{19}
+	return file_wire_common_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QuotaPolicy) GetMaxBytes() uint64 {
@@ -1597,7 +1674,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1686,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[20]
+	mi := &file_wire_common_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1699,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{20}
+	return file_wire_common_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1659,7 +1736,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1748,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[21]
+	mi := &file_wire_common_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1761,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{21}
+	return file_wire_common_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -1780,7 +1857,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1869,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[22]
+	mi := &file_wire_common_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1882,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{22}
+	return file_wire_common_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -1906,7 +1983,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +1995,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[23]
+	mi := &file_wire_common_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2008,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{23}
+	return file_wire_common_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Location) GetD() uint32 {
@@ -1987,7 +2064,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2076,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[24]
+	mi := &file_wire_common_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2089,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{24}
+	return file_wire_common_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -2054,7 +2131,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2143,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[25]
+	mi := &file_wire_common_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2156,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{25}
+	return file_wire_common_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -2150,7 +2227,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[26]
+	mi := &file_wire_common_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2162,7 +2239,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[26]
+	mi := &file_wire_common_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2175,7 +2252,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{26}
+	return file_wire_common_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -2218,7 +2295,14 @@ const file_wire_common_proto_rawDesc = "" +
 	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
 	"\vmount_point\x18\x05 \x01(\fR\n" +
-	"mountPoint\"\xb4\a\n" +
+	"mountPoint\"x\n" +
+	"\x05Actor\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x15\n" +
+	"\x03uid\x18\x03 \x01(\rH\x00R\x03uid\x88\x01\x01\x12\x18\n" +
+	"\aprogram\x18\x04 \x01(\tR\aprogram\x12\x10\n" +
+	"\x03job\x18\x05 \x01(\tR\x03jobB\x06\n" +
+	"\x04_uid\"\xb4\a\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -2412,64 +2496,65 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
 	(*Process)(nil),        // 2: eggs.wire.Process
-	(*Attr)(nil),           // 3: eggs.wire.Attr
-	(*AttrHistory)(nil),    // 4: eggs.wire.AttrHistory
-	(*Presence)(nil),       // 5: eggs.wire.Presence
-	(*Confinement)(nil),    // 6: eggs.wire.Confinement
-	(*VolumeStatus)(nil),   // 7: eggs.wire.VolumeStatus
-	(*VolumeList)(nil),     // 8: eggs.wire.VolumeList
-	(*Usage)(nil),          // 9: eggs.wire.Usage
-	(*Policies)(nil),       // 10: eggs.wire.Policies
-	(*StoredPolicy)(nil),   // 11: eggs.wire.StoredPolicy
-	(*SnapshotPolicy)(nil), // 12: eggs.wire.SnapshotPolicy
-	(*SpanPolicy)(nil),     // 13: eggs.wire.SpanPolicy
-	(*SpanClass)(nil),      // 14: eggs.wire.SpanClass
-	(*StripePolicy)(nil),   // 15: eggs.wire.StripePolicy
-	(*InlinePolicy)(nil),   // 16: eggs.wire.InlinePolicy
-	(*FilesPolicy)(nil),    // 17: eggs.wire.FilesPolicy
-	(*VersionsPolicy)(nil), // 18: eggs.wire.VersionsPolicy
-	(*ObjectLock)(nil),     // 19: eggs.wire.ObjectLock
-	(*QuotaPolicy)(nil),    // 20: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 21: eggs.wire.Tally
-	(*Safety)(nil),         // 22: eggs.wire.Safety
-	(*Span)(nil),           // 23: eggs.wire.Span
-	(*Location)(nil),       // 24: eggs.wire.Location
-	(*Block)(nil),          // 25: eggs.wire.Block
-	(*Certificate)(nil),    // 26: eggs.wire.Certificate
-	(*Proof)(nil),          // 27: eggs.wire.Proof
-	nil,                    // 28: eggs.wire.Attr.XattrsEntry
+	(*Actor)(nil),          // 3: eggs.wire.Actor
+	(*Attr)(nil),           // 4: eggs.wire.Attr
+	(*AttrHistory)(nil),    // 5: eggs.wire.AttrHistory
+	(*Presence)(nil),       // 6: eggs.wire.Presence
+	(*Confinement)(nil),    // 7: eggs.wire.Confinement
+	(*VolumeStatus)(nil),   // 8: eggs.wire.VolumeStatus
+	(*VolumeList)(nil),     // 9: eggs.wire.VolumeList
+	(*Usage)(nil),          // 10: eggs.wire.Usage
+	(*Policies)(nil),       // 11: eggs.wire.Policies
+	(*StoredPolicy)(nil),   // 12: eggs.wire.StoredPolicy
+	(*SnapshotPolicy)(nil), // 13: eggs.wire.SnapshotPolicy
+	(*SpanPolicy)(nil),     // 14: eggs.wire.SpanPolicy
+	(*SpanClass)(nil),      // 15: eggs.wire.SpanClass
+	(*StripePolicy)(nil),   // 16: eggs.wire.StripePolicy
+	(*InlinePolicy)(nil),   // 17: eggs.wire.InlinePolicy
+	(*FilesPolicy)(nil),    // 18: eggs.wire.FilesPolicy
+	(*VersionsPolicy)(nil), // 19: eggs.wire.VersionsPolicy
+	(*ObjectLock)(nil),     // 20: eggs.wire.ObjectLock
+	(*QuotaPolicy)(nil),    // 21: eggs.wire.QuotaPolicy
+	(*Tally)(nil),          // 22: eggs.wire.Tally
+	(*Safety)(nil),         // 23: eggs.wire.Safety
+	(*Span)(nil),           // 24: eggs.wire.Span
+	(*Location)(nil),       // 25: eggs.wire.Location
+	(*Block)(nil),          // 26: eggs.wire.Block
+	(*Certificate)(nil),    // 27: eggs.wire.Certificate
+	(*Proof)(nil),          // 28: eggs.wire.Proof
+	nil,                    // 29: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
-	10, // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	28, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
-	9,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
-	5,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
-	4,  // 4: eggs.wire.Attr.history:type_name -> eggs.wire.AttrHistory
-	7,  // 5: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
-	12, // 6: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	13, // 7: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
-	15, // 8: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
-	16, // 9: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
-	20, // 10: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
-	17, // 11: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
-	18, // 12: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
-	11, // 13: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
-	14, // 14: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	21, // 15: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	21, // 16: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	21, // 17: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	21, // 18: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	21, // 19: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	21, // 20: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	21, // 21: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	24, // 22: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	11, // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
+	29, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	10, // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
+	6,  // 3: eggs.wire.Attr.presences:type_name -> eggs.wire.Presence
+	5,  // 4: eggs.wire.Attr.history:type_name -> eggs.wire.AttrHistory
+	8,  // 5: eggs.wire.VolumeList.volumes:type_name -> eggs.wire.VolumeStatus
+	13, // 6: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	14, // 7: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
+	16, // 8: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
+	17, // 9: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
+	21, // 10: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
+	18, // 11: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
+	19, // 12: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
+	12, // 13: eggs.wire.Policies.stored:type_name -> eggs.wire.StoredPolicy
+	15, // 14: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
+	22, // 15: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	22, // 16: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	22, // 17: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	22, // 18: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	22, // 19: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	22, // 20: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	22, // 21: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	25, // 22: eggs.wire.Span.locations:type_name -> eggs.wire.Location
 	0,  // 23: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	25, // 24: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	26, // 24: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
 	25, // [25:25] is the sub-list for method output_type
 	25, // [25:25] is the sub-list for method input_type
 	25, // [25:25] is the sub-list for extension type_name
@@ -2482,13 +2567,14 @@ func file_wire_common_proto_init() {
 	if File_wire_common_proto != nil {
 		return
 	}
+	file_wire_common_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -73,6 +73,7 @@ import (
 //	               A link inherits the attributes of the version that it replaces: see packages inherit and cdc
 //	21 2026-12-31  recovery (since 2ee889b8). A snapshot schedule records the path for which it was set. A snapshot of
 //	               a mirror's replica shows a finished round, and has its time: see package cdc
+//	22 2026-12-31  administration. Requests and snapshot edges name their actor: see package actor
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -86,7 +87,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 21
+const newest = 22
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -143,6 +144,8 @@ const (
 
 	ReplicaSnapshotVersion = 21 // a snapshot of a mirror's replica shows a finished round
 	SchedulePathVersion    = 21 // a snapshot schedule records the path for which it was set
+
+	ActorVersion = 22 // requests and snapshot edges name their actor
 )
 
 // oldest is the oldest supported version, that of the first release.
