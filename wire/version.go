@@ -73,7 +73,7 @@ import (
 //	               A link inherits the attributes of the version that it replaces: see packages inherit and cdc
 //	21 2026-12-31  recovery (since 2ee889b8). A snapshot schedule records the path for which it was set. A snapshot of
 //	               a mirror's replica shows a finished round, and has its time: see package cdc
-//	22 2026-12-31  administration. Requests and snapshot edges name their actor: see package actor
+//	22 2026-12-31  administration (since 46890875). Requests and snapshot edges name their actor: see package actor
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
