@@ -340,7 +340,7 @@ func (x *SnapshotSchedule) GetPath() string {
 
 type ScheduledPeriod struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`  // hourly, daily or weekly
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`  // hourly, daily, weekly or monthly
 	Keep  uint32                 `protobuf:"varint,2,opt,name=keep,proto3" json:"keep,omitempty"` // how many snapshots it retains, not counting held ones
 	// Only in answers.
 	Last          int64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`   // the time of its newest snapshot; 0: it has made none

@@ -73,7 +73,8 @@ import (
 //	               A link inherits the attributes of the version that it replaces: see packages inherit and cdc
 //	21 2026-12-31  recovery (since 2ee889b8). A snapshot schedule records the path for which it was set. A snapshot of
 //	               a mirror's replica shows a finished round, and has its time: see package cdc
-//	22 2026-12-31  administration (since 46890875). Requests and snapshot edges name their actor: see package actor
+//	22 2026-12-31  administration (since 46890875). Requests and snapshot edges name their actor: see package actor.
+//	               Schedules have a monthly period: see package retention
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -145,7 +146,8 @@ const (
 	ReplicaSnapshotVersion = 21 // a snapshot of a mirror's replica shows a finished round
 	SchedulePathVersion    = 21 // a snapshot schedule records the path for which it was set
 
-	ActorVersion = 22 // requests and snapshot edges name their actor
+	ActorVersion   = 22 // requests and snapshot edges name their actor
+	MonthlyVersion = 22 // schedules have a monthly period
 )
 
 // oldest is the oldest supported version, that of the first release.
