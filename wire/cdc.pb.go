@@ -1525,16 +1525,19 @@ func (x *PutDisk) GetMask() uint32 {
 }
 
 type DiskFact struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
-	Node          uint64                 `protobuf:"fixed64,2,opt,name=node,proto3" json:"node,omitempty"` // where it was last seen
-	Class         uint32                 `protobuf:"varint,3,opt,name=class,proto3" json:"class,omitempty"`
-	NoWrite       bool                   `protobuf:"varint,4,opt,name=no_write,json=noWrite,proto3" json:"no_write,omitempty"`
-	Draining      bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`
-	Retired       bool                   `protobuf:"varint,6,opt,name=retired,proto3" json:"retired,omitempty"`                            // irreversible
-	SilentSince   int64                  `protobuf:"varint,7,opt,name=silent_since,json=silentSince,proto3" json:"silent_since,omitempty"` // since when no live node has served it; 0: it is served
-	RetiredAt     int64                  `protobuf:"varint,8,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"`
-	Why           string                 `protobuf:"bytes,9,opt,name=why,proto3" json:"why,omitempty"` // why it was retired
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Node        uint64                 `protobuf:"fixed64,2,opt,name=node,proto3" json:"node,omitempty"` // where it was last seen
+	Class       uint32                 `protobuf:"varint,3,opt,name=class,proto3" json:"class,omitempty"`
+	NoWrite     bool                   `protobuf:"varint,4,opt,name=no_write,json=noWrite,proto3" json:"no_write,omitempty"`
+	Draining    bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`
+	Retired     bool                   `protobuf:"varint,6,opt,name=retired,proto3" json:"retired,omitempty"`                            // irreversible
+	SilentSince int64                  `protobuf:"varint,7,opt,name=silent_since,json=silentSince,proto3" json:"silent_since,omitempty"` // since when no live node has served it; 0: it is served
+	RetiredAt   int64                  `protobuf:"varint,8,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"`
+	Why         string                 `protobuf:"bytes,9,opt,name=why,proto3" json:"why,omitempty"` // why it was retired
+	// Where it was last served, as in DiskStatus; for display only. Since version 22.
+	Path          string `protobuf:"bytes,10,opt,name=path,proto3" json:"path,omitempty"`
+	Drive         string `protobuf:"bytes,11,opt,name=drive,proto3" json:"drive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1628,6 +1631,20 @@ func (x *DiskFact) GetRetiredAt() int64 {
 func (x *DiskFact) GetWhy() string {
 	if x != nil {
 		return x.Why
+	}
+	return ""
+}
+
+func (x *DiskFact) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *DiskFact) GetDrive() string {
+	if x != nil {
+		return x.Drive
 	}
 	return ""
 }
@@ -3418,7 +3435,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\"F\n" +
 	"\aPutDisk\x12'\n" +
 	"\x04disk\x18\x01 \x01(\v2\x13.eggs.wire.DiskFactR\x04disk\x12\x12\n" +
-	"\x04mask\x18\x02 \x01(\rR\x04mask\"\xe9\x01\n" +
+	"\x04mask\x18\x02 \x01(\rR\x04mask\"\x93\x02\n" +
 	"\bDiskFact\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x06R\x04node\x12\x14\n" +
@@ -3429,7 +3446,10 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\fsilent_since\x18\a \x01(\x03R\vsilentSince\x12\x1d\n" +
 	"\n" +
 	"retired_at\x18\b \x01(\x03R\tretiredAt\x12\x10\n" +
-	"\x03why\x18\t \x01(\tR\x03why\"\xa3\x01\n" +
+	"\x03why\x18\t \x01(\tR\x03why\x12\x12\n" +
+	"\x04path\x18\n" +
+	" \x01(\tR\x04path\x12\x14\n" +
+	"\x05drive\x18\v \x01(\tR\x05drive\"\xa3\x01\n" +
 	"\vPutReplicas\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06voters\x18\x02 \x03(\x06R\x06voters\x12\x1a\n" +

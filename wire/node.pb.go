@@ -1964,8 +1964,9 @@ type DiskStatus struct {
 	ReadOnly   string `protobuf:"bytes,15,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`        // why a disk that is served can neither write nor erase blocks
 	LostBlocks bool   `protobuf:"varint,16,opt,name=lost_blocks,json=lostBlocks,proto3" json:"lost_blocks,omitempty"` // it has lost blocks, and has not yet told the shards which
 	// Older nodes omit the following.
-	Seeks         bool  `protobuf:"varint,17,opt,name=seeks,proto3" json:"seeks,omitempty"`                 // it has no class, and its measured access times are those of a hard disk
-	HungNs        int64 `protobuf:"varint,18,opt,name=hung_ns,json=hungNs,proto3" json:"hung_ns,omitempty"` // for how long it has completed none of its calls; 0 unless that counts as hanging
+	Seeks         bool   `protobuf:"varint,17,opt,name=seeks,proto3" json:"seeks,omitempty"`                 // it has no class, and its measured access times are those of a hard disk
+	HungNs        int64  `protobuf:"varint,18,opt,name=hung_ns,json=hungNs,proto3" json:"hung_ns,omitempty"` // for how long it has completed none of its calls; 0 unless that counts as hanging
+	Drive         string `protobuf:"bytes,19,opt,name=drive,proto3" json:"drive,omitempty"`                  // for display: the kernel's name and that in /dev/disk/by-id; the last known if it is not served
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2124,6 +2125,13 @@ func (x *DiskStatus) GetHungNs() int64 {
 		return x.HungNs
 	}
 	return 0
+}
+
+func (x *DiskStatus) GetDrive() string {
+	if x != nil {
+		return x.Drive
+	}
+	return ""
 }
 
 // ScrubStatus is how far a disk is with verifying its blocks.
@@ -2417,10 +2425,13 @@ func (x *Event) GetText() string {
 }
 
 type Problem struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	What          string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`
-	Doing         string                 `protobuf:"bytes,2,opt,name=doing,proto3" json:"doing,omitempty"`
-	Unavailable   bool                   `protobuf:"varint,3,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	What        string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`   // what is wrong
+	Doing       string                 `protobuf:"bytes,2,opt,name=doing,proto3" json:"doing,omitempty"` // the recovery under way
+	Unavailable bool                   `protobuf:"varint,3,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	// These identify it while the counts and times in its texts change. Older nodes omit them.
+	Code          string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`       // its kind, such as node-down
+	Subject       string `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"` // the node, disk or other object; empty for the whole cluster
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2474,6 +2485,20 @@ func (x *Problem) GetUnavailable() bool {
 		return x.Unavailable
 	}
 	return false
+}
+
+func (x *Problem) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Problem) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
 }
 
 // HostGroup tells a node to host or drop replicas of groups. version is that of the facts behind the decision: a drop
@@ -3932,7 +3957,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06voters\x18\a \x03(\x06R\x06voters\x12\x1a\n" +
 	"\blearners\x18\b \x03(\x06R\blearners\x12\x18\n" +
-	"\achanged\x18\t \x01(\x04R\achanged\"\xe5\x03\n" +
+	"\achanged\x18\t \x01(\x04R\achanged\"\xfb\x03\n" +
 	"\n" +
 	"DiskStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -3954,7 +3979,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vlost_blocks\x18\x10 \x01(\bR\n" +
 	"lostBlocks\x12\x14\n" +
 	"\x05seeks\x18\x11 \x01(\bR\x05seeks\x12\x17\n" +
-	"\ahung_ns\x18\x12 \x01(\x03R\x06hungNs\"Z\n" +
+	"\ahung_ns\x18\x12 \x01(\x03R\x06hungNs\x12\x14\n" +
+	"\x05drive\x18\x13 \x01(\tR\x05drive\"Z\n" +
 	"\vScrubStatus\x12\x1b\n" +
 	"\toldest_ns\x18\x01 \x01(\x03R\boldestNs\x12\x18\n" +
 	"\aoverdue\x18\x02 \x01(\bR\aoverdue\x12\x14\n" +
@@ -3976,11 +4002,13 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"U\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x83\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12\x14\n" +
 	"\x05doing\x18\x02 \x01(\tR\x05doing\x12 \n" +
-	"\vunavailable\x18\x03 \x01(\bR\vunavailable\"Q\n" +
+	"\vunavailable\x18\x03 \x01(\bR\vunavailable\x12\x12\n" +
+	"\x04code\x18\x04 \x01(\tR\x04code\x12\x18\n" +
+	"\asubject\x18\x05 \x01(\tR\asubject\"Q\n" +
 	"\tHostGroup\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\rR\x06groups\x12\x12\n" +
 	"\x04drop\x18\x02 \x01(\bR\x04drop\x12\x18\n" +

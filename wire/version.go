@@ -74,7 +74,8 @@ import (
 //	21 2026-12-31  recovery (since 2ee889b8). A snapshot schedule records the path for which it was set. A snapshot of
 //	               a mirror's replica shows a finished round, and has its time: see package cdc
 //	22 2026-12-31  administration (since 46890875). Requests and snapshot edges name their actor: see package actor.
-//	               Schedules have a monthly period: see package retention
+//	               Schedules have a monthly period: see package retention.
+//	               The coordinator records the path and drive of each disk: see package cdc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -148,6 +149,8 @@ const (
 
 	ActorVersion   = 22 // requests and snapshot edges name their actor
 	MonthlyVersion = 22 // schedules have a monthly period
+
+	DriveVersion = 22 // the facts have the last known path and drive of each disk
 )
 
 // oldest is the oldest supported version, that of the first release.
