@@ -37,13 +37,14 @@ const (
 	MethodAddDisk       Method = 21 // AddDisk, AddDiskReply
 	MethodHeartbeat     Method = 22 // Heartbeat, HeartbeatReply
 	MethodReplaceBlocks Method = 23 // ReplaceBlocks, ReplaceBlocksReply
+	MethodReportLoad    Method = 24 // LoadReport, LoadReportReply
 )
 
 var methodNames = [...]string{
 	"none", "Shard", "ShardQuery", "Cdc", "CdcQuery", "WatchRoutes", "NodeStatus",
 	"HostGroup", "ChangeMembers", "Ping", "Quiet", "HoldViews", "SurveyGroup", "CopyGroup", "EraseLeaked",
 	"HashGroups", "WatchRecalls", "KeepLeases", "ChangeKey",
-	"RenewKey", "ListClients", "AddDisk", "Heartbeat", "ReplaceBlocks",
+	"RenewKey", "ListClients", "AddDisk", "Heartbeat", "ReplaceBlocks", "ReportLoad",
 }
 
 // String returns the method's name, or its number when it has none here.

@@ -3187,6 +3187,7 @@ func (x *RenewKeyReply) GetAuthority() []byte {
 // ListClients asks a node for its connections from clients. Since version 7.
 type ListClients struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Load          bool                   `protobuf:"varint,1,opt,name=load,proto3" json:"load,omitempty"` // include the load reports. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3221,9 +3222,17 @@ func (*ListClients) Descriptor() ([]byte, []int) {
 	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
+func (x *ListClients) GetLoad() bool {
+	if x != nil {
+		return x.Load
+	}
+	return false
+}
+
 type ListClientsReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Connections   []*ClientConnection    `protobuf:"bytes,1,rep,name=connections,proto3" json:"connections,omitempty"`
+	CountsLoad    bool                   `protobuf:"varint,2,opt,name=counts_load,json=countsLoad,proto3" json:"counts_load,omitempty"` // the node counts requests and accepts load reports. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3265,18 +3274,28 @@ func (x *ListClientsReply) GetConnections() []*ClientConnection {
 	return nil
 }
 
+func (x *ListClientsReply) GetCountsLoad() bool {
+	if x != nil {
+		return x.CountsLoad
+	}
+	return false
+}
+
 type ClientConnection struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	Software      string                 `protobuf:"bytes,2,opt,name=software,proto3" json:"software,omitempty"` // as in Hello
-	Process       *Process               `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"`   // absent for clients older than version 7
-	Key           uint64                 `protobuf:"fixed64,4,opt,name=key,proto3" json:"key,omitempty"`         // id of a key with a role; 0 for the cluster key
-	KeyName       string                 `protobuf:"bytes,5,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
-	Role          string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
-	Since         int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`
-	LastRequest   int64                  `protobuf:"varint,8,opt,name=last_request,json=lastRequest,proto3" json:"last_request,omitempty"` // 0: none; requests that only maintain routes and leases do not count
-	Watches       bool                   `protobuf:"varint,9,opt,name=watches,proto3" json:"watches,omitempty"`                            // the client receives its routes on this connection; each client has one such
-	Protocol      uint32                 `protobuf:"varint,10,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // max_version of its Hello. Since version 15
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Address     string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Software    string                 `protobuf:"bytes,2,opt,name=software,proto3" json:"software,omitempty"` // as in Hello
+	Process     *Process               `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"`   // absent for clients older than version 7
+	Key         uint64                 `protobuf:"fixed64,4,opt,name=key,proto3" json:"key,omitempty"`         // id of a key with a role; 0 for the cluster key
+	KeyName     string                 `protobuf:"bytes,5,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
+	Role        string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
+	Since       int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`
+	LastRequest int64                  `protobuf:"varint,8,opt,name=last_request,json=lastRequest,proto3" json:"last_request,omitempty"` // 0: none; requests that only maintain routes and leases do not count
+	Watches     bool                   `protobuf:"varint,9,opt,name=watches,proto3" json:"watches,omitempty"`                            // the client receives its routes on this connection; each client has one such
+	Protocol    uint32                 `protobuf:"varint,10,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // max_version of its Hello. Since version 15
+	// Since version 22.
+	Requests      uint64      `protobuf:"varint,11,opt,name=requests,proto3" json:"requests,omitempty"` // how many of those that last_request covers
+	Load          *LoadReport `protobuf:"bytes,12,opt,name=load,proto3" json:"load,omitempty"`          // the newest, unless it has expired
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3381,6 +3400,201 @@ func (x *ClientConnection) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *ClientConnection) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *ClientConnection) GetLoad() *LoadReport {
+	if x != nil {
+		return x.Load
+	}
+	return nil
+}
+
+// LoadReport is what a client has done in its last interval: see package load. Since version 22.
+type LoadReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IntervalNs    int64                  `protobuf:"varint,1,opt,name=interval_ns,json=intervalNs,proto3" json:"interval_ns,omitempty"`
+	Rows          []*LoadRow             `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`          // none: the client has become idle
+	Sequence      uint64                 `protobuf:"varint,3,opt,name=sequence,proto3" json:"sequence,omitempty"` // increases with each report of a client
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoadReport) Reset() {
+	*x = LoadReport{}
+	mi := &file_wire_node_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoadReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoadReport) ProtoMessage() {}
+
+func (x *LoadReport) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoadReport.ProtoReflect.Descriptor instead.
+func (*LoadReport) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *LoadReport) GetIntervalNs() int64 {
+	if x != nil {
+		return x.IntervalNs
+	}
+	return 0
+}
+
+func (x *LoadReport) GetRows() []*LoadRow {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *LoadReport) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+type LoadRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Actor         *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`     // absent: the sum of the actors that have no row
+	Volume        uint64                 `protobuf:"fixed64,2,opt,name=volume,proto3" json:"volume,omitempty"` // the id of its root; the cluster's root for what is in no volume; 0: unknown
+	Ops           uint64                 `protobuf:"varint,3,opt,name=ops,proto3" json:"ops,omitempty"`
+	ReadBytes     uint64                 `protobuf:"varint,4,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"`
+	WrittenBytes  uint64                 `protobuf:"varint,5,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
+	BusyNs        uint64                 `protobuf:"varint,6,opt,name=busy_ns,json=busyNs,proto3" json:"busy_ns,omitempty"` // the sum of the times for which operations were in progress
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoadRow) Reset() {
+	*x = LoadRow{}
+	mi := &file_wire_node_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoadRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoadRow) ProtoMessage() {}
+
+func (x *LoadRow) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoadRow.ProtoReflect.Descriptor instead.
+func (*LoadRow) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *LoadRow) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *LoadRow) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *LoadRow) GetOps() uint64 {
+	if x != nil {
+		return x.Ops
+	}
+	return 0
+}
+
+func (x *LoadRow) GetReadBytes() uint64 {
+	if x != nil {
+		return x.ReadBytes
+	}
+	return 0
+}
+
+func (x *LoadRow) GetWrittenBytes() uint64 {
+	if x != nil {
+		return x.WrittenBytes
+	}
+	return 0
+}
+
+func (x *LoadRow) GetBusyNs() uint64 {
+	if x != nil {
+		return x.BusyNs
+	}
+	return 0
+}
+
+type LoadReportReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoadReportReply) Reset() {
+	*x = LoadReportReply{}
+	mi := &file_wire_node_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoadReportReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoadReportReply) ProtoMessage() {}
+
+func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoadReportReply.ProtoReflect.Descriptor instead.
+func (*LoadReportReply) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{41}
+}
+
 type Ping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3389,7 +3603,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3615,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3628,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{39}
+	return file_wire_node_proto_rawDescGZIP(), []int{42}
 }
 
 type Pong struct {
@@ -3427,7 +3641,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3439,7 +3653,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3452,7 +3666,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{40}
+	return file_wire_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -3480,7 +3694,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3492,7 +3706,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3505,7 +3719,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{41}
+	return file_wire_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -3531,7 +3745,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3757,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3770,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{42}
+	return file_wire_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -3606,7 +3820,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3618,7 +3832,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3631,7 +3845,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{43}
+	return file_wire_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -3667,7 +3881,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3679,7 +3893,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3692,7 +3906,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{44}
+	return file_wire_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -3720,7 +3934,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3732,7 +3946,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3745,7 +3959,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{45}
+	return file_wire_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -4058,10 +4272,13 @@ const file_wire_node_proto_rawDesc = "" +
 	"\rRenewKeyReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12 \n" +
 	"\vcertificate\x18\x02 \x01(\fR\vcertificate\x12\x1c\n" +
-	"\tauthority\x18\x03 \x01(\fR\tauthority\"\r\n" +
-	"\vListClients\"Q\n" +
+	"\tauthority\x18\x03 \x01(\fR\tauthority\"!\n" +
+	"\vListClients\x12\x12\n" +
+	"\x04load\x18\x01 \x01(\bR\x04load\"r\n" +
 	"\x10ListClientsReply\x12=\n" +
-	"\vconnections\x18\x01 \x03(\v2\x1b.eggs.wire.ClientConnectionR\vconnections\"\xa6\x02\n" +
+	"\vconnections\x18\x01 \x03(\v2\x1b.eggs.wire.ClientConnectionR\vconnections\x12\x1f\n" +
+	"\vcounts_load\x18\x02 \x01(\bR\n" +
+	"countsLoad\"\xed\x02\n" +
 	"\x10ClientConnection\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1a\n" +
 	"\bsoftware\x18\x02 \x01(\tR\bsoftware\x12,\n" +
@@ -4073,7 +4290,24 @@ const file_wire_node_proto_rawDesc = "" +
 	"\flast_request\x18\b \x01(\x03R\vlastRequest\x12\x18\n" +
 	"\awatches\x18\t \x01(\bR\awatches\x12\x1a\n" +
 	"\bprotocol\x18\n" +
-	" \x01(\rR\bprotocol\"\x06\n" +
+	" \x01(\rR\bprotocol\x12\x1a\n" +
+	"\brequests\x18\v \x01(\x04R\brequests\x12)\n" +
+	"\x04load\x18\f \x01(\v2\x15.eggs.wire.LoadReportR\x04load\"q\n" +
+	"\n" +
+	"LoadReport\x12\x1f\n" +
+	"\vinterval_ns\x18\x01 \x01(\x03R\n" +
+	"intervalNs\x12&\n" +
+	"\x04rows\x18\x02 \x03(\v2\x12.eggs.wire.LoadRowR\x04rows\x12\x1a\n" +
+	"\bsequence\x18\x03 \x01(\x04R\bsequence\"\xb8\x01\n" +
+	"\aLoadRow\x12&\n" +
+	"\x05actor\x18\x01 \x01(\v2\x10.eggs.wire.ActorR\x05actor\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\x06R\x06volume\x12\x10\n" +
+	"\x03ops\x18\x03 \x01(\x04R\x03ops\x12\x1d\n" +
+	"\n" +
+	"read_bytes\x18\x04 \x01(\x04R\treadBytes\x12#\n" +
+	"\rwritten_bytes\x18\x05 \x01(\x04R\fwrittenBytes\x12\x17\n" +
+	"\abusy_ns\x18\x06 \x01(\x04R\x06busyNs\"\x11\n" +
+	"\x0fLoadReportReply\"\x06\n" +
 	"\x04Ping\"0\n" +
 	"\x04Pong\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x12\n" +
@@ -4118,7 +4352,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -4161,57 +4395,61 @@ var file_wire_node_proto_goTypes = []any{
 	(*ListClients)(nil),        // 38: eggs.wire.ListClients
 	(*ListClientsReply)(nil),   // 39: eggs.wire.ListClientsReply
 	(*ClientConnection)(nil),   // 40: eggs.wire.ClientConnection
-	(*Ping)(nil),               // 41: eggs.wire.Ping
-	(*Pong)(nil),               // 42: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 43: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 44: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 45: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 46: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 47: eggs.wire.KeptLease
-	(*Error)(nil),              // 48: eggs.wire.Error
-	(*Process)(nil),            // 49: eggs.wire.Process
-	(*SpanPolicy)(nil),         // 50: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 51: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 52: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 53: eggs.wire.Facts
-	(*Safety)(nil),             // 54: eggs.wire.Safety
-	(*Lineage)(nil),            // 55: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 56: eggs.wire.FactsDelta
-	(*VolumeList)(nil),         // 57: eggs.wire.VolumeList
-	(*NamedSnapshot)(nil),      // 58: eggs.wire.NamedSnapshot
-	(*SnapshotSchedule)(nil),   // 59: eggs.wire.SnapshotSchedule
-	(*RegistrationState)(nil),  // 60: eggs.wire.RegistrationState
+	(*LoadReport)(nil),         // 41: eggs.wire.LoadReport
+	(*LoadRow)(nil),            // 42: eggs.wire.LoadRow
+	(*LoadReportReply)(nil),    // 43: eggs.wire.LoadReportReply
+	(*Ping)(nil),               // 44: eggs.wire.Ping
+	(*Pong)(nil),               // 45: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 46: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 47: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 48: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 49: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 50: eggs.wire.KeptLease
+	(*Error)(nil),              // 51: eggs.wire.Error
+	(*Process)(nil),            // 52: eggs.wire.Process
+	(*SpanPolicy)(nil),         // 53: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 54: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 55: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 56: eggs.wire.Facts
+	(*Safety)(nil),             // 57: eggs.wire.Safety
+	(*Lineage)(nil),            // 58: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 59: eggs.wire.FactsDelta
+	(*VolumeList)(nil),         // 60: eggs.wire.VolumeList
+	(*NamedSnapshot)(nil),      // 61: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 62: eggs.wire.SnapshotSchedule
+	(*Actor)(nil),              // 63: eggs.wire.Actor
+	(*RegistrationState)(nil),  // 64: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	48, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	49, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	51, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	52, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
 	6,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	50, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	53, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	51, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	54, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
 	19, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
 	20, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
 	24, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
 	25, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
 	23, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	52, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	53, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	55, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	56, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
 	16, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
 	17, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	54, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	55, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	57, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	58, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
 	15, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	56, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	59, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
 	14, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
 	13, // 21: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	57, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	60, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
 	12, // 23: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
 	10, // 24: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
 	11, // 25: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
-	58, // 26: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
-	58, // 27: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
-	59, // 28: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	61, // 26: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
+	61, // 27: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	62, // 28: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
 	40, // 29: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
 	0,  // 30: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
 	18, // 31: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
@@ -4219,25 +4457,28 @@ var file_wire_node_proto_depIdxs = []int32{
 	18, // 33: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
 	22, // 34: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
 	21, // 35: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	48, // 36: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	51, // 36: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
 	1,  // 37: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	48, // 38: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	48, // 39: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	51, // 38: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	51, // 39: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
 	20, // 40: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	48, // 41: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	48, // 42: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	48, // 43: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	51, // 41: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	51, // 42: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	51, // 43: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
 	40, // 44: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	49, // 45: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	60, // 46: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	44, // 47: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	47, // 48: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	44, // 49: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	52, // 45: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	41, // 46: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
+	42, // 47: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
+	63, // 48: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
+	64, // 49: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	47, // 50: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	50, // 51: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	47, // 52: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -4255,7 +4496,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   46,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -784,7 +784,8 @@ type LockRange struct {
 	Start         uint64                 `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"`
 	End           uint64                 `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"` // the last byte
 	Write         bool                   `protobuf:"varint,3,opt,name=write,proto3" json:"write,omitempty"`
-	Pid           uint32                 `protobuf:"varint,4,opt,name=pid,proto3" json:"pid,omitempty"` // a process that holds it, for display
+	Pid           uint32                 `protobuf:"varint,4,opt,name=pid,proto3" json:"pid,omitempty"`       // a process that holds it, for display
+	Uid           *uint32                `protobuf:"varint,5,opt,name=uid,proto3,oneof" json:"uid,omitempty"` // the user of that process. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -843,6 +844,13 @@ func (x *LockRange) GetWrite() bool {
 func (x *LockRange) GetPid() uint32 {
 	if x != nil {
 		return x.Pid
+	}
+	return 0
+}
+
+func (x *LockRange) GetUid() uint32 {
+	if x != nil && x.Uid != nil {
+		return *x.Uid
 	}
 	return 0
 }
@@ -1571,12 +1579,14 @@ const file_wire_registration_proto_rawDesc = "" +
 	"\awidened\x18\x05 \x01(\bR\awidened\"\x1c\n" +
 	"\x04Kind\x12\t\n" +
 	"\x05FLOCK\x10\x00\x12\t\n" +
-	"\x05POSIX\x10\x01\"[\n" +
+	"\x05POSIX\x10\x01\"z\n" +
 	"\tLockRange\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x04R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x04R\x03end\x12\x14\n" +
 	"\x05write\x18\x03 \x01(\bR\x05write\x12\x10\n" +
-	"\x03pid\x18\x04 \x01(\rR\x03pid\"a\n" +
+	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x15\n" +
+	"\x03uid\x18\x05 \x01(\rH\x00R\x03uid\x88\x01\x01B\x06\n" +
+	"\x04_uid\"a\n" +
 	"\bSetLocks\x12)\n" +
 	"\x02id\x18\x01 \x01(\v2\x19.eggs.wire.RegistrationIdR\x02id\x12*\n" +
 	"\x05locks\x18\x02 \x01(\v2\x14.eggs.wire.NameLocksR\x05locks\"?\n" +
@@ -1718,6 +1728,7 @@ func file_wire_registration_proto_init() {
 	}
 	file_wire_common_proto_init()
 	file_wire_write_lease_proto_init()
+	file_wire_registration_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -122,6 +122,8 @@ type serverConn struct {
 	unary  int                    // calls that are not streams; link.mu
 	lastID uint64                 // the reader's
 
+	requests uint64 // without background ones; link.mu
+
 	// For eviction; link.mu.
 	active  time.Time // of the last request, or the hello
 	owed    int       // calls whose last frame is not added yet, without background streams
@@ -373,7 +375,8 @@ func (sc *serverConn) enter(
 	h header, limit time.Duration, stream bool,
 ) (context.Context, *serverCall) {
 	var ctx context.Context
-	k := &serverCall{owed: !stream || !sc.s.background(h.method)}
+	background := sc.s.background(h.method)
+	k := &serverCall{owed: !stream || !background}
 	if limit > 0 {
 		ctx, k.cancel = context.WithTimeout(sc.ctx, limit)
 	} else {
@@ -392,6 +395,9 @@ func (sc *serverConn) enter(
 	sc.calls[h.id] = k
 	sc.latest[h.method], sc.active = now, now
 	sc.held += h.size
+	if !background {
+		sc.requests++
+	}
 	if !stream {
 		sc.unary++
 	}

@@ -12,6 +12,7 @@ type Peer struct {
 	Hello        *Hello
 	Since        time.Time
 	LastRequests map[Method]time.Time // when each method last reached its handler
+	Requests     uint64               // how many have, without those of ServerConfig.Background
 }
 
 // Peers returns the open connections, in no particular order.
@@ -19,7 +20,9 @@ func (s *Server) Peers() []Peer {
 	var peers []Peer
 	for _, sc := range s.connections() {
 		sc.mu.Lock()
-		peers = append(peers, Peer{Conn: sc.conn, Hello: sc.peer, Since: sc.since, LastRequests: maps.Clone(sc.latest)})
+		peers = append(peers, Peer{
+			Conn: sc.conn, Hello: sc.peer, Since: sc.since, LastRequests: maps.Clone(sc.latest), Requests: sc.requests,
+		})
 		sc.mu.Unlock()
 	}
 	return peers

@@ -75,7 +75,8 @@ import (
 //	               a mirror's replica shows a finished round, and has its time: see package cdc
 //	22 2026-12-31  administration (since 46890875). Requests and snapshot edges name their actor: see package actor.
 //	               Schedules have a monthly period: see package retention.
-//	               The coordinator records the path and drive of each disk: see package cdc
+//	               The coordinator records the path and drive of each disk: see package cdc.
+//	               Clients report their load, and locks name a user: see packages load and registration
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -150,7 +151,9 @@ const (
 	ActorVersion   = 22 // requests and snapshot edges name their actor
 	MonthlyVersion = 22 // schedules have a monthly period
 
-	DriveVersion = 22 // the facts have the last known path and drive of each disk
+	DriveVersion    = 22 // the facts have the last known path and drive of each disk
+	LoadVersion     = 22 // clients report their load, and nodes count the requests of each connection
+	LockUserVersion = 22 // locks name a user
 )
 
 // oldest is the oldest supported version, that of the first release.

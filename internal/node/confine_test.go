@@ -435,7 +435,7 @@ func TestConfinedRequestsAreComplete(t *testing.T) {
 	who := auth.Identity{Role: auth.Client, Volume: eggs.MakeInodeID(eggs.KindDirectory, 9)}
 	withoutInodes := []wire.Method{
 		wire.MethodWatchRoutes, wire.MethodPing, wire.MethodWatchRecalls, wire.MethodKeepLeases, wire.MethodRenewKey,
-		wire.MethodCdcQuery,
+		wire.MethodCdcQuery, wire.MethodReportLoad,
 	}
 	for m := wire.Method(1); !strings.HasPrefix(m.String(), "method "); m++ {
 		if authz.CheckRequest(who, m, nil) == nil && confinedRequests[m] == nil && !slices.Contains(withoutInodes, m) {

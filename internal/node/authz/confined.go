@@ -35,6 +35,7 @@ var confinedPermissions = map[wire.Method]*rule{
 	wire.MethodWatchRecalls: {},
 	wire.MethodKeepLeases:   {},
 	wire.MethodRenewKey:     {},
+	wire.MethodReportLoad:   {},
 	wire.MethodHeartbeat:    {},
 }
 

@@ -48,6 +48,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodWatchRecalls:  {minRole: auth.Reader},
 	wire.MethodKeepLeases:    {minRole: auth.Reader},
 	wire.MethodRenewKey:      {minRole: auth.Reader},
+	wire.MethodReportLoad:    {minRole: auth.Reader},
 	wire.MethodHeartbeat:     {minRole: auth.Client},
 	wire.MethodHostGroup:     {minRole: auth.Operator},
 	wire.MethodChangeMembers: {minRole: auth.Operator},
