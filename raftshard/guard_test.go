@@ -112,7 +112,7 @@ var unguardedVerbs = map[string]string{
 func TestEveryVerbIsClassified(t *testing.T) {
 	s := newReplicaScene(t)
 	guarded, unguarded := s.changes(), strings.Fields(strings.Join(slices.Collect(maps.Values(unguardedVerbs)), " "))
-	fields := (&wire.Verb{}).ProtoReflect().Descriptor().Fields()
+	fields := (&wire.Verb{}).ProtoReflect().Descriptor().Oneofs().ByName("verb").Fields()
 	for i := range fields.Len() {
 		field, v := fields.Get(i), &wire.Verb{}
 		name := string(field.Name())

@@ -1879,6 +1879,7 @@ type SnapshotRecord struct {
 	Anchor        uint64            `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"`                       // as in wire.SnapshotEdge. Since protocol version 14
 	Presences     []*PresenceRecord `protobuf:"bytes,9,rep,name=presences,proto3" json:"presences,omitempty"`                   // as in EdgeRecord, only if owned. Since protocol version 16
 	RenamedTo     string            `protobuf:"bytes,10,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // as in wire.SnapshotEdge. Since protocol version 19
+	Actor         []byte            `protobuf:"bytes,11,opt,name=actor,proto3" json:"actor,omitempty"`                          // wire.Actor. Since protocol version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1981,6 +1982,13 @@ func (x *SnapshotRecord) GetRenamedTo() string {
 		return x.RenamedTo
 	}
 	return ""
+}
+
+func (x *SnapshotRecord) GetActor() []byte {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
 }
 
 // ReservationRecord reserves a name for an O_EXCL create.
@@ -2326,7 +2334,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"compliance\x18\x02 \x01(\bR\n" +
 	"compliance\x12\x1d\n" +
 	"\n" +
-	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xce\x02\n" +
+	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xe4\x02\n" +
 	"\x0eSnapshotRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05owned\x18\x02 \x01(\bR\x05owned\x12\x12\n" +
@@ -2340,7 +2348,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\tpresences\x18\t \x03(\v2\x1e.eggs.raftshard.PresenceRecordR\tpresences\x12\x1d\n" +
 	"\n" +
 	"renamed_to\x18\n" +
-	" \x01(\tR\trenamedTo\"I\n" +
+	" \x01(\tR\trenamedTo\x12\x14\n" +
+	"\x05actor\x18\v \x01(\fR\x05actor\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\xcb\x01\n" +

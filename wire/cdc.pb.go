@@ -115,6 +115,7 @@ type CdcRequest struct {
 	// whatever the request had. Since version 16.
 	Key           uint64 `protobuf:"fixed64,29,opt,name=key,proto3" json:"key,omitempty"`
 	MirrorToken   uint64 `protobuf:"fixed64,35,opt,name=mirror_token,json=mirrorToken,proto3" json:"mirror_token,omitempty"` // as in ShardRequest, also for requests about snapshots. Since version 17
+	Actor         *Actor `protobuf:"bytes,36,opt,name=actor,proto3" json:"actor,omitempty"`                                  // as in Verb. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +432,13 @@ func (x *CdcRequest) GetMirrorToken() uint64 {
 		return x.MirrorToken
 	}
 	return 0
+}
+
+func (x *CdcRequest) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
 }
 
 type isCdcRequest_Op interface {
@@ -3299,7 +3307,7 @@ var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\xb1\r\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x11wire/mirror.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\x1a\x13wire/snapshot.proto\"\xd9\r\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -3342,7 +3350,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\rregistrations\x18\x1b \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\x128\n" +
 	"\vconfinement\x18\x1c \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12\x10\n" +
 	"\x03key\x18\x1d \x01(\x06R\x03key\x12!\n" +
-	"\fmirror_token\x18# \x01(\x06R\vmirrorTokenB\x04\n" +
+	"\fmirror_token\x18# \x01(\x06R\vmirrorToken\x12&\n" +
+	"\x05actor\x18$ \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x04\n" +
 	"\x02op\"\xb1\x03\n" +
 	"\bCdcReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x18\n" +
@@ -3653,22 +3662,23 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*PutMirror)(nil),          // 44: eggs.wire.PutMirror
 	(*RegistrationId)(nil),     // 45: eggs.wire.RegistrationId
 	(*Confinement)(nil),        // 46: eggs.wire.Confinement
-	(*Error)(nil),              // 47: eggs.wire.Error
-	(*Stub)(nil),               // 48: eggs.wire.Stub
-	(*EndedLink)(nil),          // 49: eggs.wire.EndedLink
-	(*NamedSnapshot)(nil),      // 50: eggs.wire.NamedSnapshot
-	(*Mirror)(nil),             // 51: eggs.wire.Mirror
-	(*Link)(nil),               // 52: eggs.wire.Link
-	(*Delegate)(nil),           // 53: eggs.wire.Delegate
-	(*Policies)(nil),           // 54: eggs.wire.Policies
-	(*NamedValue)(nil),         // 55: eggs.wire.NamedValue
-	(*ObjectLock)(nil),         // 56: eggs.wire.ObjectLock
-	(*Clearance)(nil),          // 57: eggs.wire.Clearance
-	(*CheckShard)(nil),         // 58: eggs.wire.CheckShard
-	(*ListNamedSnapshots)(nil), // 59: eggs.wire.ListNamedSnapshots
-	(*ListMirrors)(nil),        // 60: eggs.wire.ListMirrors
-	(*Faults)(nil),             // 61: eggs.wire.Faults
-	(*SnapshotCatalog)(nil),    // 62: eggs.wire.SnapshotCatalog
+	(*Actor)(nil),              // 47: eggs.wire.Actor
+	(*Error)(nil),              // 48: eggs.wire.Error
+	(*Stub)(nil),               // 49: eggs.wire.Stub
+	(*EndedLink)(nil),          // 50: eggs.wire.EndedLink
+	(*NamedSnapshot)(nil),      // 51: eggs.wire.NamedSnapshot
+	(*Mirror)(nil),             // 52: eggs.wire.Mirror
+	(*Link)(nil),               // 53: eggs.wire.Link
+	(*Delegate)(nil),           // 54: eggs.wire.Delegate
+	(*Policies)(nil),           // 55: eggs.wire.Policies
+	(*NamedValue)(nil),         // 56: eggs.wire.NamedValue
+	(*ObjectLock)(nil),         // 57: eggs.wire.ObjectLock
+	(*Clearance)(nil),          // 58: eggs.wire.Clearance
+	(*CheckShard)(nil),         // 59: eggs.wire.CheckShard
+	(*ListNamedSnapshots)(nil), // 60: eggs.wire.ListNamedSnapshots
+	(*ListMirrors)(nil),        // 61: eggs.wire.ListMirrors
+	(*Faults)(nil),             // 62: eggs.wire.Faults
+	(*SnapshotCatalog)(nil),    // 63: eggs.wire.SnapshotCatalog
 }
 var file_wire_cdc_proto_depIdxs = []int32{
 	34, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
@@ -3696,52 +3706,53 @@ var file_wire_cdc_proto_depIdxs = []int32{
 	44, // 22: eggs.wire.CdcRequest.put_mirror:type_name -> eggs.wire.PutMirror
 	45, // 23: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
 	46, // 24: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
-	47, // 25: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	48, // 26: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
-	49, // 27: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
-	50, // 28: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
-	51, // 29: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
-	52, // 30: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
-	53, // 31: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	54, // 32: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
-	55, // 33: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
-	56, // 34: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	57, // 35: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
-	10, // 36: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 37: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 38: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 39: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	18, // 40: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	23, // 41: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	26, // 42: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	27, // 43: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	58, // 44: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	22, // 45: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	20, // 46: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
-	59, // 47: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
-	60, // 48: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
-	46, // 49: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
-	47, // 50: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	25, // 51: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	28, // 52: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	61, // 53: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	18, // 54: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	24, // 55: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	62, // 56: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
-	51, // 57: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
-	10, // 58: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 59: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 60: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	1,  // 61: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	30, // 62: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 63: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 64: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	33, // 65: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	47, // 25: eggs.wire.CdcRequest.actor:type_name -> eggs.wire.Actor
+	48, // 26: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	49, // 27: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
+	50, // 28: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
+	51, // 29: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
+	52, // 30: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
+	53, // 31: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
+	54, // 32: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	55, // 33: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
+	56, // 34: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
+	57, // 35: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	58, // 36: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
+	10, // 37: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 38: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	16, // 39: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 40: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	18, // 41: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	23, // 42: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	26, // 43: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	27, // 44: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	59, // 45: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	22, // 46: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	20, // 47: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
+	60, // 48: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
+	61, // 49: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
+	46, // 50: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
+	48, // 51: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	25, // 52: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	28, // 53: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	62, // 54: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	18, // 55: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	24, // 56: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	63, // 57: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
+	52, // 58: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
+	10, // 59: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 60: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 61: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	1,  // 62: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	30, // 63: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 64: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 65: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	33, // 66: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }

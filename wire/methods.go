@@ -38,13 +38,14 @@ const (
 	MethodHeartbeat     Method = 22 // Heartbeat, HeartbeatReply
 	MethodReplaceBlocks Method = 23 // ReplaceBlocks, ReplaceBlocksReply
 	MethodReportLoad    Method = 24 // LoadReport, LoadReportReply
+	MethodNotice        Method = 25 // Notice, Empty
 )
 
 var methodNames = [...]string{
 	"none", "Shard", "ShardQuery", "Cdc", "CdcQuery", "WatchRoutes", "NodeStatus",
 	"HostGroup", "ChangeMembers", "Ping", "Quiet", "HoldViews", "SurveyGroup", "CopyGroup", "EraseLeaked",
 	"HashGroups", "WatchRecalls", "KeepLeases", "ChangeKey",
-	"RenewKey", "ListClients", "AddDisk", "Heartbeat", "ReplaceBlocks", "ReportLoad",
+	"RenewKey", "ListClients", "AddDisk", "Heartbeat", "ReplaceBlocks", "ReportLoad", "Notice",
 }
 
 // String returns the method's name, or its number when it has none here.

@@ -125,7 +125,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{27, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -139,6 +139,7 @@ type Hello struct {
 	Error         *Error                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`       // why the connection is refused; it is closed afterwards
 	Process       *Process               `protobuf:"bytes,7,opt,name=process,proto3" json:"process,omitempty"`   // of a client; since version 7
 	Start         int64                  `protobuf:"varint,8,opt,name=start,proto3" json:"start,omitempty"`      // of a node: the epoch of its data folder at which this process started; since version 7
+	Actor         *Actor                 `protobuf:"bytes,9,opt,name=actor,proto3" json:"actor,omitempty"`       // of a client: for the requests that name none; since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -227,6 +228,13 @@ func (x *Hello) GetStart() int64 {
 		return x.Start
 	}
 	return 0
+}
+
+func (x *Hello) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
 }
 
 // WatchRoutes subscribes to the cluster map. After the first frame, one is sent when the map changes, at most 20 per
@@ -693,9 +701,10 @@ func (x *RouteDisk) GetSeeks() bool {
 type GetNodeStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Since version 10.
-	GroupsOnly    bool      `protobuf:"varint,1,opt,name=groups_only,json=groupsOnly,proto3" json:"groups_only,omitempty"` // only id, cluster and groups are wanted
-	Facts         *GetFacts `protobuf:"bytes,2,opt,name=facts,proto3" json:"facts,omitempty"`                              // the facts that the caller has
-	Members       []byte    `protobuf:"bytes,3,opt,name=members,proto3" json:"members,omitempty"`                          // digest of the live members that the caller knows
+	GroupsOnly    bool      `protobuf:"varint,1,opt,name=groups_only,json=groupsOnly,proto3" json:"groups_only,omitempty"`    // only id, cluster and groups are wanted
+	Facts         *GetFacts `protobuf:"bytes,2,opt,name=facts,proto3" json:"facts,omitempty"`                                 // the facts that the caller has
+	Members       []byte    `protobuf:"bytes,3,opt,name=members,proto3" json:"members,omitempty"`                             // digest of the live members that the caller knows
+	AdminEvents   bool      `protobuf:"varint,4,opt,name=admin_events,json=adminEvents,proto3" json:"admin_events,omitempty"` // with groups_only: the administrative events are wanted instead. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -749,6 +758,13 @@ func (x *GetNodeStatus) GetMembers() []byte {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *GetNodeStatus) GetAdminEvents() bool {
+	if x != nil {
+		return x.AdminEvents
+	}
+	return false
 }
 
 type NodeStatus struct {
@@ -2365,10 +2381,13 @@ func (x *MemberStatus) GetEpoch() int64 {
 }
 
 type Event struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
-	Level         string                 `protobuf:"bytes,2,opt,name=level,proto3" json:"level,omitempty"`
-	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Time  int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	Level string                 `protobuf:"bytes,2,opt,name=level,proto3" json:"level,omitempty"`
+	Text  string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	// Of an administrative event. Since version 22.
+	Actor         *Actor `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
+	KeyName       string `protobuf:"bytes,5,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2424,6 +2443,65 @@ func (x *Event) GetText() string {
 	return ""
 }
 
+func (x *Event) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *Event) GetKeyName() string {
+	if x != nil {
+		return x.KeyName
+	}
+	return ""
+}
+
+// Notice adds an administrative event for a change of which nodes see only the steps. Since version 22.
+type Notice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notice) Reset() {
+	*x = Notice{}
+	mi := &file_wire_node_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notice) ProtoMessage() {}
+
+func (x *Notice) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notice.ProtoReflect.Descriptor instead.
+func (*Notice) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Notice) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type Problem struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	What        string                 `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`   // what is wrong
@@ -2438,7 +2516,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2528,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2541,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Problem) GetWhat() string {
@@ -2514,7 +2592,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2526,7 +2604,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2539,7 +2617,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -2572,7 +2650,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2584,7 +2662,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2597,7 +2675,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -2619,7 +2697,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2631,7 +2709,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2644,7 +2722,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -2677,7 +2755,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2767,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2780,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -2723,7 +2801,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2813,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2826,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -2776,7 +2854,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2788,7 +2866,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2801,7 +2879,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -2845,7 +2923,7 @@ type ReplaceBlocks struct {
 
 func (x *ReplaceBlocks) Reset() {
 	*x = ReplaceBlocks{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2935,7 @@ func (x *ReplaceBlocks) String() string {
 func (*ReplaceBlocks) ProtoMessage() {}
 
 func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2948,7 @@ func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocks.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReplaceBlocks) GetFile() uint64 {
@@ -2940,7 +3018,7 @@ type ReplaceBlocksReply struct {
 
 func (x *ReplaceBlocksReply) Reset() {
 	*x = ReplaceBlocksReply{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2952,7 +3030,7 @@ func (x *ReplaceBlocksReply) String() string {
 func (*ReplaceBlocksReply) ProtoMessage() {}
 
 func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2965,7 +3043,7 @@ func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocksReply.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocksReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReplaceBlocksReply) GetError() *Error {
@@ -3000,7 +3078,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3012,7 +3090,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3025,7 +3103,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -3044,7 +3122,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3056,7 +3134,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3069,7 +3147,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -3089,7 +3167,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3101,7 +3179,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3114,7 +3192,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -3135,7 +3213,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3147,7 +3225,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3160,7 +3238,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -3194,7 +3272,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3206,7 +3284,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3219,7 +3297,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListClients) GetLoad() bool {
@@ -3239,7 +3317,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3329,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3342,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -3302,7 +3380,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3314,7 +3392,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3327,7 +3405,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{38}
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -3426,7 +3504,7 @@ type LoadReport struct {
 
 func (x *LoadReport) Reset() {
 	*x = LoadReport{}
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3516,7 @@ func (x *LoadReport) String() string {
 func (*LoadReport) ProtoMessage() {}
 
 func (x *LoadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3529,7 @@ func (x *LoadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReport.ProtoReflect.Descriptor instead.
 func (*LoadReport) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{39}
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LoadReport) GetIntervalNs() int64 {
@@ -3489,7 +3567,7 @@ type LoadRow struct {
 
 func (x *LoadRow) Reset() {
 	*x = LoadRow{}
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3579,7 @@ func (x *LoadRow) String() string {
 func (*LoadRow) ProtoMessage() {}
 
 func (x *LoadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3592,7 @@ func (x *LoadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRow.ProtoReflect.Descriptor instead.
 func (*LoadRow) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{40}
+	return file_wire_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LoadRow) GetActor() *Actor {
@@ -3567,7 +3645,7 @@ type LoadReportReply struct {
 
 func (x *LoadReportReply) Reset() {
 	*x = LoadReportReply{}
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3579,7 +3657,7 @@ func (x *LoadReportReply) String() string {
 func (*LoadReportReply) ProtoMessage() {}
 
 func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3592,7 +3670,7 @@ func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReportReply.ProtoReflect.Descriptor instead.
 func (*LoadReportReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{41}
+	return file_wire_node_proto_rawDescGZIP(), []int{42}
 }
 
 type Ping struct {
@@ -3603,7 +3681,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3615,7 +3693,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3628,7 +3706,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{42}
+	return file_wire_node_proto_rawDescGZIP(), []int{43}
 }
 
 type Pong struct {
@@ -3641,7 +3719,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3653,7 +3731,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3666,7 +3744,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{43}
+	return file_wire_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -3694,7 +3772,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3706,7 +3784,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3719,7 +3797,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{44}
+	return file_wire_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -3745,7 +3823,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3757,7 +3835,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3770,7 +3848,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{45}
+	return file_wire_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -3820,7 +3898,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3832,7 +3910,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3845,7 +3923,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{46}
+	return file_wire_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -3881,7 +3959,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +3971,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +3984,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{47}
+	return file_wire_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -3934,7 +4012,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3946,7 +4024,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3959,7 +4037,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{48}
+	return file_wire_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -3987,7 +4065,7 @@ var File_wire_node_proto protoreflect.FileDescriptor
 
 const file_wire_node_proto_rawDesc = "" +
 	"\n" +
-	"\x0fwire/node.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x0ewire/cdc.proto\x1a\x13wire/snapshot.proto\"\xff\x01\n" +
+	"\x0fwire/node.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x0ewire/cdc.proto\x1a\x13wire/snapshot.proto\"\xa7\x02\n" +
 	"\x05Hello\x12\x1f\n" +
 	"\vmin_version\x18\x01 \x01(\rR\n" +
 	"minVersion\x12\x1f\n" +
@@ -3998,7 +4076,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bsoftware\x18\x05 \x01(\tR\bsoftware\x12&\n" +
 	"\x05error\x18\x06 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12,\n" +
 	"\aprocess\x18\a \x01(\v2\x12.eggs.wire.ProcessR\aprocess\x12\x14\n" +
-	"\x05start\x18\b \x01(\x03R\x05start\"=\n" +
+	"\x05start\x18\b \x01(\x03R\x05start\x12&\n" +
+	"\x05actor\x18\t \x01(\v2\x10.eggs.wire.ActorR\x05actor\"=\n" +
 	"\vWatchRoutes\x12\x16\n" +
 	"\x06deltas\x18\x01 \x01(\bR\x06deltas\x12\x16\n" +
 	"\x06layout\x18\x02 \x01(\fR\x06layout\"\xbe\x03\n" +
@@ -4041,12 +4120,13 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x04free\x18\x05 \x01(\x04R\x04free\x12\x1a\n" +
 	"\bwritable\x18\x06 \x01(\bR\bwritable\x12\x16\n" +
 	"\x06domain\x18\a \x01(\tR\x06domain\x12\x14\n" +
-	"\x05seeks\x18\b \x01(\bR\x05seeks\"u\n" +
+	"\x05seeks\x18\b \x01(\bR\x05seeks\"\x98\x01\n" +
 	"\rGetNodeStatus\x12\x1f\n" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
-	"\amembers\x18\x03 \x01(\fR\amembers\"\x95\n" +
+	"\amembers\x18\x03 \x01(\fR\amembers\x12!\n" +
+	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\x95\n" +
 	"\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
@@ -4212,11 +4292,15 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x14\n" +
 	"\x05since\x18\x04 \x01(\x03R\x05since\x12\x19\n" +
 	"\btcp_only\x18\x05 \x01(\bR\atcpOnly\x12\x14\n" +
-	"\x05epoch\x18\x06 \x01(\x03R\x05epoch\"E\n" +
+	"\x05epoch\x18\x06 \x01(\x03R\x05epoch\"\x88\x01\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\x83\x01\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12&\n" +
+	"\x05actor\x18\x04 \x01(\v2\x10.eggs.wire.ActorR\x05actor\x12\x19\n" +
+	"\bkey_name\x18\x05 \x01(\tR\akeyName\"\x1c\n" +
+	"\x06Notice\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\"\x83\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12\x14\n" +
 	"\x05doing\x18\x02 \x01(\tR\x05doing\x12 \n" +
@@ -4352,7 +4436,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -4379,106 +4463,109 @@ var file_wire_node_proto_goTypes = []any{
 	(*DiskWork)(nil),           // 22: eggs.wire.DiskWork
 	(*MemberStatus)(nil),       // 23: eggs.wire.MemberStatus
 	(*Event)(nil),              // 24: eggs.wire.Event
-	(*Problem)(nil),            // 25: eggs.wire.Problem
-	(*HostGroup)(nil),          // 26: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 27: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 28: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 29: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 30: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 31: eggs.wire.AddDiskReply
-	(*ReplaceBlocks)(nil),      // 32: eggs.wire.ReplaceBlocks
-	(*ReplaceBlocksReply)(nil), // 33: eggs.wire.ReplaceBlocksReply
-	(*ChangeKey)(nil),          // 34: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 35: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 36: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 37: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 38: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 39: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 40: eggs.wire.ClientConnection
-	(*LoadReport)(nil),         // 41: eggs.wire.LoadReport
-	(*LoadRow)(nil),            // 42: eggs.wire.LoadRow
-	(*LoadReportReply)(nil),    // 43: eggs.wire.LoadReportReply
-	(*Ping)(nil),               // 44: eggs.wire.Ping
-	(*Pong)(nil),               // 45: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 46: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 47: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 48: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 49: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 50: eggs.wire.KeptLease
-	(*Error)(nil),              // 51: eggs.wire.Error
-	(*Process)(nil),            // 52: eggs.wire.Process
-	(*SpanPolicy)(nil),         // 53: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 54: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 55: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 56: eggs.wire.Facts
-	(*Safety)(nil),             // 57: eggs.wire.Safety
-	(*Lineage)(nil),            // 58: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 59: eggs.wire.FactsDelta
-	(*VolumeList)(nil),         // 60: eggs.wire.VolumeList
-	(*NamedSnapshot)(nil),      // 61: eggs.wire.NamedSnapshot
-	(*SnapshotSchedule)(nil),   // 62: eggs.wire.SnapshotSchedule
-	(*Actor)(nil),              // 63: eggs.wire.Actor
-	(*RegistrationState)(nil),  // 64: eggs.wire.RegistrationState
+	(*Notice)(nil),             // 25: eggs.wire.Notice
+	(*Problem)(nil),            // 26: eggs.wire.Problem
+	(*HostGroup)(nil),          // 27: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 28: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 29: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 30: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 31: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 32: eggs.wire.AddDiskReply
+	(*ReplaceBlocks)(nil),      // 33: eggs.wire.ReplaceBlocks
+	(*ReplaceBlocksReply)(nil), // 34: eggs.wire.ReplaceBlocksReply
+	(*ChangeKey)(nil),          // 35: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 36: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 37: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 38: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 39: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 40: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 41: eggs.wire.ClientConnection
+	(*LoadReport)(nil),         // 42: eggs.wire.LoadReport
+	(*LoadRow)(nil),            // 43: eggs.wire.LoadRow
+	(*LoadReportReply)(nil),    // 44: eggs.wire.LoadReportReply
+	(*Ping)(nil),               // 45: eggs.wire.Ping
+	(*Pong)(nil),               // 46: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 47: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 48: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 49: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 50: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 51: eggs.wire.KeptLease
+	(*Error)(nil),              // 52: eggs.wire.Error
+	(*Process)(nil),            // 53: eggs.wire.Process
+	(*Actor)(nil),              // 54: eggs.wire.Actor
+	(*SpanPolicy)(nil),         // 55: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 56: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 57: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 58: eggs.wire.Facts
+	(*Safety)(nil),             // 59: eggs.wire.Safety
+	(*Lineage)(nil),            // 60: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 61: eggs.wire.FactsDelta
+	(*VolumeList)(nil),         // 62: eggs.wire.VolumeList
+	(*NamedSnapshot)(nil),      // 63: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 64: eggs.wire.SnapshotSchedule
+	(*RegistrationState)(nil),  // 65: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	51, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	52, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
-	6,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
-	7,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	53, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
-	5,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	54, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
-	19, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	20, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	24, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	25, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	23, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	55, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	56, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	16, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	17, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	57, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	58, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	15, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	59, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
-	14, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
-	13, // 21: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	60, // 22: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
-	12, // 23: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
-	10, // 24: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
-	11, // 25: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
-	61, // 26: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
-	61, // 27: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
-	62, // 28: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
-	40, // 29: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
-	0,  // 30: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	18, // 31: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	18, // 32: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	18, // 33: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	22, // 34: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	21, // 35: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	51, // 36: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 37: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	51, // 38: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	51, // 39: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	20, // 40: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	51, // 41: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	51, // 42: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	51, // 43: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	40, // 44: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	52, // 45: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	41, // 46: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
-	42, // 47: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
-	63, // 48: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
-	64, // 49: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	47, // 50: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	50, // 51: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	47, // 52: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	52, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	53, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	54, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
+	6,  // 3: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
+	7,  // 4: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
+	55, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	5,  // 6: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
+	56, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	19, // 8: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	20, // 9: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	24, // 10: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	26, // 11: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	23, // 12: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	57, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	58, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	16, // 15: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	17, // 16: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	59, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	60, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	15, // 19: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	61, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	14, // 21: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
+	13, // 22: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
+	62, // 23: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	12, // 24: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
+	10, // 25: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
+	11, // 26: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
+	63, // 27: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
+	63, // 28: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	64, // 29: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	41, // 30: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
+	0,  // 31: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	18, // 32: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	18, // 33: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	18, // 34: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	22, // 35: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	21, // 36: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	54, // 37: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
+	52, // 38: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 39: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	52, // 40: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	52, // 41: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	20, // 42: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	52, // 43: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	52, // 44: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	52, // 45: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	41, // 46: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	53, // 47: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	42, // 48: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
+	43, // 49: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
+	54, // 50: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
+	65, // 51: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	48, // 52: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	51, // 53: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	48, // 54: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -4496,7 +4583,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   49,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

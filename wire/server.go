@@ -214,6 +214,7 @@ func (sc *serverConn) hello(r *frameReader) error {
 		return err
 	}
 	sc.peer, sc.active = peer, time.Now()
+	sc.ctx = WithOrigin(sc.ctx, &Origin{Hello: peer, Addr: sc.conn.RemoteAddr()})
 	if sc.s.cfg.Guard != nil {
 		sc.guard = sc.s.cfg.Guard(sc.conn)
 		sc.ctx = WithGuard(sc.ctx, sc.guard)

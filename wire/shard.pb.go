@@ -632,7 +632,9 @@ type Verb struct {
 	//	*Verb_CountLink
 	//	*Verb_RecheckLink
 	//	*Verb_ScanLinks
-	Verb          isVerb_Verb `protobuf_oneof:"verb"`
+	Verb isVerb_Verb `protobuf_oneof:"verb"`
+	// Of a verb that may end a name, or is administrative. Absent in a request: that of the Hello. Since version 22.
+	Actor         *Actor `protobuf:"bytes,96,opt,name=actor,proto3" json:"actor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1363,6 +1365,13 @@ func (x *Verb) GetScanLinks() *ScanLinks {
 		if x, ok := x.Verb.(*Verb_ScanLinks); ok {
 			return x.ScanLinks
 		}
+	}
+	return nil
+}
+
+func (x *Verb) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
 	}
 	return nil
 }
@@ -11446,6 +11455,7 @@ type ListSnapshots struct {
 	Back          bool                   `protobuf:"varint,6,opt,name=back,proto3" json:"back,omitempty"`
 	Since         int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`         // needs a name; since version 6
 	Presences     bool                   `protobuf:"varint,8,opt,name=presences,proto3" json:"presences,omitempty"` // fill those of the edges, and of the directory if it is removed. Since version 16
+	Actors        bool                   `protobuf:"varint,9,opt,name=actors,proto3" json:"actors,omitempty"`       // fill those that the caller may see. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11536,6 +11546,13 @@ func (x *ListSnapshots) GetPresences() bool {
 	return false
 }
 
+func (x *ListSnapshots) GetActors() bool {
+	if x != nil {
+		return x.Actors
+	}
+	return false
+}
+
 type SnapshotEdge struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -11552,6 +11569,7 @@ type SnapshotEdge struct {
 	// Those of the edge, and if it owns a file, those of the file's earlier edges. Since version 16.
 	Presences     []*Presence `protobuf:"bytes,11,rep,name=presences,proto3" json:"presences,omitempty"`
 	RenamedTo     string      `protobuf:"bytes,12,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // the name in this directory to which a rename took the target. Since version 19
+	Actor         *Actor      `protobuf:"bytes,13,opt,name=actor,proto3" json:"actor,omitempty"`                          // who deleted, moved or replaced the name. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11668,6 +11686,13 @@ func (x *SnapshotEdge) GetRenamedTo() string {
 		return x.RenamedTo
 	}
 	return ""
+}
+
+func (x *SnapshotEdge) GetActor() *Actor {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
 }
 
 type SnapshotEdges struct {
@@ -13807,7 +13832,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xb5#\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xdd#\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -13907,7 +13932,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"count_link\x18U \x01(\v2\x14.eggs.wire.CountLinkH\x00R\tcountLink\x12;\n" +
 	"\frecheck_link\x18V \x01(\v2\x16.eggs.wire.RecheckLinkH\x00R\vrecheckLink\x125\n" +
 	"\n" +
-	"scan_links\x18W \x01(\v2\x14.eggs.wire.ScanLinksH\x00R\tscanLinksB\x06\n" +
+	"scan_links\x18W \x01(\v2\x14.eggs.wire.ScanLinksH\x00R\tscanLinks\x12&\n" +
+	"\x05actor\x18` \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x06\n" +
 	"\x04verb\"\xb4\b\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
@@ -14672,7 +14698,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03end\x18\x03 \x01(\bR\x03end\x12!\n" +
 	"\fblock_leases\x18\x04 \x03(\x06R\vblockLeases\x125\n" +
 	"\vended_links\x18\x05 \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
-	"endedLinks\"\xc1\x01\n" +
+	"endedLinks\"\xd9\x01\n" +
 	"\rListSnapshots\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -14681,7 +14707,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06before\x18\x05 \x01(\x03R\x06before\x12\x12\n" +
 	"\x04back\x18\x06 \x01(\bR\x04back\x12\x14\n" +
 	"\x05since\x18\a \x01(\x03R\x05since\x12\x1c\n" +
-	"\tpresences\x18\b \x01(\bR\tpresences\"\xe4\x02\n" +
+	"\tpresences\x18\b \x01(\bR\tpresences\x12\x16\n" +
+	"\x06actors\x18\t \x01(\bR\x06actors\"\x8c\x03\n" +
 	"\fSnapshotEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -14697,7 +14724,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	" \x01(\x06R\x06anchor\x121\n" +
 	"\tpresences\x18\v \x03(\v2\x13.eggs.wire.PresenceR\tpresences\x12\x1d\n" +
 	"\n" +
-	"renamed_to\x18\f \x01(\tR\trenamedTo\"\xe6\x01\n" +
+	"renamed_to\x18\f \x01(\tR\trenamedTo\x12&\n" +
+	"\x05actor\x18\r \x01(\v2\x10.eggs.wire.ActorR\x05actor\"\xe6\x01\n" +
 	"\rSnapshotEdges\x12-\n" +
 	"\x05edges\x18\x01 \x03(\v2\x17.eggs.wire.SnapshotEdgeR\x05edges\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
@@ -15056,30 +15084,31 @@ var file_wire_shard_proto_goTypes = []any{
 	(*SetLocks)(nil),           // 166: eggs.wire.SetLocks
 	(*Evict)(nil),              // 167: eggs.wire.Evict
 	(*GuardVolume)(nil),        // 168: eggs.wire.GuardVolume
-	(*Registered)(nil),         // 169: eggs.wire.Registered
-	(*LocksSet)(nil),           // 170: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 171: eggs.wire.Evicted
-	(*Certificate)(nil),        // 172: eggs.wire.Certificate
-	(*Proof)(nil),              // 173: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 174: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 175: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 176: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 177: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 178: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 179: eggs.wire.Clearance
-	(*Location)(nil),           // 180: eggs.wire.Location
-	(*Usage)(nil),              // 181: eggs.wire.Usage
-	(*Delegate)(nil),           // 182: eggs.wire.Delegate
-	(*Presence)(nil),           // 183: eggs.wire.Presence
-	(*TestLock)(nil),           // 184: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 185: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 186: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 187: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 188: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 189: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 190: eggs.wire.SpanClass
-	(*Span)(nil),               // 191: eggs.wire.Span
-	(*Safety)(nil),             // 192: eggs.wire.Safety
+	(*Actor)(nil),              // 169: eggs.wire.Actor
+	(*Registered)(nil),         // 170: eggs.wire.Registered
+	(*LocksSet)(nil),           // 171: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 172: eggs.wire.Evicted
+	(*Certificate)(nil),        // 173: eggs.wire.Certificate
+	(*Proof)(nil),              // 174: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 175: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 176: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 177: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 178: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 179: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 180: eggs.wire.Clearance
+	(*Location)(nil),           // 181: eggs.wire.Location
+	(*Usage)(nil),              // 182: eggs.wire.Usage
+	(*Delegate)(nil),           // 183: eggs.wire.Delegate
+	(*Presence)(nil),           // 184: eggs.wire.Presence
+	(*TestLock)(nil),           // 185: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 186: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 187: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 188: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 189: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 190: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 191: eggs.wire.SpanClass
+	(*Span)(nil),               // 192: eggs.wire.Span
+	(*Safety)(nil),             // 193: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
@@ -15174,172 +15203,174 @@ var file_wire_shard_proto_depIdxs = []int32{
 	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
 	47,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
-	10,  // 92: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 93: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 94: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 95: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	35,  // 96: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	64,  // 97: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	62,  // 98: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 99: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	169, // 100: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	170, // 101: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	171, // 102: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 103: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	74,  // 104: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	96,  // 105: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	100, // 106: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 107: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	38,  // 108: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	66,  // 109: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
-	28,  // 110: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
-	172, // 111: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	173, // 112: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	172, // 113: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 114: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	173, // 115: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	174, // 116: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	175, // 117: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	28,  // 118: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	93,  // 119: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	176, // 120: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
-	28,  // 121: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
-	28,  // 122: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
-	29,  // 123: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
-	29,  // 124: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
-	28,  // 125: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	177, // 126: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	43,  // 127: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	43,  // 128: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	43,  // 129: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	43,  // 130: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	51,  // 131: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	178, // 132: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	177, // 133: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 134: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 135: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	30,  // 136: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 137: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	177, // 138: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	174, // 139: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	69,  // 140: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	69,  // 141: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	179, // 142: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	69,  // 143: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	174, // 144: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	174, // 145: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	179, // 146: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	172, // 147: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	173, // 148: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	179, // 149: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 150: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	180, // 151: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	181, // 152: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	182, // 153: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	177, // 154: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	93,  // 155: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	181, // 156: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	174, // 157: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	183, // 158: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	181, // 159: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	183, // 160: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	181, // 161: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	179, // 162: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	109, // 163: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	111, // 164: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	113, // 165: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	117, // 166: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	122, // 167: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	125, // 168: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	128, // 169: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	130, // 170: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	151, // 171: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	153, // 172: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	134, // 173: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	137, // 174: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	138, // 175: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	144, // 176: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	115, // 177: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	148, // 178: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	150, // 179: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	184, // 180: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	185, // 181: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	146, // 182: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	132, // 183: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	118, // 184: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	141, // 185: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	143, // 186: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	186, // 187: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	48,  // 188: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	49,  // 189: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	159, // 190: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	161, // 191: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	110, // 192: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	112, // 193: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	114, // 194: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	121, // 195: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	124, // 196: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	127, // 197: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	129, // 198: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	131, // 199: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	152, // 200: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	155, // 201: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	135, // 202: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	140, // 203: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	145, // 204: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	116, // 205: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	149, // 206: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	135, // 207: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	170, // 208: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	187, // 209: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	147, // 210: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	133, // 211: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	120, // 212: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	142, // 213: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	188, // 214: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	189, // 215: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	50,  // 216: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	50,  // 217: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	163, // 218: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	121, // 219: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	174, // 220: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	163, // 221: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	110, // 222: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	163, // 223: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	110, // 224: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 225: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	190, // 226: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	119, // 227: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	163, // 228: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	191, // 229: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	172, // 230: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	121, // 231: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	123, // 232: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 233: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	174, // 234: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	183, // 235: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	126, // 236: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	163, // 237: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	163, // 238: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	136, // 239: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	136, // 240: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	181, // 241: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	139, // 242: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 243: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	145, // 244: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	192, // 245: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 246: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	85,  // 247: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	154, // 248: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 249: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	157, // 250: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	158, // 251: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	161, // 252: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	253, // [253:253] is the sub-list for method output_type
-	253, // [253:253] is the sub-list for method input_type
-	253, // [253:253] is the sub-list for extension type_name
-	253, // [253:253] is the sub-list for extension extendee
-	0,   // [0:253] is the sub-list for field type_name
+	169, // 92: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	10,  // 93: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 94: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 95: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 96: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	35,  // 97: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	64,  // 98: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	62,  // 99: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 100: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	170, // 101: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	171, // 102: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	172, // 103: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 104: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	74,  // 105: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	96,  // 106: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	100, // 107: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 108: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	38,  // 109: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	66,  // 110: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	28,  // 111: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
+	173, // 112: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	174, // 113: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	173, // 114: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 115: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	174, // 116: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	175, // 117: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	176, // 118: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 119: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	93,  // 120: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	177, // 121: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 122: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 123: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 124: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 125: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 126: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	178, // 127: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	43,  // 128: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	43,  // 129: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	43,  // 130: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	43,  // 131: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	51,  // 132: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	179, // 133: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	178, // 134: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 135: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 136: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	30,  // 137: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 138: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	178, // 139: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	175, // 140: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	69,  // 141: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	69,  // 142: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	180, // 143: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	69,  // 144: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	175, // 145: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	175, // 146: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	180, // 147: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	173, // 148: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	174, // 149: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	180, // 150: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 151: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	181, // 152: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	182, // 153: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	183, // 154: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	178, // 155: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	93,  // 156: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	182, // 157: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	175, // 158: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	184, // 159: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	182, // 160: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	184, // 161: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	182, // 162: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	180, // 163: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	109, // 164: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	111, // 165: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	113, // 166: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	117, // 167: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	122, // 168: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	125, // 169: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	128, // 170: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	130, // 171: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	151, // 172: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	153, // 173: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	134, // 174: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	137, // 175: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	138, // 176: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	144, // 177: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	115, // 178: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	148, // 179: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	150, // 180: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	185, // 181: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	186, // 182: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	146, // 183: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	132, // 184: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	118, // 185: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	141, // 186: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	143, // 187: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	187, // 188: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	48,  // 189: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	49,  // 190: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	159, // 191: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	161, // 192: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	110, // 193: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	112, // 194: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	114, // 195: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	121, // 196: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	124, // 197: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	127, // 198: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	129, // 199: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	131, // 200: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	152, // 201: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	155, // 202: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	135, // 203: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	140, // 204: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	145, // 205: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	116, // 206: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	149, // 207: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	135, // 208: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	171, // 209: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	188, // 210: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	147, // 211: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	133, // 212: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	120, // 213: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	142, // 214: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	189, // 215: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	190, // 216: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	50,  // 217: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	50,  // 218: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	163, // 219: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	121, // 220: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	175, // 221: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	163, // 222: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	110, // 223: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	163, // 224: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	110, // 225: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 226: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	191, // 227: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	119, // 228: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	163, // 229: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	192, // 230: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	173, // 231: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	121, // 232: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	123, // 233: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 234: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	175, // 235: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	184, // 236: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	169, // 237: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	126, // 238: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	163, // 239: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	163, // 240: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	136, // 241: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	136, // 242: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	182, // 243: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	139, // 244: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 245: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	145, // 246: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	193, // 247: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 248: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	85,  // 249: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	154, // 250: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 251: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	157, // 252: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	158, // 253: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	161, // 254: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	255, // [255:255] is the sub-list for method output_type
+	255, // [255:255] is the sub-list for method input_type
+	255, // [255:255] is the sub-list for extension type_name
+	255, // [255:255] is the sub-list for extension extendee
+	0,   // [0:255] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }

@@ -20,7 +20,7 @@ var confinedPermissions = map[wire.Method]*rule{
 		nested{field: "verbs", fields: only(&wire.Verb{},
 			"open_session lease_ids construct add_inline initiate_span certify_span adopt_span join_file link_file "+
 				"order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename undelete "+
-				"register unregister set_locks lease_blocks add_leased_span end_block_lease add_delete_marker "+
+				"register unregister set_locks lease_blocks add_leased_span end_block_lease add_delete_marker actor "+
 				"share_spans complete_file anchor_file add_link drop_link forget_link resize_link place_link")})},
 	wire.MethodShardQuery: {fields: only(&wire.ShardQuery{},
 		"shard holder lookup stat read_dir get_spans list_snapshots browse report_bad test_lock list_registrations "+
@@ -28,7 +28,7 @@ var confinedPermissions = map[wire.Method]*rule{
 	wire.MethodCdc: {fields: only(&wire.CdcRequest{},
 		"session sequence lowest if_version holder client registrations open_session mkdir rmdir rename_file "+
 			"link_file anchor_file add_link rename_directory resurrect_directory delete_version set_object_lock "+
-			"make_snapshot remove_snapshot hold_snapshot")},
+			"make_snapshot remove_snapshot hold_snapshot actor")},
 	wire.MethodCdcQuery:     {fields: only(&wire.CdcQuery{}, "get_facts list_named_snapshots")},
 	wire.MethodWatchRoutes:  {},
 	wire.MethodPing:         {},

@@ -28,7 +28,7 @@ var permissions = map[wire.Method]*rule{
 		auth.Reader: "session sequence lowest if_version holder client", // present in every request
 		auth.Client: "open_session mkdir rmdir rename_file link_file anchor_file add_link " +
 			"rename_directory resurrect_directory registrations delete_version set_object_lock " +
-			"make_snapshot remove_snapshot hold_snapshot",
+			"make_snapshot remove_snapshot hold_snapshot actor",
 		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key confinement " +
 			"schedule_snapshots key put_mirror mirror_token",
 	}, nested{field: "mkdir", fields: fields(&wire.Mkdir{}, map[auth.Role]string{
@@ -60,6 +60,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodHashGroups:    {minRole: auth.Operator},
 	wire.MethodListClients:   {minRole: auth.Operator},
 	wire.MethodChangeKey:     {minRole: auth.Operator},
+	wire.MethodNotice:        {minRole: auth.Operator},
 	wire.MethodAddDisk:       {minRole: auth.Operator},
 	wire.MethodReplaceBlocks: {minRole: auth.Operator},
 }
@@ -69,7 +70,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 	auth.Client: "open_session lease_ids construct add_inline initiate_span certify_span adopt_span " +
 		"join_file link_file order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename " +
 		"undelete register unregister set_locks lease_blocks add_leased_span end_block_lease add_delete_marker " +
-		"share_spans complete_file anchor_file add_link drop_link forget_link resize_link place_link",
+		"share_spans complete_file anchor_file add_link drop_link forget_link resize_link place_link actor",
 	auth.Operator: "remove_snapshot_edge condemn_span remove_span remove_file remove_directory swap_span widen_span " +
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
