@@ -526,6 +526,7 @@ type FileRecord struct {
 	FirstDir      uint64            `protobuf:"fixed64,25,opt,name=first_dir,json=firstDir,proto3" json:"first_dir,omitempty"`                // as in wire.InodeChanges. Since protocol version 17
 	AccessChanged int64             `protobuf:"fixed64,26,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"` // as in wire.Attr. Since protocol version 19
 	Succession    *SuccessionRecord `protobuf:"bytes,27,opt,name=succession,proto3" json:"succession,omitempty"`                              // since protocol version 20
+	Read          int64             `protobuf:"fixed64,28,opt,name=read,proto3" json:"read,omitempty"`                                        // the last wire.NoteReads since atime was set. Snapshots ignore it. Since protocol version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -747,6 +748,13 @@ func (x *FileRecord) GetSuccession() *SuccessionRecord {
 		return x.Succession
 	}
 	return nil
+}
+
+func (x *FileRecord) GetRead() int64 {
+	if x != nil {
+		return x.Read
+	}
+	return 0
 }
 
 // SuccessionRecord relates the attributes of a file's versions.
@@ -2198,7 +2206,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\x95\x06\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\xa9\x06\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -2232,7 +2240,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x0eaccess_changed\x18\x1a \x01(\x10R\raccessChanged\x12@\n" +
 	"\n" +
 	"succession\x18\x1b \x01(\v2 .eggs.raftshard.SuccessionRecordR\n" +
-	"succession\"\xc2\x01\n" +
+	"succession\x12\x12\n" +
+	"\x04read\x18\x1c \x01(\x10R\x04read\"\xc2\x01\n" +
 	"\x10SuccessionRecord\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\x04R\x04mode\x12\x10\n" +

@@ -2571,6 +2571,7 @@ type Facts struct {
 	Protocol      uint32                 `protobuf:"varint,8,opt,name=protocol,proto3" json:"protocol,omitempty"` // the cluster's version: the newest that all its nodes have supported
 	Policies      int64                  `protobuf:"varint,9,opt,name=policies,proto3" json:"policies,omitempty"`
 	NoRebalance   bool                   `protobuf:"varint,10,opt,name=no_rebalance,json=noRebalance,proto3" json:"no_rebalance,omitempty"` // since version 10
+	ReadsSince    int64                  `protobuf:"varint,11,opt,name=reads_since,json=readsSince,proto3" json:"reads_since,omitempty"`    // when the cluster reached version 22, or was restored: it has recorded reads since
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2673,6 +2674,13 @@ func (x *Facts) GetNoRebalance() bool {
 		return x.NoRebalance
 	}
 	return false
+}
+
+func (x *Facts) GetReadsSince() int64 {
+	if x != nil {
+		return x.ReadsSince
+	}
+	return 0
 }
 
 type GetParent struct {
@@ -3130,6 +3138,7 @@ type CdcState struct {
 	Protocol        uint32                 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`                                // the cluster's version
 	Volumes         uint32                 `protobuf:"varint,8,opt,name=volumes,proto3" json:"volumes,omitempty"`                                  // how many there are. Since version 15
 	Snapshots       *SnapshotState         `protobuf:"bytes,9,opt,name=snapshots,proto3" json:"snapshots,omitempty"`                               // since version 16
+	ReadsSince      int64                  `protobuf:"varint,10,opt,name=reads_since,json=readsSince,proto3" json:"reads_since,omitempty"`         // as in Facts. Since version 22
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3225,6 +3234,13 @@ func (x *CdcState) GetSnapshots() *SnapshotState {
 		return x.Snapshots
 	}
 	return nil
+}
+
+func (x *CdcState) GetReadsSince() int64 {
+	if x != nil {
+		return x.ReadsSince
+	}
+	return 0
 }
 
 type SnapshotState struct {
@@ -3534,7 +3550,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
 	"disk_edits\x18\x04 \x03(\rR\tdiskEdits\x12\x1f\n" +
 	"\vgroup_edits\x18\x05 \x03(\rR\n" +
-	"groupEdits\"\xe0\x02\n" +
+	"groupEdits\"\x81\x03\n" +
 	"\x05Facts\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12\x18\n" +
@@ -3546,7 +3562,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\bprotocol\x18\b \x01(\rR\bprotocol\x12\x1a\n" +
 	"\bpolicies\x18\t \x01(\x03R\bpolicies\x12!\n" +
 	"\fno_rebalance\x18\n" +
-	" \x01(\bR\vnoRebalance\"\x1d\n" +
+	" \x01(\bR\vnoRebalance\x12\x1f\n" +
+	"\vreads_since\x18\v \x01(\x03R\n" +
+	"readsSince\"\x1d\n" +
 	"\tGetParent\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\t\n" +
 	"\aCdcStat\"\xbf\x01\n" +
@@ -3582,7 +3600,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x05spare\x18\x04 \x01(\x04R\x05spare\x12\x16\n" +
 	"\x06spoilt\x18\x05 \x01(\bR\x06spoilt\x12\x19\n" +
 	"\bone_step\x18\x06 \x01(\bR\aoneStep\x12\x16\n" +
-	"\x06volume\x18\a \x01(\x06R\x06volume\"\xb0\x02\n" +
+	"\x06volume\x18\a \x01(\x06R\x06volume\"\xd1\x02\n" +
 	"\bCdcState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12)\n" +
@@ -3592,7 +3610,10 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x05facts\x18\x06 \x01(\x04R\x05facts\x12\x1a\n" +
 	"\bprotocol\x18\a \x01(\rR\bprotocol\x12\x18\n" +
 	"\avolumes\x18\b \x01(\rR\avolumes\x126\n" +
-	"\tsnapshots\x18\t \x01(\v2\x18.eggs.wire.SnapshotStateR\tsnapshots\"\x95\x01\n" +
+	"\tsnapshots\x18\t \x01(\v2\x18.eggs.wire.SnapshotStateR\tsnapshots\x12\x1f\n" +
+	"\vreads_since\x18\n" +
+	" \x01(\x03R\n" +
+	"readsSince\"\x95\x01\n" +
 	"\rSnapshotState\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06opened\x18\x02 \x01(\x03R\x06opened\x12 \n" +

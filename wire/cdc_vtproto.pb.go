@@ -2531,6 +2531,11 @@ func (m *Facts) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ReadsSince != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ReadsSince))
+		i--
+		dAtA[i] = 0x58
+	}
 	if m.NoRebalance {
 		i--
 		if m.NoRebalance {
@@ -3060,6 +3065,11 @@ func (m *CdcState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ReadsSince != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ReadsSince))
+		i--
+		dAtA[i] = 0x50
 	}
 	if m.Snapshots != nil {
 		size, err := m.Snapshots.MarshalToSizedBufferVT(dAtA[:i])
@@ -4308,6 +4318,9 @@ func (m *Facts) SizeVT() (n int) {
 	if m.NoRebalance {
 		n += 2
 	}
+	if m.ReadsSince != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ReadsSince))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4505,6 +4518,9 @@ func (m *CdcState) SizeVT() (n int) {
 	if m.Snapshots != nil {
 		l = m.Snapshots.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.ReadsSince != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ReadsSince))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10679,6 +10695,25 @@ func (m *Facts) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.NoRebalance = bool(v != 0)
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReadsSince", wireType)
+			}
+			m.ReadsSince = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ReadsSince |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -11912,6 +11947,25 @@ func (m *CdcState) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReadsSince", wireType)
+			}
+			m.ReadsSince = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ReadsSince |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -174,6 +174,7 @@ type Process struct {
 	Program       string                 `protobuf:"bytes,3,opt,name=program,proto3" json:"program,omitempty"`
 	Pid           uint32                 `protobuf:"varint,4,opt,name=pid,proto3" json:"pid,omitempty"`
 	MountPoint    []byte                 `protobuf:"bytes,5,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"`
+	Noatime       bool                   `protobuf:"varint,6,opt,name=noatime,proto3" json:"noatime,omitempty"` // it records no reads. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +242,13 @@ func (x *Process) GetMountPoint() []byte {
 		return x.MountPoint
 	}
 	return nil
+}
+
+func (x *Process) GetNoatime() bool {
+	if x != nil {
+		return x.Noatime
+	}
+	return false
 }
 
 // Actor is who makes a request. The node that receives it sets key and host. Since version 22.
@@ -2288,14 +2296,15 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x05 \x01(\tR\x04text\x12\x12\n" +
 	"\x04node\x18\x06 \x01(\x06R\x04node\x12\x14\n" +
-	"\x05disks\x18\a \x03(\x06R\x05disks\"z\n" +
+	"\x05disks\x18\a \x03(\x06R\x05disks\"\x94\x01\n" +
 	"\aProcess\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
 	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
 	"\vmount_point\x18\x05 \x01(\fR\n" +
-	"mountPoint\"x\n" +
+	"mountPoint\x12\x18\n" +
+	"\anoatime\x18\x06 \x01(\bR\anoatime\"x\n" +
 	"\x05Actor\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x06R\x03key\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x15\n" +

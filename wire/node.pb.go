@@ -3816,7 +3816,9 @@ type Recall struct {
 	Inodes []uint64               `protobuf:"fixed64,4,rep,packed,name=inodes,proto3" json:"inodes,omitempty"` // empty: a new leader asks for all changes that were acknowledged but not sent
 	// Instead of the three above, on the stream whose holder is the client of a registration. The answer is a Register
 	// or Unregister. Since version 8.
-	Registration  *RegistrationState `protobuf:"bytes,5,opt,name=registration,proto3" json:"registration,omitempty"`
+	Registration *RegistrationState `protobuf:"bytes,5,opt,name=registration,proto3" json:"registration,omitempty"`
+	// NoteReads.time, if that is the only change. The holder may apply it, and keep the attributes. Since version 22.
+	Read          int64 `protobuf:"varint,6,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3884,6 +3886,13 @@ func (x *Recall) GetRegistration() *RegistrationState {
 		return x.Registration
 	}
 	return nil
+}
+
+func (x *Recall) GetRead() int64 {
+	if x != nil {
+		return x.Read
+	}
+	return 0
 }
 
 // KeepLeases acknowledges recalls, and renews all leases that a holder has in this node's groups.
@@ -4397,13 +4406,14 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\"&\n" +
 	"\fWatchRecalls\x12\x16\n" +
-	"\x06holder\x18\x01 \x01(\x06R\x06holder\"\xa4\x01\n" +
+	"\x06holder\x18\x01 \x01(\x06R\x06holder\"\xb8\x01\n" +
 	"\x06Recall\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06inodes\x18\x04 \x03(\x06R\x06inodes\x12@\n" +
-	"\fregistration\x18\x05 \x01(\v2\x1c.eggs.wire.RegistrationStateR\fregistration\"t\n" +
+	"\fregistration\x18\x05 \x01(\v2\x1c.eggs.wire.RegistrationStateR\fregistration\x12\x12\n" +
+	"\x04read\x18\x06 \x01(\x03R\x04read\"t\n" +
 	"\n" +
 	"KeepLeases\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12-\n" +

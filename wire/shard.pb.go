@@ -74,7 +74,7 @@ func (x RecordSearch_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordSearch_Step.Descriptor instead.
 func (RecordSearch_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86, 0}
 }
 
 type ListUnsafe_Class int32
@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -632,6 +632,7 @@ type Verb struct {
 	//	*Verb_CountLink
 	//	*Verb_RecheckLink
 	//	*Verb_ScanLinks
+	//	*Verb_NoteReads
 	Verb isVerb_Verb `protobuf_oneof:"verb"`
 	// Of a verb that may end a name, or is administrative. Absent in a request: that of the Hello. Since version 22.
 	Actor         *Actor `protobuf:"bytes,96,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -1369,6 +1370,15 @@ func (x *Verb) GetScanLinks() *ScanLinks {
 	return nil
 }
 
+func (x *Verb) GetNoteReads() *NoteReads {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_NoteReads); ok {
+			return x.NoteReads
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetActor() *Actor {
 	if x != nil {
 		return x.Actor
@@ -1694,6 +1704,10 @@ type Verb_ScanLinks struct {
 	ScanLinks *ScanLinks `protobuf:"bytes,87,opt,name=scan_links,json=scanLinks,proto3,oneof"`
 }
 
+type Verb_NoteReads struct {
+	NoteReads *NoteReads `protobuf:"bytes,88,opt,name=note_reads,json=noteReads,proto3,oneof"` // since version 22
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1848,6 +1862,8 @@ func (*Verb_RecheckLink) isVerb_Verb() {}
 
 func (*Verb_ScanLinks) isVerb_Verb() {}
 
+func (*Verb_NoteReads) isVerb_Verb() {}
+
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Result:
@@ -1871,6 +1887,7 @@ type Result struct {
 	//	*Result_Stub
 	//	*Result_Renamed
 	//	*Result_FileAttrs
+	//	*Result_ReadsNoted
 	Result        isResult_Result `protobuf_oneof:"result"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2084,6 +2101,15 @@ func (x *Result) GetFileAttrs() *FileAttrs {
 	return nil
 }
 
+func (x *Result) GetReadsNoted() *ReadsNoted {
+	if x != nil {
+		if x, ok := x.Result.(*Result_ReadsNoted); ok {
+			return x.ReadsNoted
+		}
+	}
+	return nil
+}
+
 type isResult_Result interface {
 	isResult_Result()
 }
@@ -2164,6 +2190,10 @@ type Result_FileAttrs struct {
 	FileAttrs *FileAttrs `protobuf:"bytes,66,opt,name=file_attrs,json=fileAttrs,proto3,oneof"` // since version 20
 }
 
+type Result_ReadsNoted struct {
+	ReadsNoted *ReadsNoted `protobuf:"bytes,67,opt,name=reads_noted,json=readsNoted,proto3,oneof"` // since version 22
+}
+
 func (*Result_SessionOpened) isResult_Result() {}
 
 func (*Result_IdsLeased) isResult_Result() {}
@@ -2201,6 +2231,8 @@ func (*Result_Stub) isResult_Result() {}
 func (*Result_Renamed) isResult_Result() {}
 
 func (*Result_FileAttrs) isResult_Result() {}
+
+func (*Result_ReadsNoted) isResult_Result() {}
 
 type Empty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3714,12 +3746,15 @@ func (x *LinkFile) GetBase() *FileAttrs {
 
 // FileAttrs are the attributes that a version passes on, as shards store them.
 type FileAttrs struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mode          uint32                 `protobuf:"varint,1,opt,name=mode,proto3" json:"mode,omitempty"`
-	Uid           uint32                 `protobuf:"varint,2,opt,name=uid,proto3" json:"uid,omitempty"`
-	Gid           uint32                 `protobuf:"varint,3,opt,name=gid,proto3" json:"gid,omitempty"`
-	Xattrs        []*NamedValue          `protobuf:"bytes,4,rep,name=xattrs,proto3" json:"xattrs,omitempty"` // sorted by name
-	History       *AttrHistory           `protobuf:"bytes,5,opt,name=history,proto3" json:"history,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Mode    uint32                 `protobuf:"varint,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid     uint32                 `protobuf:"varint,2,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid     uint32                 `protobuf:"varint,3,opt,name=gid,proto3" json:"gid,omitempty"`
+	Xattrs  []*NamedValue          `protobuf:"bytes,4,rep,name=xattrs,proto3" json:"xattrs,omitempty"` // sorted by name
+	History *AttrHistory           `protobuf:"bytes,5,opt,name=history,proto3" json:"history,omitempty"`
+	// Since version 22.
+	Read          int64 `protobuf:"varint,6,opt,name=read,proto3" json:"read,omitempty"`                         // of a replaced version: the time of its last NoteReads
+	AtimeSet      bool  `protobuf:"varint,7,opt,name=atime_set,json=atimeSet,proto3" json:"atime_set,omitempty"` // of a base: a program has set the access time since, so read is not inherited
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3787,6 +3822,20 @@ func (x *FileAttrs) GetHistory() *AttrHistory {
 		return x.History
 	}
 	return nil
+}
+
+func (x *FileAttrs) GetRead() int64 {
+	if x != nil {
+		return x.Read
+	}
+	return 0
+}
+
+func (x *FileAttrs) GetAtimeSet() bool {
+	if x != nil {
+		return x.AtimeSet
+	}
+	return false
 }
 
 // Inheritance gives a file the changes from base to replaced.
@@ -5695,6 +5744,105 @@ func (x *SetAttr) GetIfCurrent() *IfCurrent {
 	return nil
 }
 
+// NoteReads advances the access times of files, if they are a day old. It changes nothing else, and ignores unknown ids.
+// It is the only verb of its request, and needs no session, since repeating it is harmless.
+type NoteReads struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         []uint64               `protobuf:"fixed64,1,rep,packed,name=files,proto3" json:"files,omitempty"`
+	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"` // the new access time. The leader sets it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteReads) Reset() {
+	*x = NoteReads{}
+	mi := &file_wire_shard_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteReads) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteReads) ProtoMessage() {}
+
+func (x *NoteReads) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteReads.ProtoReflect.Descriptor instead.
+func (*NoteReads) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *NoteReads) GetFiles() []uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *NoteReads) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+// ReadsNoted lists versions that replace some of the files. The client notes them too.
+type ReadsNoted struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Successors    []uint64               `protobuf:"fixed64,1,rep,packed,name=successors,proto3" json:"successors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadsNoted) Reset() {
+	*x = ReadsNoted{}
+	mi := &file_wire_shard_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadsNoted) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadsNoted) ProtoMessage() {}
+
+func (x *ReadsNoted) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadsNoted.ProtoReflect.Descriptor instead.
+func (*ReadsNoted) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *ReadsNoted) GetSuccessors() []uint64 {
+	if x != nil {
+		return x.Successors
+	}
+	return nil
+}
+
 type SetXattr struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -5711,7 +5859,7 @@ type SetXattr struct {
 
 func (x *SetXattr) Reset() {
 	*x = SetXattr{}
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5723,7 +5871,7 @@ func (x *SetXattr) String() string {
 func (*SetXattr) ProtoMessage() {}
 
 func (x *SetXattr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5736,7 +5884,7 @@ func (x *SetXattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetXattr.ProtoReflect.Descriptor instead.
 func (*SetXattr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+	return file_wire_shard_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SetXattr) GetId() uint64 {
@@ -5808,7 +5956,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5820,7 +5968,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5833,7 +5981,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetPolicy) GetDir() uint64 {
@@ -5872,7 +6020,7 @@ type Symlink struct {
 
 func (x *Symlink) Reset() {
 	*x = Symlink{}
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5884,7 +6032,7 @@ func (x *Symlink) String() string {
 func (*Symlink) ProtoMessage() {}
 
 func (x *Symlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5897,7 +6045,7 @@ func (x *Symlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Symlink.ProtoReflect.Descriptor instead.
 func (*Symlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{59}
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Symlink) GetDir() uint64 {
@@ -5952,7 +6100,7 @@ type SymlinkMade struct {
 
 func (x *SymlinkMade) Reset() {
 	*x = SymlinkMade{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5964,7 +6112,7 @@ func (x *SymlinkMade) String() string {
 func (*SymlinkMade) ProtoMessage() {}
 
 func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5977,7 +6125,7 @@ func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SymlinkMade.ProtoReflect.Descriptor instead.
 func (*SymlinkMade) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SymlinkMade) GetId() uint64 {
@@ -6008,7 +6156,7 @@ type Unlink struct {
 
 func (x *Unlink) Reset() {
 	*x = Unlink{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6020,7 +6168,7 @@ func (x *Unlink) String() string {
 func (*Unlink) ProtoMessage() {}
 
 func (x *Unlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6033,7 +6181,7 @@ func (x *Unlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlink.ProtoReflect.Descriptor instead.
 func (*Unlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Unlink) GetDir() uint64 {
@@ -6074,7 +6222,7 @@ type Unlinked struct {
 
 func (x *Unlinked) Reset() {
 	*x = Unlinked{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6086,7 +6234,7 @@ func (x *Unlinked) String() string {
 func (*Unlinked) ProtoMessage() {}
 
 func (x *Unlinked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6099,7 +6247,7 @@ func (x *Unlinked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlinked.ProtoReflect.Descriptor instead.
 func (*Unlinked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Unlinked) GetTarget() uint64 {
@@ -6136,7 +6284,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6148,7 +6296,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6161,7 +6309,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Rename) GetDir() uint64 {
@@ -6244,7 +6392,7 @@ type Renamed struct {
 
 func (x *Renamed) Reset() {
 	*x = Renamed{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6256,7 +6404,7 @@ func (x *Renamed) String() string {
 func (*Renamed) ProtoMessage() {}
 
 func (x *Renamed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6269,7 +6417,7 @@ func (x *Renamed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renamed.ProtoReflect.Descriptor instead.
 func (*Renamed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Renamed) GetUntouched() []uint64 {
@@ -6297,7 +6445,7 @@ type Undelete struct {
 
 func (x *Undelete) Reset() {
 	*x = Undelete{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6309,7 +6457,7 @@ func (x *Undelete) String() string {
 func (*Undelete) ProtoMessage() {}
 
 func (x *Undelete) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6322,7 +6470,7 @@ func (x *Undelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelete.ProtoReflect.Descriptor instead.
 func (*Undelete) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Undelete) GetDir() uint64 {
@@ -6379,7 +6527,7 @@ type AddDeleteMarker struct {
 
 func (x *AddDeleteMarker) Reset() {
 	*x = AddDeleteMarker{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6391,7 +6539,7 @@ func (x *AddDeleteMarker) String() string {
 func (*AddDeleteMarker) ProtoMessage() {}
 
 func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6404,7 +6552,7 @@ func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDeleteMarker.ProtoReflect.Descriptor instead.
 func (*AddDeleteMarker) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AddDeleteMarker) GetDir() uint64 {
@@ -6433,7 +6581,7 @@ type EdgeRef struct {
 
 func (x *EdgeRef) Reset() {
 	*x = EdgeRef{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6445,7 +6593,7 @@ func (x *EdgeRef) String() string {
 func (*EdgeRef) ProtoMessage() {}
 
 func (x *EdgeRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6458,7 +6606,7 @@ func (x *EdgeRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRef.ProtoReflect.Descriptor instead.
 func (*EdgeRef) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *EdgeRef) GetTime() int64 {
@@ -6502,7 +6650,7 @@ type DeleteVersion struct {
 
 func (x *DeleteVersion) Reset() {
 	*x = DeleteVersion{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6514,7 +6662,7 @@ func (x *DeleteVersion) String() string {
 func (*DeleteVersion) ProtoMessage() {}
 
 func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6527,7 +6675,7 @@ func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVersion.ProtoReflect.Descriptor instead.
 func (*DeleteVersion) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DeleteVersion) GetDir() uint64 {
@@ -6602,7 +6750,7 @@ type SetObjectLock struct {
 
 func (x *SetObjectLock) Reset() {
 	*x = SetObjectLock{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6614,7 +6762,7 @@ func (x *SetObjectLock) String() string {
 func (*SetObjectLock) ProtoMessage() {}
 
 func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6627,7 +6775,7 @@ func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetObjectLock.ProtoReflect.Descriptor instead.
 func (*SetObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SetObjectLock) GetDir() uint64 {
@@ -6692,7 +6840,7 @@ type RemoveSnapshotEdge struct {
 
 func (x *RemoveSnapshotEdge) Reset() {
 	*x = RemoveSnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6704,7 +6852,7 @@ func (x *RemoveSnapshotEdge) String() string {
 func (*RemoveSnapshotEdge) ProtoMessage() {}
 
 func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6717,7 +6865,7 @@ func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSnapshotEdge.ProtoReflect.Descriptor instead.
 func (*RemoveSnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RemoveSnapshotEdge) GetDir() uint64 {
@@ -6780,7 +6928,7 @@ type CondemnSpan struct {
 
 func (x *CondemnSpan) Reset() {
 	*x = CondemnSpan{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6792,7 +6940,7 @@ func (x *CondemnSpan) String() string {
 func (*CondemnSpan) ProtoMessage() {}
 
 func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6805,7 +6953,7 @@ func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CondemnSpan.ProtoReflect.Descriptor instead.
 func (*CondemnSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CondemnSpan) GetFile() uint64 {
@@ -6826,7 +6974,7 @@ type SpanCondemned struct {
 
 func (x *SpanCondemned) Reset() {
 	*x = SpanCondemned{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6838,7 +6986,7 @@ func (x *SpanCondemned) String() string {
 func (*SpanCondemned) ProtoMessage() {}
 
 func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6851,7 +6999,7 @@ func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanCondemned.ProtoReflect.Descriptor instead.
 func (*SpanCondemned) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SpanCondemned) GetNone() bool {
@@ -6888,7 +7036,7 @@ type RemoveSpan struct {
 
 func (x *RemoveSpan) Reset() {
 	*x = RemoveSpan{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6900,7 +7048,7 @@ func (x *RemoveSpan) String() string {
 func (*RemoveSpan) ProtoMessage() {}
 
 func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6913,7 +7061,7 @@ func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSpan.ProtoReflect.Descriptor instead.
 func (*RemoveSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveSpan) GetFile() uint64 {
@@ -6947,7 +7095,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6959,7 +7107,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6972,7 +7120,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -6993,7 +7141,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7005,7 +7153,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7018,7 +7166,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -7049,7 +7197,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7061,7 +7209,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7074,7 +7222,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -7115,7 +7263,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7127,7 +7275,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7140,7 +7288,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -7195,7 +7343,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7207,7 +7355,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7220,7 +7368,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -7281,7 +7429,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7293,7 +7441,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7306,7 +7454,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -7370,7 +7518,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7382,7 +7530,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7395,7 +7543,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -7461,7 +7609,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7473,7 +7621,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7486,7 +7634,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -7528,7 +7676,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7540,7 +7688,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7553,7 +7701,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -7578,7 +7726,7 @@ type BlockSearch struct {
 
 func (x *BlockSearch) Reset() {
 	*x = BlockSearch{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7590,7 +7738,7 @@ func (x *BlockSearch) String() string {
 func (*BlockSearch) ProtoMessage() {}
 
 func (x *BlockSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7603,7 +7751,7 @@ func (x *BlockSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockSearch.ProtoReflect.Descriptor instead.
 func (*BlockSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *BlockSearch) GetFirstBlock() uint64 {
@@ -7661,7 +7809,7 @@ type RecordSearch struct {
 
 func (x *RecordSearch) Reset() {
 	*x = RecordSearch{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7673,7 +7821,7 @@ func (x *RecordSearch) String() string {
 func (*RecordSearch) ProtoMessage() {}
 
 func (x *RecordSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7686,7 +7834,7 @@ func (x *RecordSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordSearch.ProtoReflect.Descriptor instead.
 func (*RecordSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RecordSearch) GetStep() RecordSearch_Step {
@@ -7732,7 +7880,7 @@ type RelocateSpan struct {
 
 func (x *RelocateSpan) Reset() {
 	*x = RelocateSpan{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7744,7 +7892,7 @@ func (x *RelocateSpan) String() string {
 func (*RelocateSpan) ProtoMessage() {}
 
 func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7757,7 +7905,7 @@ func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateSpan.ProtoReflect.Descriptor instead.
 func (*RelocateSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RelocateSpan) GetFile() uint64 {
@@ -7808,7 +7956,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7820,7 +7968,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7833,7 +7981,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -7869,7 +8017,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7881,7 +8029,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7894,7 +8042,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -7921,7 +8069,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7933,7 +8081,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7946,7 +8094,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -7967,7 +8115,7 @@ type ReportStored struct {
 
 func (x *ReportStored) Reset() {
 	*x = ReportStored{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7979,7 +8127,7 @@ func (x *ReportStored) String() string {
 func (*ReportStored) ProtoMessage() {}
 
 func (x *ReportStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7992,7 +8140,7 @@ func (x *ReportStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
 func (*ReportStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ReportStored) GetVolume() uint64 {
@@ -8028,7 +8176,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8040,7 +8188,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8053,7 +8201,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -8130,7 +8278,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8142,7 +8290,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8155,7 +8303,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *NamedValue) GetName() string {
@@ -8182,7 +8330,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8194,7 +8342,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8207,7 +8355,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -8245,7 +8393,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8257,7 +8405,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8270,7 +8418,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -8379,7 +8527,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8391,7 +8539,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8404,7 +8552,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -8471,7 +8619,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8483,7 +8631,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8496,7 +8644,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -8540,7 +8688,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8552,7 +8700,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8565,7 +8713,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -8614,7 +8762,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8626,7 +8774,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8639,7 +8787,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -8679,7 +8827,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8691,7 +8839,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8704,7 +8852,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -8725,7 +8873,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8737,7 +8885,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8750,7 +8898,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -8779,7 +8927,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8791,7 +8939,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8804,7 +8952,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -8840,7 +8988,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8852,7 +9000,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8865,7 +9013,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -8892,7 +9040,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8904,7 +9052,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8917,7 +9065,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -8942,7 +9090,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8954,7 +9102,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8967,7 +9115,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -9025,7 +9173,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9037,7 +9185,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9050,7 +9198,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -9117,7 +9265,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9129,7 +9277,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9142,7 +9290,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -9630,7 +9778,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9642,7 +9790,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9655,7 +9803,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -10090,7 +10238,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10102,7 +10250,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10115,7 +10263,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -10169,7 +10317,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10181,7 +10329,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10194,7 +10342,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Entry) GetName() string {
@@ -10296,7 +10444,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10308,7 +10456,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10321,7 +10469,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -10361,7 +10509,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10373,7 +10521,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10386,7 +10534,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -10418,7 +10566,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10430,7 +10578,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10443,7 +10591,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -10522,7 +10670,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10534,7 +10682,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10547,7 +10695,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -10603,7 +10751,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10615,7 +10763,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10628,7 +10776,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -10701,7 +10849,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10713,7 +10861,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10726,7 +10874,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -10793,7 +10941,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10805,7 +10953,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10818,7 +10966,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -10892,7 +11040,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10904,7 +11052,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10917,7 +11065,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -10976,7 +11124,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10988,7 +11136,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11001,7 +11149,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -11078,7 +11226,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11090,7 +11238,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11103,7 +11251,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -11141,7 +11289,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11153,7 +11301,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11166,7 +11314,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -11224,7 +11372,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11236,7 +11384,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11249,7 +11397,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -11294,7 +11442,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11306,7 +11454,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11319,7 +11467,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -11377,7 +11525,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11389,7 +11537,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11402,7 +11550,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -11462,7 +11610,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11474,7 +11622,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11487,7 +11635,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -11576,7 +11724,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11588,7 +11736,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11601,7 +11749,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -11711,7 +11859,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11723,7 +11871,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11736,7 +11884,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -11810,7 +11958,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11822,7 +11970,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11835,7 +11983,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -11880,7 +12028,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11892,7 +12040,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11905,7 +12053,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -11947,7 +12095,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11959,7 +12107,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11972,7 +12120,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -12007,7 +12155,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12019,7 +12167,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12032,7 +12180,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -12070,7 +12218,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12082,7 +12230,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12095,7 +12243,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -12142,7 +12290,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12154,7 +12302,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12167,7 +12315,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -12237,7 +12385,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12249,7 +12397,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12262,7 +12410,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -12289,7 +12437,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12301,7 +12449,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12314,7 +12462,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -12344,7 +12492,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12356,7 +12504,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12369,7 +12517,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -12411,7 +12559,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12423,7 +12571,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12436,7 +12584,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -12458,7 +12606,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12470,7 +12618,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12483,7 +12631,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -12518,7 +12666,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12530,7 +12678,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12543,7 +12691,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -12580,7 +12728,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12592,7 +12740,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12605,7 +12753,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -12645,7 +12793,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12657,7 +12805,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12670,7 +12818,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -12685,7 +12833,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12697,7 +12845,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12710,7 +12858,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -12738,7 +12886,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12750,7 +12898,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12763,7 +12911,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -12786,7 +12934,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12798,7 +12946,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12811,7 +12959,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -12846,7 +12994,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12858,7 +13006,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12871,7 +13019,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -12909,7 +13057,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12921,7 +13069,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12934,7 +13082,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -12977,7 +13125,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12989,7 +13137,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13002,7 +13150,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -13047,7 +13195,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13059,7 +13207,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13072,7 +13220,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -13116,7 +13264,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13128,7 +13276,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13141,7 +13289,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -13191,7 +13339,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13203,7 +13351,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13216,7 +13364,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -13249,7 +13397,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13261,7 +13409,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13274,7 +13422,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -13304,7 +13452,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13316,7 +13464,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13329,7 +13477,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -13425,7 +13573,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13437,7 +13585,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13450,7 +13598,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 type Fault struct {
@@ -13464,7 +13612,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13476,7 +13624,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13489,7 +13637,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -13522,7 +13670,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13534,7 +13682,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13547,7 +13695,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{153}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -13590,7 +13738,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13602,7 +13750,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13615,7 +13763,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154}
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -13735,7 +13883,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13747,7 +13895,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13760,7 +13908,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -13832,7 +13980,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xdd#\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\x94$\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -13932,9 +14080,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"count_link\x18U \x01(\v2\x14.eggs.wire.CountLinkH\x00R\tcountLink\x12;\n" +
 	"\frecheck_link\x18V \x01(\v2\x16.eggs.wire.RecheckLinkH\x00R\vrecheckLink\x125\n" +
 	"\n" +
-	"scan_links\x18W \x01(\v2\x14.eggs.wire.ScanLinksH\x00R\tscanLinks\x12&\n" +
+	"scan_links\x18W \x01(\v2\x14.eggs.wire.ScanLinksH\x00R\tscanLinks\x125\n" +
+	"\n" +
+	"note_reads\x18X \x01(\v2\x14.eggs.wire.NoteReadsH\x00R\tnoteReads\x12&\n" +
 	"\x05actor\x18` \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x06\n" +
-	"\x04verb\"\xb4\b\n" +
+	"\x04verb\"\xee\b\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
 	"\n" +
@@ -13958,7 +14108,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04stub\x18@ \x01(\v2\x0f.eggs.wire.StubH\x00R\x04stub\x12.\n" +
 	"\arenamed\x18A \x01(\v2\x12.eggs.wire.RenamedH\x00R\arenamed\x125\n" +
 	"\n" +
-	"file_attrs\x18B \x01(\v2\x14.eggs.wire.FileAttrsH\x00R\tfileAttrsB\b\n" +
+	"file_attrs\x18B \x01(\v2\x14.eggs.wire.FileAttrsH\x00R\tfileAttrs\x128\n" +
+	"\vreads_noted\x18C \x01(\v2\x15.eggs.wire.ReadsNotedH\x00R\n" +
+	"readsNotedB\b\n" +
 	"\x06result\"\a\n" +
 	"\x05Empty\"%\n" +
 	"\vOpenSession\x12\x16\n" +
@@ -14082,13 +14234,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04size\x18\x0f \x01(\x04R\x04size\x12\x19\n" +
 	"\bdir_time\x18\x10 \x01(\x03R\adirTime\x12*\n" +
 	"\x05lease\x18\x11 \x01(\v2\x14.eggs.wire.LinkLeaseR\x05lease\x12(\n" +
-	"\x04base\x18\x12 \x01(\v2\x14.eggs.wire.FileAttrsR\x04base\"\xa4\x01\n" +
+	"\x04base\x18\x12 \x01(\v2\x14.eggs.wire.FileAttrsR\x04base\"\xd5\x01\n" +
 	"\tFileAttrs\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x03 \x01(\rR\x03gid\x12-\n" +
 	"\x06xattrs\x18\x04 \x03(\v2\x15.eggs.wire.NamedValueR\x06xattrs\x120\n" +
-	"\ahistory\x18\x05 \x01(\v2\x16.eggs.wire.AttrHistoryR\ahistory\"i\n" +
+	"\ahistory\x18\x05 \x01(\v2\x16.eggs.wire.AttrHistoryR\ahistory\x12\x12\n" +
+	"\x04read\x18\x06 \x01(\x03R\x04read\x12\x1b\n" +
+	"\tatime_set\x18\a \x01(\bR\batimeSet\"i\n" +
 	"\vInheritance\x12(\n" +
 	"\x04base\x18\x01 \x01(\v2\x14.eggs.wire.FileAttrsR\x04base\x120\n" +
 	"\breplaced\x18\x02 \x01(\v2\x14.eggs.wire.FileAttrsR\breplaced\"6\n" +
@@ -14225,7 +14379,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05ctime\x18\t \x01(\x03R\x05ctime\x123\n" +
 	"\n" +
 	"if_current\x18\n" +
-	" \x01(\v2\x14.eggs.wire.IfCurrentR\tifCurrent\"\xdb\x01\n" +
+	" \x01(\v2\x14.eggs.wire.IfCurrentR\tifCurrent\"5\n" +
+	"\tNoteReads\x12\x14\n" +
+	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\",\n" +
+	"\n" +
+	"ReadsNoted\x12\x1e\n" +
+	"\n" +
+	"successors\x18\x01 \x03(\x06R\n" +
+	"successors\"\xdb\x01\n" +
 	"\bSetXattr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -14913,7 +15075,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 156)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 158)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -14974,158 +15136,160 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Release)(nil),            // 56: eggs.wire.Release
 	(*Scrap)(nil),              // 57: eggs.wire.Scrap
 	(*SetAttr)(nil),            // 58: eggs.wire.SetAttr
-	(*SetXattr)(nil),           // 59: eggs.wire.SetXattr
-	(*SetPolicy)(nil),          // 60: eggs.wire.SetPolicy
-	(*Symlink)(nil),            // 61: eggs.wire.Symlink
-	(*SymlinkMade)(nil),        // 62: eggs.wire.SymlinkMade
-	(*Unlink)(nil),             // 63: eggs.wire.Unlink
-	(*Unlinked)(nil),           // 64: eggs.wire.Unlinked
-	(*Rename)(nil),             // 65: eggs.wire.Rename
-	(*Renamed)(nil),            // 66: eggs.wire.Renamed
-	(*Undelete)(nil),           // 67: eggs.wire.Undelete
-	(*AddDeleteMarker)(nil),    // 68: eggs.wire.AddDeleteMarker
-	(*EdgeRef)(nil),            // 69: eggs.wire.EdgeRef
-	(*DeleteVersion)(nil),      // 70: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 71: eggs.wire.SetObjectLock
-	(*RemoveSnapshotEdge)(nil), // 72: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 73: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 74: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 75: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 76: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 77: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 78: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 79: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 80: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 81: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 82: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 83: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 84: eggs.wire.AssessSpans
-	(*BlockSearch)(nil),        // 85: eggs.wire.BlockSearch
-	(*RecordSearch)(nil),       // 86: eggs.wire.RecordSearch
-	(*RelocateSpan)(nil),       // 87: eggs.wire.RelocateSpan
-	(*ReportUsage)(nil),        // 88: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 89: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 90: eggs.wire.RecountUsage
-	(*ReportStored)(nil),       // 91: eggs.wire.ReportStored
-	(*CreateDirectory)(nil),    // 92: eggs.wire.CreateDirectory
-	(*NamedValue)(nil),         // 93: eggs.wire.NamedValue
-	(*UncreateDirectory)(nil),  // 94: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 95: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 96: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 97: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 98: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 99: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 100: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 101: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 102: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 103: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 104: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 105: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 106: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 107: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 108: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 109: eggs.wire.Lookup
-	(*Entry)(nil),              // 110: eggs.wire.Entry
-	(*Stat)(nil),               // 111: eggs.wire.Stat
-	(*Attrs)(nil),              // 112: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 113: eggs.wire.ReadDir
-	(*Entries)(nil),            // 114: eggs.wire.Entries
-	(*Browse)(nil),             // 115: eggs.wire.Browse
-	(*Browsed)(nil),            // 116: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 117: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 118: eggs.wire.GetExtents
-	(*Extent)(nil),             // 119: eggs.wire.Extent
-	(*Extents)(nil),            // 120: eggs.wire.Extents
-	(*Spans)(nil),              // 121: eggs.wire.Spans
-	(*ListTransient)(nil),      // 122: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 123: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 124: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 125: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 126: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 127: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 128: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 129: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 130: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 131: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 132: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 133: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 134: eggs.wire.ListFiles
-	(*Files)(nil),              // 135: eggs.wire.Files
-	(*BadBlock)(nil),           // 136: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 137: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 138: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 139: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 140: eggs.wire.ChangedDirs
-	(*ListStored)(nil),         // 141: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 142: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 143: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 144: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 145: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 146: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 147: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 148: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 149: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 150: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 151: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 152: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 153: eggs.wire.CheckShard
-	(*Fault)(nil),              // 154: eggs.wire.Fault
-	(*Faults)(nil),             // 155: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 156: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 157: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 158: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 159: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 160: eggs.wire.EpochStep
-	(*Error)(nil),              // 161: eggs.wire.Error
-	(*Process)(nil),            // 162: eggs.wire.Process
-	(*Attr)(nil),               // 163: eggs.wire.Attr
-	(*Register)(nil),           // 164: eggs.wire.Register
-	(*Unregister)(nil),         // 165: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 166: eggs.wire.SetLocks
-	(*Evict)(nil),              // 167: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 168: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 169: eggs.wire.Actor
-	(*Registered)(nil),         // 170: eggs.wire.Registered
-	(*LocksSet)(nil),           // 171: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 172: eggs.wire.Evicted
-	(*Certificate)(nil),        // 173: eggs.wire.Certificate
-	(*Proof)(nil),              // 174: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 175: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 176: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 177: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 178: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 179: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 180: eggs.wire.Clearance
-	(*Location)(nil),           // 181: eggs.wire.Location
-	(*Usage)(nil),              // 182: eggs.wire.Usage
-	(*Delegate)(nil),           // 183: eggs.wire.Delegate
-	(*Presence)(nil),           // 184: eggs.wire.Presence
-	(*TestLock)(nil),           // 185: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 186: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 187: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 188: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 189: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 190: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 191: eggs.wire.SpanClass
-	(*Span)(nil),               // 192: eggs.wire.Span
-	(*Safety)(nil),             // 193: eggs.wire.Safety
+	(*NoteReads)(nil),          // 59: eggs.wire.NoteReads
+	(*ReadsNoted)(nil),         // 60: eggs.wire.ReadsNoted
+	(*SetXattr)(nil),           // 61: eggs.wire.SetXattr
+	(*SetPolicy)(nil),          // 62: eggs.wire.SetPolicy
+	(*Symlink)(nil),            // 63: eggs.wire.Symlink
+	(*SymlinkMade)(nil),        // 64: eggs.wire.SymlinkMade
+	(*Unlink)(nil),             // 65: eggs.wire.Unlink
+	(*Unlinked)(nil),           // 66: eggs.wire.Unlinked
+	(*Rename)(nil),             // 67: eggs.wire.Rename
+	(*Renamed)(nil),            // 68: eggs.wire.Renamed
+	(*Undelete)(nil),           // 69: eggs.wire.Undelete
+	(*AddDeleteMarker)(nil),    // 70: eggs.wire.AddDeleteMarker
+	(*EdgeRef)(nil),            // 71: eggs.wire.EdgeRef
+	(*DeleteVersion)(nil),      // 72: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 73: eggs.wire.SetObjectLock
+	(*RemoveSnapshotEdge)(nil), // 74: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 75: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 76: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 77: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 78: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 79: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 80: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 81: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 82: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 83: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 84: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 85: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 86: eggs.wire.AssessSpans
+	(*BlockSearch)(nil),        // 87: eggs.wire.BlockSearch
+	(*RecordSearch)(nil),       // 88: eggs.wire.RecordSearch
+	(*RelocateSpan)(nil),       // 89: eggs.wire.RelocateSpan
+	(*ReportUsage)(nil),        // 90: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 91: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 92: eggs.wire.RecountUsage
+	(*ReportStored)(nil),       // 93: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 94: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 95: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 96: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 97: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 98: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 99: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 100: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 101: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 102: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 103: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 104: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 105: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 106: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 107: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 108: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 109: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 110: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 111: eggs.wire.Lookup
+	(*Entry)(nil),              // 112: eggs.wire.Entry
+	(*Stat)(nil),               // 113: eggs.wire.Stat
+	(*Attrs)(nil),              // 114: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 115: eggs.wire.ReadDir
+	(*Entries)(nil),            // 116: eggs.wire.Entries
+	(*Browse)(nil),             // 117: eggs.wire.Browse
+	(*Browsed)(nil),            // 118: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 119: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 120: eggs.wire.GetExtents
+	(*Extent)(nil),             // 121: eggs.wire.Extent
+	(*Extents)(nil),            // 122: eggs.wire.Extents
+	(*Spans)(nil),              // 123: eggs.wire.Spans
+	(*ListTransient)(nil),      // 124: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 125: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 126: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 127: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 128: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 129: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 130: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 131: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 132: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 133: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 134: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 135: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 136: eggs.wire.ListFiles
+	(*Files)(nil),              // 137: eggs.wire.Files
+	(*BadBlock)(nil),           // 138: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 139: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 140: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 141: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 142: eggs.wire.ChangedDirs
+	(*ListStored)(nil),         // 143: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 144: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 145: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 146: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 147: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 148: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 149: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 150: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 151: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 152: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 153: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 154: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 155: eggs.wire.CheckShard
+	(*Fault)(nil),              // 156: eggs.wire.Fault
+	(*Faults)(nil),             // 157: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 158: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 159: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 160: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 161: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 162: eggs.wire.EpochStep
+	(*Error)(nil),              // 163: eggs.wire.Error
+	(*Process)(nil),            // 164: eggs.wire.Process
+	(*Attr)(nil),               // 165: eggs.wire.Attr
+	(*Register)(nil),           // 166: eggs.wire.Register
+	(*Unregister)(nil),         // 167: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 168: eggs.wire.SetLocks
+	(*Evict)(nil),              // 169: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 170: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 171: eggs.wire.Actor
+	(*Registered)(nil),         // 172: eggs.wire.Registered
+	(*LocksSet)(nil),           // 173: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 174: eggs.wire.Evicted
+	(*Certificate)(nil),        // 175: eggs.wire.Certificate
+	(*Proof)(nil),              // 176: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 177: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 178: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 179: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 180: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 181: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 182: eggs.wire.Clearance
+	(*Location)(nil),           // 183: eggs.wire.Location
+	(*Usage)(nil),              // 184: eggs.wire.Usage
+	(*Delegate)(nil),           // 185: eggs.wire.Delegate
+	(*Presence)(nil),           // 186: eggs.wire.Presence
+	(*TestLock)(nil),           // 187: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 188: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 189: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 190: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 191: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 192: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 193: eggs.wire.SpanClass
+	(*Span)(nil),               // 194: eggs.wire.Span
+	(*Safety)(nil),             // 195: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	158, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	159, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	160, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	161, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	160, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	161, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	162, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	163, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	39,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	162, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	164, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	43,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	163, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	110, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	165, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	112, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -15137,23 +15301,23 @@ var file_wire_shard_proto_depIdxs = []int32{
 	56,  // 23: eggs.wire.Verb.release:type_name -> eggs.wire.Release
 	57,  // 24: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
 	58,  // 25: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	61,  // 26: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	63,  // 27: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	65,  // 28: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	60,  // 29: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	59,  // 30: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	67,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	63,  // 26: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	65,  // 27: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	67,  // 28: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	62,  // 29: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	61,  // 30: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	69,  // 31: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	164, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	165, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	166, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	167, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	166, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	167, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	168, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	169, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	68,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	70,  // 42: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
 	31,  // 43: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
 	32,  // 44: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
 	36,  // 45: eggs.wire.Verb.anchor_file:type_name -> eggs.wire.AnchorFile
@@ -15161,216 +15325,218 @@ var file_wire_shard_proto_depIdxs = []int32{
 	40,  // 47: eggs.wire.Verb.drop_link:type_name -> eggs.wire.DropLink
 	41,  // 48: eggs.wire.Verb.forget_link:type_name -> eggs.wire.ForgetLink
 	42,  // 49: eggs.wire.Verb.resize_link:type_name -> eggs.wire.ResizeLink
-	72,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	73,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	75,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	76,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	77,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	80,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	78,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	79,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	88,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	89,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	90,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	81,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	82,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	83,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	84,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	92,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	95,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	97,  // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	98,  // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	99,  // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	101, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	105, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	106, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	94,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	102, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	103, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	104, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	70,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	71,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	74,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	75,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	77,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	78,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	79,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	82,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	80,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	81,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	90,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	91,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	92,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	83,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	84,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	85,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	86,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	94,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	97,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	99,  // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	100, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	101, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	103, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	107, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	108, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	96,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	104, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	105, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	106, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	72,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	73,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
 	33,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
 	34,  // 80: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
 	52,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
 	53,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
 	54,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	86,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	87,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	91,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	168, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	88,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	89,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	93,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	170, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	44,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
 	47,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
-	169, // 92: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
-	10,  // 93: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 94: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 95: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 96: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	35,  // 97: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	64,  // 98: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	62,  // 99: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 100: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	170, // 101: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	171, // 102: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	172, // 103: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 104: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	74,  // 105: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	96,  // 106: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	100, // 107: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 108: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	38,  // 109: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	66,  // 110: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
-	28,  // 111: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
-	173, // 112: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	174, // 113: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	173, // 114: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 115: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	174, // 116: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	175, // 117: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	176, // 118: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	28,  // 119: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	93,  // 120: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	177, // 121: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
-	28,  // 122: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
-	28,  // 123: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
-	29,  // 124: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
-	29,  // 125: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
-	28,  // 126: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	178, // 127: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	43,  // 128: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	43,  // 129: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	43,  // 130: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	43,  // 131: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	51,  // 132: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	179, // 133: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	178, // 134: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 135: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 136: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	30,  // 137: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 138: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	178, // 139: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	175, // 140: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	69,  // 141: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	69,  // 142: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	180, // 143: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	69,  // 144: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	175, // 145: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	175, // 146: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	180, // 147: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	173, // 148: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	174, // 149: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	180, // 150: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 151: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	181, // 152: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	182, // 153: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	183, // 154: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	178, // 155: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	93,  // 156: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	182, // 157: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	175, // 158: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	184, // 159: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	182, // 160: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	184, // 161: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	182, // 162: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	180, // 163: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	109, // 164: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	111, // 165: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	113, // 166: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	117, // 167: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	122, // 168: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	125, // 169: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	128, // 170: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	130, // 171: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	151, // 172: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	153, // 173: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	134, // 174: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	137, // 175: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	138, // 176: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	144, // 177: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	115, // 178: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	148, // 179: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	150, // 180: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	185, // 181: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	186, // 182: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	146, // 183: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	132, // 184: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	118, // 185: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	141, // 186: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	143, // 187: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	187, // 188: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	48,  // 189: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	49,  // 190: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	159, // 191: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	161, // 192: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	110, // 193: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	112, // 194: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	114, // 195: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	121, // 196: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	124, // 197: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	127, // 198: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	129, // 199: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	131, // 200: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	152, // 201: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	155, // 202: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	135, // 203: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	140, // 204: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	145, // 205: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	116, // 206: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	149, // 207: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	135, // 208: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	171, // 209: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	188, // 210: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	147, // 211: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	133, // 212: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	120, // 213: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	142, // 214: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	189, // 215: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	190, // 216: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	50,  // 217: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	50,  // 218: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	163, // 219: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	121, // 220: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	175, // 221: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	163, // 222: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	110, // 223: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	163, // 224: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	110, // 225: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 226: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	191, // 227: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	119, // 228: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	163, // 229: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	192, // 230: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	173, // 231: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	121, // 232: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	123, // 233: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 234: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	175, // 235: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	184, // 236: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	169, // 237: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	126, // 238: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	163, // 239: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	163, // 240: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	136, // 241: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	136, // 242: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	182, // 243: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	139, // 244: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 245: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	145, // 246: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	193, // 247: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 248: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	85,  // 249: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	154, // 250: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 251: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	157, // 252: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	158, // 253: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	161, // 254: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	255, // [255:255] is the sub-list for method output_type
-	255, // [255:255] is the sub-list for method input_type
-	255, // [255:255] is the sub-list for extension type_name
-	255, // [255:255] is the sub-list for extension extendee
-	0,   // [0:255] is the sub-list for field type_name
+	59,  // 92: eggs.wire.Verb.note_reads:type_name -> eggs.wire.NoteReads
+	171, // 93: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	10,  // 94: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 95: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 96: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 97: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	35,  // 98: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	66,  // 99: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	64,  // 100: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 101: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	172, // 102: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	173, // 103: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	174, // 104: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 105: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	76,  // 106: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	98,  // 107: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	102, // 108: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 109: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	38,  // 110: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	68,  // 111: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	28,  // 112: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
+	60,  // 113: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
+	175, // 114: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	176, // 115: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	175, // 116: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 117: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	176, // 118: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	177, // 119: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	178, // 120: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 121: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	95,  // 122: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	179, // 123: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 124: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 125: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 126: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 127: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 128: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	180, // 129: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	43,  // 130: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	43,  // 131: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	43,  // 132: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	43,  // 133: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	51,  // 134: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	181, // 135: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	180, // 136: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 137: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 138: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	30,  // 139: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 140: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	180, // 141: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	177, // 142: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	71,  // 143: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	71,  // 144: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	182, // 145: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	71,  // 146: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	177, // 147: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	177, // 148: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	182, // 149: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	175, // 150: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	176, // 151: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	182, // 152: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 153: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	183, // 154: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	184, // 155: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	185, // 156: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	180, // 157: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	95,  // 158: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	184, // 159: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	177, // 160: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	186, // 161: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	184, // 162: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	186, // 163: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	184, // 164: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	182, // 165: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	111, // 166: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	113, // 167: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	115, // 168: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	119, // 169: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	124, // 170: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	127, // 171: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	130, // 172: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	132, // 173: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	153, // 174: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	155, // 175: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	136, // 176: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	139, // 177: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	140, // 178: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	146, // 179: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	117, // 180: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	150, // 181: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	152, // 182: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	187, // 183: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	188, // 184: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	148, // 185: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	134, // 186: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	120, // 187: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	143, // 188: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	145, // 189: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	189, // 190: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	48,  // 191: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	49,  // 192: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	161, // 193: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	163, // 194: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	112, // 195: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	114, // 196: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	116, // 197: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	123, // 198: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	126, // 199: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	129, // 200: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	131, // 201: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	133, // 202: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	154, // 203: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	157, // 204: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	137, // 205: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	142, // 206: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	147, // 207: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	118, // 208: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	151, // 209: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	137, // 210: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	173, // 211: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	190, // 212: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	149, // 213: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	135, // 214: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	122, // 215: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	144, // 216: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	191, // 217: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	192, // 218: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	50,  // 219: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	50,  // 220: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	165, // 221: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	123, // 222: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	177, // 223: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	165, // 224: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	112, // 225: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	165, // 226: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	112, // 227: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 228: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	193, // 229: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	121, // 230: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	165, // 231: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	194, // 232: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	175, // 233: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	123, // 234: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	125, // 235: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 236: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	177, // 237: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	186, // 238: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	171, // 239: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	128, // 240: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	165, // 241: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	165, // 242: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	138, // 243: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	138, // 244: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	184, // 245: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	141, // 246: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 247: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	147, // 248: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	195, // 249: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 250: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	87,  // 251: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	156, // 252: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 253: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	159, // 254: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	160, // 255: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	163, // 256: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	257, // [257:257] is the sub-list for method output_type
+	257, // [257:257] is the sub-list for method input_type
+	257, // [257:257] is the sub-list for extension type_name
+	257, // [257:257] is the sub-list for extension extendee
+	0,   // [0:257] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -15461,6 +15627,7 @@ func file_wire_shard_proto_init() {
 		(*Verb_CountLink)(nil),
 		(*Verb_RecheckLink)(nil),
 		(*Verb_ScanLinks)(nil),
+		(*Verb_NoteReads)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -15482,8 +15649,9 @@ func file_wire_shard_proto_init() {
 		(*Result_Stub)(nil),
 		(*Result_Renamed)(nil),
 		(*Result_FileAttrs)(nil),
+		(*Result_ReadsNoted)(nil),
 	}
-	file_wire_shard_proto_msgTypes[105].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[107].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -15512,7 +15680,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListLinks)(nil),
 		(*ShardQuery_StatLinks)(nil),
 	}
-	file_wire_shard_proto_msgTypes[106].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[108].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -15546,7 +15714,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   156,
+			NumMessages:   158,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

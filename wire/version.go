@@ -76,7 +76,8 @@ import (
 //	22 2026-12-31  administration (since 46890875). Requests and snapshot edges name their actor: see package actor.
 //	               Schedules have a monthly period: see package retention.
 //	               The coordinator records the path and drive of each disk: see package cdc.
-//	               Clients report their load, and locks name a user: see packages load and registration
+//	               Clients report their load, and locks name a user: see packages load and registration.
+//	               Shards record when files are read: see package atime
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -154,6 +155,8 @@ const (
 	DriveVersion    = 22 // the facts have the last known path and drive of each disk
 	LoadVersion     = 22 // clients report their load, and nodes count the requests of each connection
 	LockUserVersion = 22 // locks name a user
+
+	ReadTimesVersion = 22 // shards record when files are read
 )
 
 // oldest is the oldest supported version, that of the first release.
