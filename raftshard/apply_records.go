@@ -68,7 +68,7 @@ func (r *records[T, R]) reset(table byte, only uint64) {
 
 // get returns the record of id, or nil if there is none for the request. The caller may change it after touch.
 func (r *records[T, R]) get(tx statestore.Reader, id eggs.InodeID) *T {
-	if rec := r.slot(tx, id).rec; r.only == 0 || chargeOf(rec).volume == r.only {
+	if rec := r.slot(tx, id).rec; r.only == 0 || volumeOfRecord(rec) == r.only {
 		return rec
 	}
 	return nil

@@ -101,7 +101,7 @@ var unguardedVerbs = map[string]string{
 	"readers need them": "release order_names unregister set_locks evict",
 	"they are maintenance": `drop_link forget_link remove_snapshot_edge condemn_span remove_span remove_file
 		remove_directory swap_span release_directory leave_directory report_usage usage_reported recount_usage
-		widen_span rewrite_span mark_damaged assess_spans record_search relocate_span report_stored guard_volume
+		widen_span rewrite_span mark_damaged assess_spans record_search relocate_span report_stored guard_volume move_charge
 		place_link count_link recheck_link scan_links`,
 	"the coordinator checks its transactions": `create_directory create_edge lock_edge unlock_edge remove_owner
 		restore_owner remove_edge make_transient uncreate_directory set_owner lock_directory unlock_directory

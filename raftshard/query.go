@@ -182,6 +182,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listLinks(x.ListLinks)
 	case *wire.ShardQuery_StatLinks:
 		return a.statLinks(x.StatLinks)
+	case *wire.ShardQuery_ListNameless:
+		return a.listNameless(x.ListNameless)
 	case *wire.ShardQuery_ListStored:
 		return a.listStored()
 	case *wire.ShardQuery_StatVolumes:

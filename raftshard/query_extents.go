@@ -95,3 +95,36 @@ func (a *query) addLayouts(x *wire.Extent, limit int) (n int) {
 	})
 	return n
 }
+
+// listNameless answers with each pair of a file and a nameless holder of its spans. It stops between two files only.
+func (a *query) listNameless(v *wire.ListNameless) error {
+	out, budget := &wire.NamelessUses{Next: v.GetAfter(), End: true}, listLimit(v.GetLimit())
+	seen := map[eggs.InodeID]bool{} // the holders of the file out.Next
+	a.r.Scan(after(key1(tableExtent, v.GetAfter())), []byte{tableExtent + 1}, false, func(k, val []byte) bool {
+		file := u64(k[1:])
+		if file != out.Next {
+			if budget <= 0 {
+				out.End = false
+				return false
+			}
+			out.Next = file
+			clear(seen)
+		}
+		budget--
+		x, ok := decodeExtent(k, val)
+		if !ok || seen[x.holder] {
+			return true
+		}
+		seen[x.holder] = true
+		if holder := a.anyFile(x.holder); holder.GetNameless() {
+			_, transient := a.r.Get(key1(tableTransient, file))
+			out.Uses = append(out.Uses, &wire.NamelessUse{
+				File: file, Volume: a.anyFile(eggs.InodeID(file)).GetVolume(), Transient: transient,
+				Holder: uint64(x.holder), HolderBytes: holder.heldBytes(), ChargedTo: chargeOf(holder).volume,
+			})
+		}
+		return true
+	})
+	a.answer.Answer = &wire.ShardAnswer_ListNameless{ListNameless: out}
+	return nil
+}

@@ -527,6 +527,9 @@ type FileRecord struct {
 	AccessChanged int64             `protobuf:"fixed64,26,opt,name=access_changed,json=accessChanged,proto3" json:"access_changed,omitempty"` // as in wire.Attr. Since protocol version 19
 	Succession    *SuccessionRecord `protobuf:"bytes,27,opt,name=succession,proto3" json:"succession,omitempty"`                              // since protocol version 20
 	Read          int64             `protobuf:"fixed64,28,opt,name=read,proto3" json:"read,omitempty"`                                        // the last wire.NoteReads since atime was set. Snapshots ignore it. Since protocol version 22
+	// Of a file that is or was nameless: the volume in whose StoredBytes it counts instead of its own, or the cluster's
+	// root for none. It gives no access to the file. Since protocol version 22.
+	ChargedTo     uint64 `protobuf:"fixed64,29,opt,name=charged_to,json=chargedTo,proto3" json:"charged_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -753,6 +756,13 @@ func (x *FileRecord) GetSuccession() *SuccessionRecord {
 func (x *FileRecord) GetRead() int64 {
 	if x != nil {
 		return x.Read
+	}
+	return 0
+}
+
+func (x *FileRecord) GetChargedTo() uint64 {
+	if x != nil {
+		return x.ChargedTo
 	}
 	return 0
 }
@@ -2206,7 +2216,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\xa9\x06\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\xc8\x06\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -2241,7 +2251,9 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
 	"succession\x18\x1b \x01(\v2 .eggs.raftshard.SuccessionRecordR\n" +
 	"succession\x12\x12\n" +
-	"\x04read\x18\x1c \x01(\x10R\x04read\"\xc2\x01\n" +
+	"\x04read\x18\x1c \x01(\x10R\x04read\x12\x1d\n" +
+	"\n" +
+	"charged_to\x18\x1d \x01(\x06R\tchargedTo\"\xc2\x01\n" +
 	"\x10SuccessionRecord\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\x04R\x04mode\x12\x10\n" +

@@ -103,6 +103,7 @@ var sessionHandlers = map[string]handler{
 	"ReportUsage":        handle((*wire.Verb).GetReportUsage, (*apply).reportUsage),
 	"UsageReported":      handle((*wire.Verb).GetUsageReported, (*apply).usageReported),
 	"RecountUsage":       handle((*wire.Verb).GetRecountUsage, (*apply).recountUsage),
+	"MoveCharge":         handle((*wire.Verb).GetMoveCharge, (*apply).moveCharge),
 	"ReportStored":       handle((*wire.Verb).GetReportStored, (*apply).reportStored),
 	"GuardVolume":        handle((*wire.Verb).GetGuardVolume, (*apply).guardVolume),
 	"WidenSpan":          handle((*wire.Verb).GetWidenSpan, (*apply).widenSpan),

@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"eggsfs/eggs"
@@ -25,7 +26,20 @@ func (a *apply) confinedTo() uint64 { return a.req.Confinement.GetVolume() }
 // isVolumeRoot reports whether a directory is the root of a volume.
 func isVolumeRoot(id eggs.InodeID, d *DirectoryRecord) bool { return d.Volume == uint64(id) }
 
-// charge is the volume of an inode, and what the inode counts in its StoredBytes.
+// volumeOfRecord returns the volume of a record of any of the three tables of inodes, which may be nil.
+func volumeOfRecord(rec any) uint64 {
+	switch r := rec.(type) {
+	case *DirectoryRecord:
+		return r.GetVolume()
+	case *FileRecord:
+		return r.GetVolume()
+	case *TransientRecord:
+		return r.GetFile().GetVolume()
+	}
+	return 0
+}
+
+// charge is what an inode counts in the StoredBytes of a volume. That is its own volume, except after moveCharge.
 type charge struct{ volume, bytes uint64 }
 
 // chargeOf returns that of a record of any of the three tables of inodes, which may be nil.
@@ -36,8 +50,8 @@ func chargeOf(rec any) charge {
 			return charge{r.Volume, inodeBytes + xattrBytes(r.Xattrs) + snapshotEdgeBytes*r.Snapshots}
 		}
 	case *FileRecord:
-		if r.GetVolume() != 0 {
-			return charge{r.Volume, inodeBytes + xattrBytes(r.Xattrs) + r.heldBytes()}
+		if volume := cmp.Or(r.GetChargedTo(), r.GetVolume()); volume != 0 && r.ChargedTo != uint64(eggs.Root) {
+			return charge{volume, inodeBytes + xattrBytes(r.Xattrs) + r.heldBytes()}
 		}
 	case *TransientRecord:
 		return chargeOf(r.GetFile())
@@ -97,6 +111,19 @@ func (a *apply) reportStored(v *wire.ReportStored) (*wire.Result, error) {
 	if id, d, err := a.dir(v.Volume); err == nil && isVolumeRoot(id, d) {
 		d.Stored = v.Bytes
 		a.dirs.touch(a.tx, id)
+	}
+	return nil, nil
+}
+
+// moveCharge leaves the file in its volume: the keys of the other one must not read more of it than their files share.
+func (a *apply) moveCharge(v *wire.MoveCharge) (*wire.Result, error) {
+	id, to := eggs.InodeID(v.File), cmp.Or(eggs.InodeID(v.To), eggs.Root)
+	if !to.Valid() || !to.IsDir() || to.IsAnchor() {
+		return nil, fail(eggs.Invalid, to, "", "not the id of a volume")
+	}
+	if f := a.files.get(a.tx, id); f.GetNameless() && chargeOf(f).volume == v.From {
+		f.ChargedTo = uint64(to)
+		a.files.touch(a.tx, id)
 	}
 	return nil, nil
 }

@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -633,6 +633,7 @@ type Verb struct {
 	//	*Verb_RecheckLink
 	//	*Verb_ScanLinks
 	//	*Verb_NoteReads
+	//	*Verb_MoveCharge
 	Verb isVerb_Verb `protobuf_oneof:"verb"`
 	// Of a verb that may end a name, or is administrative. Absent in a request: that of the Hello. Since version 22.
 	Actor         *Actor `protobuf:"bytes,96,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -1379,6 +1380,15 @@ func (x *Verb) GetNoteReads() *NoteReads {
 	return nil
 }
 
+func (x *Verb) GetMoveCharge() *MoveCharge {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_MoveCharge); ok {
+			return x.MoveCharge
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetActor() *Actor {
 	if x != nil {
 		return x.Actor
@@ -1708,6 +1718,10 @@ type Verb_NoteReads struct {
 	NoteReads *NoteReads `protobuf:"bytes,88,opt,name=note_reads,json=noteReads,proto3,oneof"` // since version 22
 }
 
+type Verb_MoveCharge struct {
+	MoveCharge *MoveCharge `protobuf:"bytes,97,opt,name=move_charge,json=moveCharge,proto3,oneof"` // since version 22
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1863,6 +1877,8 @@ func (*Verb_RecheckLink) isVerb_Verb() {}
 func (*Verb_ScanLinks) isVerb_Verb() {}
 
 func (*Verb_NoteReads) isVerb_Verb() {}
+
+func (*Verb_MoveCharge) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8104,6 +8120,68 @@ func (x *RecountUsage) GetDir() uint64 {
 	return 0
 }
 
+// MoveCharge makes a nameless file count in the StoredBytes of another volume; 0 stands for none. It is a no-op unless
+// the file is nameless and counts in from.
+type MoveCharge struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	From          uint64                 `protobuf:"fixed64,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            uint64                 `protobuf:"fixed64,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveCharge) Reset() {
+	*x = MoveCharge{}
+	mi := &file_wire_shard_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveCharge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveCharge) ProtoMessage() {}
+
+func (x *MoveCharge) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveCharge.ProtoReflect.Descriptor instead.
+func (*MoveCharge) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *MoveCharge) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *MoveCharge) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *MoveCharge) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
 // ReportStored records the sum of all shards' StoredBytes in a volume's root. It is a no-op if there is no such root.
 type ReportStored struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -8115,7 +8193,7 @@ type ReportStored struct {
 
 func (x *ReportStored) Reset() {
 	*x = ReportStored{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8127,7 +8205,7 @@ func (x *ReportStored) String() string {
 func (*ReportStored) ProtoMessage() {}
 
 func (x *ReportStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8140,7 +8218,7 @@ func (x *ReportStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
 func (*ReportStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ReportStored) GetVolume() uint64 {
@@ -8176,7 +8254,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8188,7 +8266,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8201,7 +8279,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -8278,7 +8356,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8290,7 +8368,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8303,7 +8381,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *NamedValue) GetName() string {
@@ -8330,7 +8408,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8342,7 +8420,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8355,7 +8433,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -8393,7 +8471,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8405,7 +8483,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8418,7 +8496,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -8527,7 +8605,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8539,7 +8617,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8552,7 +8630,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -8619,7 +8697,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8631,7 +8709,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8644,7 +8722,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -8688,7 +8766,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8700,7 +8778,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8713,7 +8791,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -8762,7 +8840,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8774,7 +8852,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8787,7 +8865,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -8827,7 +8905,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8839,7 +8917,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8852,7 +8930,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -8873,7 +8951,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8885,7 +8963,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8898,7 +8976,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -8927,7 +9005,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8939,7 +9017,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8952,7 +9030,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -8988,7 +9066,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9078,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9091,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -9040,7 +9118,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9052,7 +9130,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9065,7 +9143,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -9090,7 +9168,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9102,7 +9180,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9115,7 +9193,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -9173,7 +9251,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9185,7 +9263,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9198,7 +9276,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -9255,6 +9333,7 @@ type ShardQuery struct {
 	//	*ShardQuery_ListChanges
 	//	*ShardQuery_ListLinks
 	//	*ShardQuery_StatLinks
+	//	*ShardQuery_ListNameless
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
 	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
@@ -9265,7 +9344,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9277,7 +9356,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9290,7 +9369,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -9550,6 +9629,15 @@ func (x *ShardQuery) GetStatLinks() *StatLinks {
 	return nil
 }
 
+func (x *ShardQuery) GetListNameless() *ListNameless {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_ListNameless); ok {
+			return x.ListNameless
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -9683,6 +9771,10 @@ type ShardQuery_StatLinks struct {
 	StatLinks *StatLinks `protobuf:"bytes,31,opt,name=stat_links,json=statLinks,proto3,oneof"`
 }
 
+type ShardQuery_ListNameless struct {
+	ListNameless *ListNameless `protobuf:"bytes,33,opt,name=list_nameless,json=listNameless,proto3,oneof"` // since version 22
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -9737,6 +9829,8 @@ func (*ShardQuery_ListLinks) isShardQuery_Query() {}
 
 func (*ShardQuery_StatLinks) isShardQuery_Query() {}
 
+func (*ShardQuery_ListNameless) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -9768,6 +9862,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_ListChanges
 	//	*ShardAnswer_ListLinks
 	//	*ShardAnswer_StatLinks
+	//	*ShardAnswer_ListNameless
 	Answer isShardAnswer_Answer `protobuf_oneof:"answer"`
 	// For a query of an epoch, and a Stat with presences: the highest SnapshotCatalog.removals by which the shard has
 	// freed something. The answer may lack what only snapshots retained that were removed by then. Since version 16.
@@ -9778,7 +9873,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9790,7 +9885,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9803,7 +9898,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -10054,6 +10149,15 @@ func (x *ShardAnswer) GetStatLinks() *Links {
 	return nil
 }
 
+func (x *ShardAnswer) GetListNameless() *NamelessUses {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_ListNameless); ok {
+			return x.ListNameless
+		}
+	}
+	return nil
+}
+
 func (x *ShardAnswer) GetRemovals() uint64 {
 	if x != nil {
 		return x.Removals
@@ -10169,6 +10273,10 @@ type ShardAnswer_StatLinks struct {
 	StatLinks *Links `protobuf:"bytes,31,opt,name=stat_links,json=statLinks,proto3,oneof"`
 }
 
+type ShardAnswer_ListNameless struct {
+	ListNameless *NamelessUses `protobuf:"bytes,32,opt,name=list_nameless,json=listNameless,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -10221,6 +10329,8 @@ func (*ShardAnswer_ListLinks) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_StatLinks) isShardAnswer_Answer() {}
 
+func (*ShardAnswer_ListNameless) isShardAnswer_Answer() {}
+
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
 //
@@ -10238,7 +10348,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10250,7 +10360,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10263,7 +10373,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -10317,7 +10427,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10329,7 +10439,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10342,7 +10452,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Entry) GetName() string {
@@ -10444,7 +10554,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10456,7 +10566,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10469,7 +10579,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -10509,7 +10619,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10521,7 +10631,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10534,7 +10644,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -10566,7 +10676,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10578,7 +10688,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10591,7 +10701,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -10670,7 +10780,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10682,7 +10792,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10695,7 +10805,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -10751,7 +10861,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10763,7 +10873,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10776,7 +10886,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -10849,7 +10959,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10861,7 +10971,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10874,7 +10984,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -10941,7 +11051,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10953,7 +11063,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10966,7 +11076,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -11040,7 +11150,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11052,7 +11162,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11065,7 +11175,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -11124,7 +11234,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11136,7 +11246,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11149,7 +11259,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -11226,7 +11336,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11238,7 +11348,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11251,7 +11361,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -11289,7 +11399,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11301,7 +11411,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11314,7 +11424,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -11372,7 +11482,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11384,7 +11494,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11397,7 +11507,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -11442,7 +11552,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11454,7 +11564,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11467,7 +11577,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -11525,7 +11635,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11537,7 +11647,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11550,7 +11660,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -11610,7 +11720,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11622,7 +11732,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11635,7 +11745,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -11724,7 +11834,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11736,7 +11846,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11749,7 +11859,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -11859,7 +11969,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11871,7 +11981,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11884,7 +11994,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -11958,7 +12068,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11970,7 +12080,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11983,7 +12093,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -12028,7 +12138,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12040,7 +12150,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12053,7 +12163,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -12095,7 +12205,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12107,7 +12217,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12120,7 +12230,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -12155,7 +12265,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12167,7 +12277,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12180,7 +12290,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -12218,7 +12328,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12230,7 +12340,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12243,7 +12353,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -12290,7 +12400,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12302,7 +12412,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12315,7 +12425,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -12385,7 +12495,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12397,7 +12507,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12410,7 +12520,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -12437,7 +12547,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12449,7 +12559,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12462,7 +12572,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -12492,7 +12602,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12504,7 +12614,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12517,7 +12627,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -12559,7 +12669,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12571,7 +12681,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12584,7 +12694,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -12606,7 +12716,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12618,7 +12728,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12631,7 +12741,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -12666,7 +12776,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12678,7 +12788,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12691,7 +12801,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -12728,7 +12838,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12740,7 +12850,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12753,7 +12863,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -12784,6 +12894,205 @@ func (x *ChangedDirs) GetScan() bool {
 	return false
 }
 
+// ListNameless lists the uses of nameless files, which are kept only because others share their spans. It examines
+// about limit extents, of the files with ids above after. So a page that is not the last may be empty.
+type ListNameless struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         uint64                 `protobuf:"fixed64,1,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNameless) Reset() {
+	*x = ListNameless{}
+	mi := &file_wire_shard_proto_msgTypes[142]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNameless) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNameless) ProtoMessage() {}
+
+func (x *ListNameless) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[142]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNameless.ProtoReflect.Descriptor instead.
+func (*ListNameless) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+}
+
+func (x *ListNameless) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ListNameless) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type NamelessUses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Uses          []*NamelessUse         `protobuf:"bytes,1,rep,name=uses,proto3" json:"uses,omitempty"`
+	Next          uint64                 `protobuf:"fixed64,2,opt,name=next,proto3" json:"next,omitempty"`
+	End           bool                   `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamelessUses) Reset() {
+	*x = NamelessUses{}
+	mi := &file_wire_shard_proto_msgTypes[143]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamelessUses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamelessUses) ProtoMessage() {}
+
+func (x *NamelessUses) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[143]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamelessUses.ProtoReflect.Descriptor instead.
+func (*NamelessUses) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+}
+
+func (x *NamelessUses) GetUses() []*NamelessUse {
+	if x != nil {
+		return x.Uses
+	}
+	return nil
+}
+
+func (x *NamelessUses) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *NamelessUses) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+// NamelessUse says that a file shares spans of a nameless one.
+type NamelessUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Volume        uint64                 `protobuf:"fixed64,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	Transient     bool                   `protobuf:"varint,3,opt,name=transient,proto3" json:"transient,omitempty"` // the file has no name, and may still join a volume
+	Holder        uint64                 `protobuf:"fixed64,4,opt,name=holder,proto3" json:"holder,omitempty"`
+	HolderBytes   uint64                 `protobuf:"varint,5,opt,name=holder_bytes,json=holderBytes,proto3" json:"holder_bytes,omitempty"` // as in Extent
+	ChargedTo     uint64                 `protobuf:"fixed64,6,opt,name=charged_to,json=chargedTo,proto3" json:"charged_to,omitempty"`      // the volume in whose StoredBytes the holder counts; 0: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamelessUse) Reset() {
+	*x = NamelessUse{}
+	mi := &file_wire_shard_proto_msgTypes[144]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamelessUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamelessUse) ProtoMessage() {}
+
+func (x *NamelessUse) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[144]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamelessUse.ProtoReflect.Descriptor instead.
+func (*NamelessUse) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+}
+
+func (x *NamelessUse) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *NamelessUse) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *NamelessUse) GetTransient() bool {
+	if x != nil {
+		return x.Transient
+	}
+	return false
+}
+
+func (x *NamelessUse) GetHolder() uint64 {
+	if x != nil {
+		return x.Holder
+	}
+	return 0
+}
+
+func (x *NamelessUse) GetHolderBytes() uint64 {
+	if x != nil {
+		return x.HolderBytes
+	}
+	return 0
+}
+
+func (x *NamelessUse) GetChargedTo() uint64 {
+	if x != nil {
+		return x.ChargedTo
+	}
+	return 0
+}
+
 // ListStored lists what each volume stores in the shard.
 type ListStored struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -12793,7 +13102,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12805,7 +13114,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12818,7 +13127,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -12833,7 +13142,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12845,7 +13154,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12858,7 +13167,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -12886,7 +13195,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12898,7 +13207,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12911,7 +13220,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -12934,7 +13243,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12946,7 +13255,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12959,7 +13268,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -12994,7 +13303,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13006,7 +13315,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13019,7 +13328,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -13057,7 +13366,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13069,7 +13378,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13082,7 +13391,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -13125,7 +13434,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13137,7 +13446,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13150,7 +13459,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -13195,7 +13504,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13207,7 +13516,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13220,7 +13529,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -13264,7 +13573,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13276,7 +13585,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13289,7 +13598,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -13339,7 +13648,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13351,7 +13660,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13364,7 +13673,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -13397,7 +13706,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13409,7 +13718,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13422,7 +13731,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -13452,7 +13761,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13464,7 +13773,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13477,7 +13786,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -13573,7 +13882,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13585,7 +13894,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13598,7 +13907,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{153}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 type Fault struct {
@@ -13612,7 +13921,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13624,7 +13933,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13637,7 +13946,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -13670,7 +13979,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13682,7 +13991,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13695,7 +14004,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -13738,7 +14047,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13750,7 +14059,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13763,7 +14072,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+	return file_wire_shard_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -13883,7 +14192,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13895,7 +14204,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13908,7 +14217,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -13980,7 +14289,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\x94$\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xce$\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -14082,7 +14391,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"scan_links\x18W \x01(\v2\x14.eggs.wire.ScanLinksH\x00R\tscanLinks\x125\n" +
 	"\n" +
-	"note_reads\x18X \x01(\v2\x14.eggs.wire.NoteReadsH\x00R\tnoteReads\x12&\n" +
+	"note_reads\x18X \x01(\v2\x14.eggs.wire.NoteReadsH\x00R\tnoteReads\x128\n" +
+	"\vmove_charge\x18a \x01(\v2\x15.eggs.wire.MoveChargeH\x00R\n" +
+	"moveCharge\x12&\n" +
 	"\x05actor\x18` \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x06\n" +
 	"\x04verb\"\xee\b\n" +
 	"\x06Result\x12A\n" +
@@ -14567,7 +14878,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x03R\x05stamp\" \n" +
 	"\fRecountUsage\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"<\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\"D\n" +
+	"\n" +
+	"MoveCharge\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\x06R\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\x06R\x02to\"<\n" +
 	"\fReportStored\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x98\x02\n" +
@@ -14654,7 +14970,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\x9d\r\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xdd\r\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -14696,11 +15012,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"list_links\x18\x1e \x01(\v2\x14.eggs.wire.ListLinksH\x00R\tlistLinks\x125\n" +
 	"\n" +
-	"stat_links\x18\x1f \x01(\v2\x14.eggs.wire.StatLinksH\x00R\tstatLinks\x12\x16\n" +
+	"stat_links\x18\x1f \x01(\v2\x14.eggs.wire.StatLinksH\x00R\tstatLinks\x12>\n" +
+	"\rlist_nameless\x18! \x01(\v2\x17.eggs.wire.ListNamelessH\x00R\flistNameless\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
 	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12\x16\n" +
 	"\x06client\x18  \x01(\x06R\x06clientB\a\n" +
-	"\x05query\"\x91\f\n" +
+	"\x05query\"\xd1\f\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -14739,7 +15056,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"list_links\x18\x1e \x01(\v2\x10.eggs.wire.LinksH\x00R\tlistLinks\x121\n" +
 	"\n" +
-	"stat_links\x18\x1f \x01(\v2\x10.eggs.wire.LinksH\x00R\tstatLinks\x12\x1a\n" +
+	"stat_links\x18\x1f \x01(\v2\x10.eggs.wire.LinksH\x00R\tstatLinks\x12>\n" +
+	"\rlist_nameless\x18  \x01(\v2\x17.eggs.wire.NamelessUsesH\x00R\flistNameless\x12\x1a\n" +
 	"\bremovals\x18\x1c \x01(\x04R\bremovalsB\b\n" +
 	"\x06answer\"T\n" +
 	"\x06Lookup\x12\x10\n" +
@@ -14959,7 +15277,22 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04dirs\x18\x01 \x03(\v2\x15.eggs.wire.ChangedDirR\x04dirs\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12%\n" +
 	"\x05links\x18\x03 \x03(\v2\x0f.eggs.wire.LinkR\x05links\x12\x12\n" +
-	"\x04scan\x18\x04 \x01(\bR\x04scan\"\f\n" +
+	"\x04scan\x18\x04 \x01(\bR\x04scan\":\n" +
+	"\fListNameless\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"`\n" +
+	"\fNamelessUses\x12*\n" +
+	"\x04uses\x18\x01 \x03(\v2\x16.eggs.wire.NamelessUseR\x04uses\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\x06R\x04next\x12\x10\n" +
+	"\x03end\x18\x03 \x01(\bR\x03end\"\xb1\x01\n" +
+	"\vNamelessUse\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\x06R\x06volume\x12\x1c\n" +
+	"\ttransient\x18\x03 \x01(\bR\ttransient\x12\x16\n" +
+	"\x06holder\x18\x04 \x01(\x06R\x06holder\x12!\n" +
+	"\fholder_bytes\x18\x05 \x01(\x04R\vholderBytes\x12\x1d\n" +
+	"\n" +
+	"charged_to\x18\x06 \x01(\x06R\tchargedTo\"\f\n" +
 	"\n" +
 	"ListStored\"=\n" +
 	"\vStoredBytes\x12\x18\n" +
@@ -15075,7 +15408,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 158)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 162)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -15170,126 +15503,130 @@ var file_wire_shard_proto_goTypes = []any{
 	(*ReportUsage)(nil),        // 90: eggs.wire.ReportUsage
 	(*UsageReported)(nil),      // 91: eggs.wire.UsageReported
 	(*RecountUsage)(nil),       // 92: eggs.wire.RecountUsage
-	(*ReportStored)(nil),       // 93: eggs.wire.ReportStored
-	(*CreateDirectory)(nil),    // 94: eggs.wire.CreateDirectory
-	(*NamedValue)(nil),         // 95: eggs.wire.NamedValue
-	(*UncreateDirectory)(nil),  // 96: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 97: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 98: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 99: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 100: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 101: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 102: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 103: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 104: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 105: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 106: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 107: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 108: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 109: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 110: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 111: eggs.wire.Lookup
-	(*Entry)(nil),              // 112: eggs.wire.Entry
-	(*Stat)(nil),               // 113: eggs.wire.Stat
-	(*Attrs)(nil),              // 114: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 115: eggs.wire.ReadDir
-	(*Entries)(nil),            // 116: eggs.wire.Entries
-	(*Browse)(nil),             // 117: eggs.wire.Browse
-	(*Browsed)(nil),            // 118: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 119: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 120: eggs.wire.GetExtents
-	(*Extent)(nil),             // 121: eggs.wire.Extent
-	(*Extents)(nil),            // 122: eggs.wire.Extents
-	(*Spans)(nil),              // 123: eggs.wire.Spans
-	(*ListTransient)(nil),      // 124: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 125: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 126: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 127: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 128: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 129: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 130: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 131: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 132: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 133: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 134: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 135: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 136: eggs.wire.ListFiles
-	(*Files)(nil),              // 137: eggs.wire.Files
-	(*BadBlock)(nil),           // 138: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 139: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 140: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 141: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 142: eggs.wire.ChangedDirs
-	(*ListStored)(nil),         // 143: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 144: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 145: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 146: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 147: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 148: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 149: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 150: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 151: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 152: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 153: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 154: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 155: eggs.wire.CheckShard
-	(*Fault)(nil),              // 156: eggs.wire.Fault
-	(*Faults)(nil),             // 157: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 158: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 159: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 160: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 161: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 162: eggs.wire.EpochStep
-	(*Error)(nil),              // 163: eggs.wire.Error
-	(*Process)(nil),            // 164: eggs.wire.Process
-	(*Attr)(nil),               // 165: eggs.wire.Attr
-	(*Register)(nil),           // 166: eggs.wire.Register
-	(*Unregister)(nil),         // 167: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 168: eggs.wire.SetLocks
-	(*Evict)(nil),              // 169: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 170: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 171: eggs.wire.Actor
-	(*Registered)(nil),         // 172: eggs.wire.Registered
-	(*LocksSet)(nil),           // 173: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 174: eggs.wire.Evicted
-	(*Certificate)(nil),        // 175: eggs.wire.Certificate
-	(*Proof)(nil),              // 176: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 177: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 178: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 179: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 180: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 181: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 182: eggs.wire.Clearance
-	(*Location)(nil),           // 183: eggs.wire.Location
-	(*Usage)(nil),              // 184: eggs.wire.Usage
-	(*Delegate)(nil),           // 185: eggs.wire.Delegate
-	(*Presence)(nil),           // 186: eggs.wire.Presence
-	(*TestLock)(nil),           // 187: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 188: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 189: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 190: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 191: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 192: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 193: eggs.wire.SpanClass
-	(*Span)(nil),               // 194: eggs.wire.Span
-	(*Safety)(nil),             // 195: eggs.wire.Safety
+	(*MoveCharge)(nil),         // 93: eggs.wire.MoveCharge
+	(*ReportStored)(nil),       // 94: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 95: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 96: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 97: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 98: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 99: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 100: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 101: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 102: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 103: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 104: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 105: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 106: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 107: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 108: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 109: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 110: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 111: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 112: eggs.wire.Lookup
+	(*Entry)(nil),              // 113: eggs.wire.Entry
+	(*Stat)(nil),               // 114: eggs.wire.Stat
+	(*Attrs)(nil),              // 115: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 116: eggs.wire.ReadDir
+	(*Entries)(nil),            // 117: eggs.wire.Entries
+	(*Browse)(nil),             // 118: eggs.wire.Browse
+	(*Browsed)(nil),            // 119: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 120: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 121: eggs.wire.GetExtents
+	(*Extent)(nil),             // 122: eggs.wire.Extent
+	(*Extents)(nil),            // 123: eggs.wire.Extents
+	(*Spans)(nil),              // 124: eggs.wire.Spans
+	(*ListTransient)(nil),      // 125: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 126: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 127: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 128: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 129: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 130: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 131: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 132: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 133: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 134: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 135: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 136: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 137: eggs.wire.ListFiles
+	(*Files)(nil),              // 138: eggs.wire.Files
+	(*BadBlock)(nil),           // 139: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 140: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 141: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 142: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 143: eggs.wire.ChangedDirs
+	(*ListNameless)(nil),       // 144: eggs.wire.ListNameless
+	(*NamelessUses)(nil),       // 145: eggs.wire.NamelessUses
+	(*NamelessUse)(nil),        // 146: eggs.wire.NamelessUse
+	(*ListStored)(nil),         // 147: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 148: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 149: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 150: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 151: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 152: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 153: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 154: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 155: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 156: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 157: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 158: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 159: eggs.wire.CheckShard
+	(*Fault)(nil),              // 160: eggs.wire.Fault
+	(*Faults)(nil),             // 161: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 162: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 163: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 164: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 165: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 166: eggs.wire.EpochStep
+	(*Error)(nil),              // 167: eggs.wire.Error
+	(*Process)(nil),            // 168: eggs.wire.Process
+	(*Attr)(nil),               // 169: eggs.wire.Attr
+	(*Register)(nil),           // 170: eggs.wire.Register
+	(*Unregister)(nil),         // 171: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 172: eggs.wire.SetLocks
+	(*Evict)(nil),              // 173: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 174: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 175: eggs.wire.Actor
+	(*Registered)(nil),         // 176: eggs.wire.Registered
+	(*LocksSet)(nil),           // 177: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 178: eggs.wire.Evicted
+	(*Certificate)(nil),        // 179: eggs.wire.Certificate
+	(*Proof)(nil),              // 180: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 181: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 182: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 183: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 184: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 185: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 186: eggs.wire.Clearance
+	(*Location)(nil),           // 187: eggs.wire.Location
+	(*Usage)(nil),              // 188: eggs.wire.Usage
+	(*Delegate)(nil),           // 189: eggs.wire.Delegate
+	(*Presence)(nil),           // 190: eggs.wire.Presence
+	(*TestLock)(nil),           // 191: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 192: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 193: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 194: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 195: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 196: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 197: eggs.wire.SpanClass
+	(*Span)(nil),               // 198: eggs.wire.Span
+	(*Safety)(nil),             // 199: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	160, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	161, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	162, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	163, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	164, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	165, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	166, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	167, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	39,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	164, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	168, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	43,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	165, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	112, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	169, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	113, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -15310,10 +15647,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	166, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	167, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	168, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	169, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	170, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	171, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	172, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	173, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -15340,18 +15677,18 @@ var file_wire_shard_proto_depIdxs = []int32{
 	84,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
 	85,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
 	86,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	94,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	97,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	99,  // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	100, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	101, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	103, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	107, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	108, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	96,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	104, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	105, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	106, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	95,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	98,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	100, // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	101, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	102, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	104, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	108, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	109, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	97,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	105, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	106, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	107, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
 	72,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
 	73,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
 	33,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
@@ -15361,182 +15698,186 @@ var file_wire_shard_proto_depIdxs = []int32{
 	54,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
 	88,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
 	89,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	93,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	170, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	94,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	174, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	44,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
 	47,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
 	59,  // 92: eggs.wire.Verb.note_reads:type_name -> eggs.wire.NoteReads
-	171, // 93: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
-	10,  // 94: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 95: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 96: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 97: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	35,  // 98: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	66,  // 99: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	64,  // 100: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 101: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	172, // 102: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	173, // 103: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	174, // 104: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 105: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	76,  // 106: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	98,  // 107: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	102, // 108: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 109: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	38,  // 110: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	68,  // 111: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
-	28,  // 112: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
-	60,  // 113: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
-	175, // 114: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	176, // 115: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	175, // 116: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 117: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	176, // 118: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	177, // 119: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	178, // 120: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	28,  // 121: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	95,  // 122: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	179, // 123: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
-	28,  // 124: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
-	28,  // 125: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
-	29,  // 126: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
-	29,  // 127: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
-	28,  // 128: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	180, // 129: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	43,  // 130: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	43,  // 131: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	43,  // 132: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	43,  // 133: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	51,  // 134: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	181, // 135: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	180, // 136: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 137: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 138: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	30,  // 139: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 140: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	180, // 141: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	177, // 142: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	71,  // 143: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	71,  // 144: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	182, // 145: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	71,  // 146: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	177, // 147: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	177, // 148: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	182, // 149: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	175, // 150: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	176, // 151: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	182, // 152: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 153: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	183, // 154: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	184, // 155: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	185, // 156: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	180, // 157: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	95,  // 158: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	184, // 159: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	177, // 160: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	186, // 161: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	184, // 162: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	186, // 163: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	184, // 164: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	182, // 165: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	111, // 166: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	113, // 167: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	115, // 168: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	119, // 169: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	124, // 170: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	127, // 171: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	130, // 172: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	132, // 173: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	153, // 174: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	155, // 175: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	136, // 176: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	139, // 177: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	140, // 178: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	146, // 179: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	117, // 180: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	150, // 181: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	152, // 182: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	187, // 183: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	188, // 184: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	148, // 185: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	134, // 186: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	120, // 187: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	143, // 188: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	145, // 189: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	189, // 190: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	48,  // 191: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	49,  // 192: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	161, // 193: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	163, // 194: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	112, // 195: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	114, // 196: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	116, // 197: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	123, // 198: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	126, // 199: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	129, // 200: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	131, // 201: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	133, // 202: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	154, // 203: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	157, // 204: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	137, // 205: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	142, // 206: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	147, // 207: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	118, // 208: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	151, // 209: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	137, // 210: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	173, // 211: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	190, // 212: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	149, // 213: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	135, // 214: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	122, // 215: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	144, // 216: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	191, // 217: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	192, // 218: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	50,  // 219: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	50,  // 220: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	165, // 221: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	123, // 222: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	177, // 223: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	165, // 224: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	112, // 225: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	165, // 226: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	112, // 227: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 228: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	193, // 229: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	121, // 230: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	165, // 231: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	194, // 232: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	175, // 233: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	123, // 234: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	125, // 235: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 236: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	177, // 237: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	186, // 238: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	171, // 239: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	128, // 240: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	165, // 241: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	165, // 242: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	138, // 243: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	138, // 244: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	184, // 245: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	141, // 246: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 247: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	147, // 248: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	195, // 249: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 250: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	87,  // 251: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	156, // 252: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 253: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	159, // 254: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	160, // 255: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	163, // 256: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	257, // [257:257] is the sub-list for method output_type
-	257, // [257:257] is the sub-list for method input_type
-	257, // [257:257] is the sub-list for extension type_name
-	257, // [257:257] is the sub-list for extension extendee
-	0,   // [0:257] is the sub-list for field type_name
+	93,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
+	175, // 94: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	10,  // 95: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 96: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 97: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 98: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	35,  // 99: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	66,  // 100: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	64,  // 101: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 102: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	176, // 103: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	177, // 104: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	178, // 105: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 106: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	76,  // 107: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	99,  // 108: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	103, // 109: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 110: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	38,  // 111: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	68,  // 112: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	28,  // 113: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
+	60,  // 114: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
+	179, // 115: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	180, // 116: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	179, // 117: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 118: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	180, // 119: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	181, // 120: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	182, // 121: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 122: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	96,  // 123: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	183, // 124: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 125: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 126: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 127: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 128: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 129: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	184, // 130: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	43,  // 131: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	43,  // 132: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	43,  // 133: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	43,  // 134: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	51,  // 135: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	185, // 136: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	184, // 137: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 138: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 139: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	30,  // 140: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 141: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	184, // 142: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	181, // 143: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	71,  // 144: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	71,  // 145: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	186, // 146: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	71,  // 147: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	181, // 148: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	181, // 149: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	186, // 150: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	179, // 151: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	180, // 152: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	186, // 153: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 154: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	187, // 155: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	188, // 156: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	189, // 157: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	184, // 158: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	96,  // 159: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	188, // 160: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	181, // 161: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	190, // 162: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	188, // 163: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	190, // 164: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	188, // 165: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	186, // 166: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	112, // 167: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	114, // 168: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	116, // 169: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	120, // 170: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	125, // 171: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	128, // 172: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	131, // 173: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	133, // 174: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	157, // 175: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	159, // 176: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	137, // 177: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	140, // 178: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	141, // 179: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	150, // 180: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	118, // 181: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	154, // 182: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	156, // 183: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	191, // 184: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	192, // 185: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	152, // 186: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	135, // 187: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	121, // 188: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	147, // 189: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	149, // 190: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	193, // 191: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	48,  // 192: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	49,  // 193: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	144, // 194: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
+	165, // 195: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	167, // 196: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	113, // 197: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	115, // 198: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	117, // 199: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	124, // 200: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	127, // 201: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	130, // 202: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	132, // 203: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	134, // 204: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	158, // 205: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	161, // 206: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	138, // 207: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	143, // 208: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	151, // 209: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	119, // 210: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	155, // 211: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	138, // 212: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	177, // 213: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	194, // 214: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	153, // 215: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	136, // 216: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	123, // 217: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	148, // 218: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	195, // 219: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	196, // 220: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	50,  // 221: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	50,  // 222: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	145, // 223: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	169, // 224: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	124, // 225: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	181, // 226: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	169, // 227: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	113, // 228: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	169, // 229: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	113, // 230: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 231: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	197, // 232: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	122, // 233: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	169, // 234: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	198, // 235: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	179, // 236: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	124, // 237: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	126, // 238: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 239: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	181, // 240: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	190, // 241: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	175, // 242: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	129, // 243: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	169, // 244: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	169, // 245: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	139, // 246: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	139, // 247: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	188, // 248: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	142, // 249: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 250: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	146, // 251: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	151, // 252: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	199, // 253: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 254: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	87,  // 255: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	160, // 256: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 257: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	163, // 258: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	164, // 259: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	167, // 260: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	261, // [261:261] is the sub-list for method output_type
+	261, // [261:261] is the sub-list for method input_type
+	261, // [261:261] is the sub-list for extension type_name
+	261, // [261:261] is the sub-list for extension extendee
+	0,   // [0:261] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -15628,6 +15969,7 @@ func file_wire_shard_proto_init() {
 		(*Verb_RecheckLink)(nil),
 		(*Verb_ScanLinks)(nil),
 		(*Verb_NoteReads)(nil),
+		(*Verb_MoveCharge)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -15651,7 +15993,7 @@ func file_wire_shard_proto_init() {
 		(*Result_FileAttrs)(nil),
 		(*Result_ReadsNoted)(nil),
 	}
-	file_wire_shard_proto_msgTypes[107].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[108].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -15679,8 +16021,9 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListChanges)(nil),
 		(*ShardQuery_ListLinks)(nil),
 		(*ShardQuery_StatLinks)(nil),
+		(*ShardQuery_ListNameless)(nil),
 	}
-	file_wire_shard_proto_msgTypes[108].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[109].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -15707,6 +16050,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_ListChanges)(nil),
 		(*ShardAnswer_ListLinks)(nil),
 		(*ShardAnswer_StatLinks)(nil),
+		(*ShardAnswer_ListNameless)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -15714,7 +16058,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   158,
+			NumMessages:   162,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -77,7 +77,8 @@ import (
 //	               Schedules have a monthly period: see package retention.
 //	               The coordinator records the path and drive of each disk: see package cdc.
 //	               Clients report their load, and locks name a user: see packages load and registration.
-//	               Shards record when files are read: see package atime
+//	               Shards record when files are read: see package atime.
+//	               The charge for shared spans can move to another volume: see package space
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -157,6 +158,7 @@ const (
 	LockUserVersion = 22 // locks name a user
 
 	ReadTimesVersion = 22 // shards record when files are read
+	ChargeVersion    = 22 // nameless files are listed, and their charge can move to another volume
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -82,6 +82,7 @@ var shardRows = []Verb{
 	{&wire.Verb_ReportUsage{}, always, never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_UsageReported{}, always, never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_RecountUsage{}, always, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_MoveCharge{}, since(wire.ChargeVersion), never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_ReportStored{}, since(wire.VolumesVersion), never, noFields, nothing, noSpace, exempt, allowed},
 	{&wire.Verb_GuardVolume{}, since(wire.MirrorsVersion), never, noFields, volumeRoot, noSpace, exempt, allowed},
 

@@ -19,7 +19,7 @@ var permissions = map[wire.Method]*rule{
 			"list_changes list_links client shard_stat files_on_disk", // the last two are for `eggs status`
 		auth.Client: "test_lock list_registrations get_extents",
 		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe " +
-			"list_colocated blocks_on_disk list_stored stat_volumes stat_links confinement",
+			"list_colocated blocks_on_disk list_stored list_nameless stat_volumes stat_links confinement",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder client spans",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
@@ -76,7 +76,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
 		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub " +
-		"report_stored guard_volume count_link recheck_link scan_links note_reads",
+		"report_stored move_charge guard_volume count_link recheck_link scan_links note_reads",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.
