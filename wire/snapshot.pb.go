@@ -146,8 +146,10 @@ type NamedSnapshot struct {
 	KeyName string                 `protobuf:"bytes,8,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
 	Volume  uint64                 `protobuf:"fixed64,9,opt,name=volume,proto3" json:"volume,omitempty"` // that root is in
 	// These describe the replicas of mirrors that root is in or above. Since version 21.
-	AsOf          int64 `protobuf:"varint,10,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`             // the time at its source of the oldest one; 0: there is none
-	MidRound      bool  `protobuf:"varint,11,opt,name=mid_round,json=midRound,proto3" json:"mid_round,omitempty"` // one below root had only a part of a round
+	AsOf     int64 `protobuf:"varint,10,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`             // the time at its source of the oldest one; 0: there is none
+	MidRound bool  `protobuf:"varint,11,opt,name=mid_round,json=midRound,proto3" json:"mid_round,omitempty"` // one below root had only a part of a round
+	// A schedule's monthly period has created it. The other periods have reserved names instead. Since version 22.
+	Monthly       bool `protobuf:"varint,12,opt,name=monthly,proto3" json:"monthly,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -255,6 +257,13 @@ func (x *NamedSnapshot) GetAsOf() int64 {
 func (x *NamedSnapshot) GetMidRound() bool {
 	if x != nil {
 		return x.MidRound
+	}
+	return false
+}
+
+func (x *NamedSnapshot) GetMonthly() bool {
+	if x != nil {
+		return x.Monthly
 	}
 	return false
 }
@@ -902,7 +911,7 @@ var File_wire_snapshot_proto protoreflect.FileDescriptor
 
 const file_wire_snapshot_proto_rawDesc = "" +
 	"\n" +
-	"\x13wire/snapshot.proto\x12\teggs.wire\"\xd4\x02\n" +
+	"\x13wire/snapshot.proto\x12\teggs.wire\"\xee\x02\n" +
 	"\rNamedSnapshot\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\x06R\x04root\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -915,7 +924,8 @@ const file_wire_snapshot_proto_rawDesc = "" +
 	"\x06volume\x18\t \x01(\x06R\x06volume\x12\x13\n" +
 	"\x05as_of\x18\n" +
 	" \x01(\x03R\x04asOf\x12\x1b\n" +
-	"\tmid_round\x18\v \x01(\bR\bmidRound\"-\n" +
+	"\tmid_round\x18\v \x01(\bR\bmidRound\x12\x18\n" +
+	"\amonthly\x18\f \x01(\bR\amonthly\"-\n" +
 	"\x04Hold\x12\b\n" +
 	"\x04NONE\x10\x00\x12\n" +
 	"\n" +

@@ -49,6 +49,16 @@ func (m *NamedSnapshot) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Monthly {
+		i--
+		if m.Monthly {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x60
+	}
 	if m.MidRound {
 		i--
 		if m.MidRound {
@@ -725,6 +735,9 @@ func (m *NamedSnapshot) SizeVT() (n int) {
 	if m.MidRound {
 		n += 2
 	}
+	if m.Monthly {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1190,6 +1203,26 @@ func (m *NamedSnapshot) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.MidRound = bool(v != 0)
+		case 12:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Monthly", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Monthly = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
