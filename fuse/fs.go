@@ -29,6 +29,7 @@ type fileSystem struct {
 	log    *slog.Logger
 	limits spool.Limits
 	procs  *procfs.Inspector
+	actors *procfs.Actors
 	server *gofuse.Server // nil until the mount answers
 	kernel kernel
 
@@ -107,7 +108,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),
-		client:        backend, config: c, log: c.Logger, procs: procfs.NewInspector(),
+		client:        backend, config: c, log: c.Logger, procs: procfs.NewInspector(), actors: procfs.NewActors(),
 		limits: spool.Limits{
 			FileMemory: c.FileMemory, TotalMemory: c.TotalMemory, SpillDir: c.SpillDir, SpillMax: c.SpillMax,
 		},
