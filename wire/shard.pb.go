@@ -11393,6 +11393,7 @@ type Spans struct {
 	Neighbors     []*Spans               `protobuf:"bytes,4,rep,name=neighbors,proto3" json:"neighbors,omitempty"` // see GetSpans.neighbor_bits
 	File          uint64                 `protobuf:"fixed64,5,opt,name=file,proto3" json:"file,omitempty"`         // of a neighbor
 	Next          uint64                 `protobuf:"varint,6,opt,name=next,proto3" json:"next,omitempty"`          // with GetSpans.disks: the end of the last span that was examined
+	Atime         int64                  `protobuf:"varint,7,opt,name=atime,proto3" json:"atime,omitempty"`        // as in Attr; 0 for a neighbor and in an Entry. Since version 22
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11465,6 +11466,13 @@ func (x *Spans) GetFile() uint64 {
 func (x *Spans) GetNext() uint64 {
 	if x != nil {
 		return x.Next
+	}
+	return 0
+}
+
+func (x *Spans) GetAtime() int64 {
+	if x != nil {
+		return x.Atime
 	}
 	return 0
 }
@@ -15151,14 +15159,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aExtents\x12+\n" +
 	"\aextents\x18\x01 \x03(\v2\x11.eggs.wire.ExtentR\aextents\x12#\n" +
 	"\x04attr\x18\x02 \x01(\v2\x0f.eggs.wire.AttrR\x04attr\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xc6\x01\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xdc\x01\n" +
 	"\x05Spans\x12%\n" +
 	"\x05spans\x18\x01 \x03(\v2\x0f.eggs.wire.SpanR\x05spans\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12*\n" +
 	"\x04read\x18\x03 \x03(\v2\x16.eggs.wire.CertificateR\x04read\x12.\n" +
 	"\tneighbors\x18\x04 \x03(\v2\x10.eggs.wire.SpansR\tneighbors\x12\x12\n" +
 	"\x04file\x18\x05 \x01(\x06R\x04file\x12\x12\n" +
-	"\x04next\x18\x06 \x01(\x04R\x04next\"l\n" +
+	"\x04next\x18\x06 \x01(\x04R\x04next\x12\x14\n" +
+	"\x05atime\x18\a \x01(\x03R\x05atime\"l\n" +
 	"\rListTransient\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +

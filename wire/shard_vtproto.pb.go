@@ -11000,6 +11000,11 @@ func (m *Spans) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Atime != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Atime))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Next != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Next))
 		i--
@@ -18521,6 +18526,9 @@ func (m *Spans) SizeVT() (n int) {
 	}
 	if m.Next != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Next))
+	}
+	if m.Atime != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Atime))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -43561,6 +43569,25 @@ func (m *Spans) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Next |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Atime", wireType)
+			}
+			m.Atime = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Atime |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
