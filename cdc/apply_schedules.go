@@ -31,7 +31,7 @@ func validateSchedule(s *wire.SnapshotSchedule) *wire.Error {
 		return refusal(scheduleOp, eggs.NotDir, s.GetRoot(), "", "")
 	}
 	for i, p := range s.Periods {
-		if retention.PeriodLength(p.GetName()) == 0 || p.Keep == 0 || findPeriod(s.Periods[:i], p.Name) != nil {
+		if !retention.IsPeriod(p.GetName()) || p.Keep == 0 || findPeriod(s.Periods[:i], p.Name) != nil {
 			return refusal(scheduleOp, eggs.Invalid, s.Root, "", "a schedule names some of "+
 				strings.Join(retention.Periods, ", ")+", each once, and keeps at least one snapshot of each")
 		}
@@ -117,10 +117,7 @@ func (a *applier) runSchedules() {
 			if !due(p) {
 				continue
 			}
-			// The name is taken if the schedule was removed and set again within a minute.
-			if name := retention.ScheduledName(p.Name, now); findSnapshot(a.snapshots(), s.Root, name) == nil {
-				a.putSnapshot(a.newSnapshot(s.Root, name))
-			}
+			a.makeScheduled(s.Root, p.Name, now)
 			p.Last = int64(now)
 			a.prune(s.Root, p)
 		}
@@ -128,11 +125,30 @@ func (a *applier) runSchedules() {
 	}
 }
 
+// makeScheduled creates a period's snapshot. A user's snapshot may have the name of a monthly one, which then gets a
+// suffix.
+func (a *applier) makeScheduled(root uint64, period string, now eggs.Time) {
+	name := retention.ScheduledName(period, now)
+	s := a.newSnapshot(root, name)
+	s.Monthly = period == retention.Monthly
+	for n := 2; ; n++ {
+		other := findSnapshot(a.snapshots(), root, s.Name)
+		if other == nil {
+			a.putSnapshot(s)
+			return
+		}
+		if retention.PeriodOf(other) == period { // the schedule was removed and set again within a minute
+			return
+		}
+		s.Name = fmt.Sprint(name, "-", n)
+	}
+}
+
 // prune removes the oldest snapshots of a period. Their names sort by time.
 func (a *applier) prune(root uint64, p *wire.ScheduledPeriod) {
 	own := slices.DeleteFunc(slices.Clone(retention.OfRoot(a.snapshots().Snapshots, root)),
 		func(s *wire.NamedSnapshot) bool {
-			return retention.PeriodOf(s.Name) != p.Name || s.Hold != wire.NamedSnapshot_NONE
+			return retention.PeriodOf(s) != p.Name || s.Hold != wire.NamedSnapshot_NONE
 		})
 	for _, s := range own[:max(len(own)-int(p.Keep), 0)] {
 		a.dropSnapshot(s)

@@ -32,7 +32,7 @@ func validateSnapshot(r *wire.CdcRequest) *wire.Error {
 	case *wire.CdcRequest_MakeSnapshot:
 		const verb = "cdc.MakeSnapshot"
 		v := op.MakeSnapshot
-		if retention.PeriodOf(v.GetName()) != "" {
+		if retention.ReservedFor(v.GetName()) != "" {
 			return refusal(verb, eggs.Invalid, v.Root, v.Name, "names of this form are reserved for schedules")
 		}
 		if v.GetExpireAfterNs() < 0 {
@@ -111,7 +111,7 @@ func checkNewSnapshot(state statestore.Reader, c *wire.SnapshotCatalog, r *wire.
 	var ofKey, ofRoot, all int
 	epochs := map[uint64]bool{}
 	for _, s := range c.Snapshots {
-		if retention.PeriodOf(s.Name) != "" || r.Key != 0 && s.Key == 0 {
+		if retention.PeriodOf(s) != "" || r.Key != 0 && s.Key == 0 {
 			continue
 		}
 		all, epochs[s.Epoch] = all+1, true

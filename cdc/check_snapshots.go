@@ -26,7 +26,7 @@ func (c *checker) catalog() {
 		}
 		why := ""
 		switch {
-		case eggs.CheckSnapshotName(s.Name) != nil || s.Key != 0 && retention.PeriodOf(s.Name) != "":
+		case eggs.CheckSnapshotName(s.Name) != nil || s.Key != 0 && retention.PeriodOf(s) != "":
 			why = "has a name that it cannot have"
 		case !c.handedOut(s.Root):
 			why = "has a root that was never created"

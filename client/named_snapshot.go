@@ -34,7 +34,7 @@ func namedSnapshotOf(s *wire.NamedSnapshot) NamedSnapshot {
 	return NamedSnapshot{
 		Root: eggs.InodeID(s.GetRoot()), Name: s.GetName(), Epoch: s.GetEpoch(), Time: eggs.Time(s.GetTime()),
 		Expires: eggs.Time(s.GetExpires()), Held: s.GetHold() != wire.NamedSnapshot_NONE, Key: s.GetKeyName(),
-		Period: retention.PeriodOf(s.GetName()), Volume: eggs.InodeID(s.GetVolume()),
+		Period: retention.PeriodOf(s), Volume: eggs.InodeID(s.GetVolume()),
 		AsOf: eggs.Time(s.GetAsOf()), MidRound: s.GetMidRound(),
 	}
 }

@@ -21,7 +21,7 @@ type SnapshotSchedule struct {
 
 // SnapshotPeriod is a part of a schedule. It creates a snapshot at once, and then at each of its boundaries in UTC.
 type SnapshotPeriod struct {
-	Name string // hourly, daily or weekly
+	Name string // hourly, daily, weekly or monthly
 	Keep int    // how many of its snapshots stay, not counting held ones
 
 	// SnapshotSchedules fills these.
@@ -30,12 +30,17 @@ type SnapshotPeriod struct {
 }
 
 // ScheduleSnapshots replaces a directory's schedule, or without periods removes it. Existing snapshots stay until their
-// period next creates one. It needs the cluster key.
+// period next creates one. It needs the cluster key. Kind Version for a monthly period before protocol 22.
 func (c *Client) ScheduleSnapshots(ctx context.Context, dir eggs.InodeID, periods ...SnapshotPeriod) error {
 	s := &wire.SnapshotSchedule{Root: uint64(dir)}
 	for _, p := range periods {
 		keep := uint32(min(max(p.Keep, 0), math.MaxInt32))
 		s.Periods = append(s.Periods, &wire.ScheduledPeriod{Name: p.Name, Keep: keep})
+	}
+	if retention.HasMonthly(s) {
+		if err := c.checkProtocol(ctx, wire.MonthlyVersion, "monthly snapshots"); err != nil {
+			return fail("ScheduleSnapshots", dir, "", err)
+		}
 	}
 	if len(periods) > 0 && dir.IsDir() && c.protocol() >= wire.SchedulePathVersion {
 		roots, err := c.snapshotRoots(ctx, []eggs.InodeID{dir}, false)

@@ -210,8 +210,8 @@ for wrong in 2:OPTIONS=--wrong 3:SOURCE_KEY_FILE=/missing 5:SOURCE_KEY_FILE=/etc
 done
 cp mirror.conf /etc/eggsfs/mirror-ann.conf
 for name in $(second eggs -o json snapshot list /tenants/ann | jq -r '.snapshots[].name'); do
-  second eggs snapshot hold --undo /tenants/ann "$name"
-  second eggs snapshot remove /tenants/ann "$name"
+  second eggs snapshot hold --undo --yes /tenants/ann "$name"
+  second eggs snapshot remove --yes /tenants/ann "$name"
 done
 second eggs rm /tenants/ann/first
 systemctl start $mirror

@@ -18,7 +18,7 @@ func TestAddresses(t *testing.T) {
 		t.Errorf("no address is %q", a)
 	}
 	t.Setenv("EGGS_CLUSTER", "\"10.0.0.1\"\r")
-	if f := newRoot().PersistentFlags().Lookup("cluster"); f.DefValue != "10.0.0.1:3447" {
+	if f := newRoot(&options{}).PersistentFlags().Lookup("cluster"); f.DefValue != "10.0.0.1:3447" {
 		t.Errorf("the default is %q", f.DefValue)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // runBench runs the command as a user would and returns its results by action.
 func runBench(t *testing.T, args ...string) (map[string]load.Result, error) {
 	t.Helper()
-	cmd := newRoot()
+	cmd := newRoot(&options{})
 	cmd.SetArgs(append([]string{"bench", "-o", "json"}, args...))
 	var err error
 	text := capture(t, func() { err = cmd.Execute() }, &os.Stdout)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/membership"
+	"eggsfs/internal/model/safety"
 	"eggsfs/internal/settings/units"
 	"eggsfs/wire"
 )
@@ -35,6 +37,9 @@ func clusterCommand(o *options) *cobra.Command {
   retire-after=TIME  how long a disk may be offline before its blocks are rebuilt, such as 1h; or never
   rebalance=on|off   whether blocks move from the fullest disks to the emptiest; on by default
 
+Fewer replicas, a later rebuild and the end of a restore's hold are reported on standard error,
+and need a confirmation on a terminal.
+
 ` + exitCodes,
 		Example: "  eggs cluster set replicas=5 retire-after=2h",
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *membership.View, a []string) error {
@@ -45,16 +50,42 @@ func clusterCommand(o *options) *cobra.Command {
 			if err := checkRebalanceSetting(m.Facts, put); err != nil {
 				return err
 			}
-			_, err = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: put}})
-			return err
+			return o.unprotect(ctx, clusterLosses(m.Facts, put, time.Now()), func() error {
+				_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: put}})
+				return err
+			})
 		}),
 	}
-	cmd.AddCommand(get, set)
+	cmd.AddCommand(get, o.withYesFlag(set))
 	return cmd
 }
 
+// defaultRetireAfter is what the nodes use while retire-after is not set.
+const defaultRetireAfter = time.Hour
+
+// clusterLosses describes the protection that a change of the settings removes.
+func clusterLosses(f *wire.Facts, put *wire.PutCluster, now time.Time) (losses []string) {
+	if put.Replicas != 0 && put.Replicas < f.Replicas {
+		losses = append(losses, fmt.Sprintf("the metadata gets %s, was %d, and then survives the loss of %s",
+			display.Count(int(put.Replicas), "replica"), f.Replicas, display.Count(int(put.Replicas/2), "node")))
+	}
+	was, is := cmp.Or(time.Duration(f.RetireAfterNs), defaultRetireAfter), time.Duration(put.RetireAfterNs)
+	switch {
+	case is != 0 && safety.HeldUntil(f, eggs.TimeOf(now)) != 0:
+		losses = append(losses, "the hold of the restored cluster ends, so the nodes erase blocks that a newer "+
+			"backup may need")
+	case was > 0 && is < 0:
+		losses = append(losses, "the blocks of an offline disk are never rebuilt automatically, was after "+
+			durationInWords(was))
+	case was > 0 && is > was:
+		losses = append(losses, fmt.Sprintf("the blocks of an offline disk are rebuilt after %s, was %s",
+			durationInWords(is), durationInWords(was)))
+	}
+	return losses
+}
+
 func printCluster(o *options, f *wire.Facts) error {
-	after := "1h"
+	after := display.Duration(defaultRetireAfter)
 	switch {
 	case f.RetireAfterNs < 0:
 		after = "never"

@@ -26,7 +26,7 @@ func TestHelp(t *testing.T) {
 			walk(s)
 		}
 	}
-	root := newRoot()
+	root := newRoot(&options{})
 	walk(root)
 	if seen < 15 {
 		t.Fatalf("%d commands only", seen)

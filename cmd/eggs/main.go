@@ -65,6 +65,13 @@ func report(err error) int {
 	if err == nil {
 		return exitOK
 	}
+	if hinted, ok := err.(hintedError); ok {
+		code := report(hinted.error)
+		for _, hint := range hinted.hints {
+			fmt.Fprintln(display.Stderr, "eggs:", hint)
+		}
+		return code
+	}
 	if code, ok := errors.AsType[codeError](err); ok {
 		return code.code
 	}
@@ -95,13 +102,12 @@ func exitCode(err error) int {
 	return exitFailure
 }
 
-func newRoot() *cobra.Command {
-	o := &options{}
+func newRoot(o *options) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "eggs COMMAND",
 		Short: "command-line client for the EggsFS distributed file system",
 		Long: `eggs accesses the files of an EggsFS cluster (ls, put, get, …) and administers the
-cluster (status, gc, …). Paths are absolute within the file system.
+cluster (status, gc, …). Paths are absolute within the file system, without a mount point.
 
 ` + settingsHelp + "\n\n" + exitCodes,
 		Example: `  eggs dev --nodes 3 --mount /tmp/mnt     run a local cluster until Ctrl-C

@@ -23,14 +23,49 @@ always exists, and a reader sees either the old content or the new.
 A directory moves in one step, regardless of its size.
 If FROM and TO are hard links to one file, FROM is removed.
 Nothing moves between volumes: use 'eggs cp' and 'eggs rm'.
+If a directory inherits weaker policies at TO, such as a shorter retention, that is
+reported on standard error, and needs a confirmation on a terminal.
 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			return move(eggsfs.New(c).WithContext(ctx), a[0], a[1], noReplace)
+			losses, err := moveLosses(ctx, c, a[0], a[1])
+			if err != nil && !pathKinds[eggs.KindOf(err)] { // move explains a bad path
+				return err
+			}
+			return o.unprotect(ctx, losses, func() error {
+				return move(eggsfs.New(c).WithContext(ctx), a[0], a[1], noReplace)
+			})
 		}),
 	}
 	cmd.Flags().BoolVarP(&noReplace, "no-replace", "n", false, "fail if TO exists")
-	return cmd
+	return o.withYesFlag(cmd)
+}
+
+// moveLosses describes the protection that a directory loses under its new parent. The old versions of a file stay
+// where they are.
+func moveLosses(ctx context.Context, c *client.Client, from, to string) ([]string, error) {
+	from, dir, err := walkTo(ctx, c, from)
+	if err != nil || !dir.ID.IsDir() || dir.IsVolume() || dir.ID == c.Root() {
+		return nil, err
+	}
+	fsys := eggsfs.New(c).WithContext(ctx)
+	name, err := fspath.Destination(fsys, to, path.Base(from))
+	if err != nil {
+		return nil, err
+	}
+	parent, err := fspath.Attr(fsys, path.Dir("/"+name))
+	if err != nil || parent.Volume != dir.Volume {
+		return nil, err
+	}
+	was, err := c.Policies(ctx, dir.ID)
+	if err != nil {
+		return nil, err
+	}
+	inherited, err := c.Policies(ctx, parent.ID)
+	if err != nil {
+		return nil, err
+	}
+	return policyLosses(from, was, dir.Policies.Over(inherited)), nil
 }
 
 func move(fsys *eggsfs.FS, from, to string, noReplace bool) error {

@@ -25,9 +25,11 @@ type options struct {
 	output  string
 	quiet   bool
 	timeout time.Duration
+	yes     bool // see withYesFlag
 
 	settings string         // path of the settings file
 	command  *cobra.Command // the one below the root that is running
+	mounted  mountedPaths
 
 	streamMemory int64 // see client.Config
 }
@@ -107,6 +109,7 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 		c.Close()
 		return nil, err
 	}
+	o.mounted.examine(ctx, c, o.cluster)
 	return c, nil
 }
 

@@ -20,7 +20,7 @@ import (
 
 func policyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "policy", Short: "show or set the policies of a directory or a linked file"}
-	cmd.AddCommand(policyGetCommand(o), policySetCommand(o))
+	cmd.AddCommand(policyGetCommand(o), o.withYesFlag(policySetCommand(o)))
 	return cmd
 }
 
@@ -72,6 +72,10 @@ func policySetCommand(o *options) *cobra.Command {
                       versions=protected
   TAG=inherit         remove the tag and inherit it from the parent
 
+DURATION is written as 12h, 30d, 6mo or 1y; 6m is six minutes. It also applies to what is
+already deleted. A shorter retention, less redundancy and versions=deletable are reported on
+standard error, and need a confirmation on a terminal.
+
 Quotas limit the contents of DIR and its subdirectories. Nested quotas all apply.
 
   quota=SIZE          bytes of file content
@@ -94,6 +98,7 @@ directories, until only one name is left.
 
 ` + exitCodes,
 		Example: `  eggs policy set /scratch snapshot=0
+  eggs policy set /projects snapshot=6mo
   eggs policy set /archive span=128KiB:1+2,32MiB:10+4
   eggs policy set /home/ann quota=10TiB files=1000000
   eggs policy set /home/ann files=changeable`,
@@ -107,7 +112,7 @@ directories, until only one name is left.
 					return err
 				}
 				policies.Quota = limit.Over(dir.Policies.GetQuota())
-				err := c.SetPolicy(ctx, dir.ID, policies, clear)
+				err := o.setPolicy(ctx, c, a[0], dir.ID, policies, clear)
 				if err == nil && policies.Span != nil && dir.Usage.Files > 0 {
 					o.say("note: existing files keep their layout; 'eggs rewrite' applies the policy to them")
 				}
@@ -124,6 +129,26 @@ directories, until only one name is left.
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "name all linked files that keep other policies, however long it takes")
 	return cmd
+}
+
+// setPolicy is client.SetPolicy that says what becomes of the protection of the directory at p.
+func (o *options) setPolicy(
+	ctx context.Context, c *client.Client, p string, dir eggs.InodeID, tags *wire.Policies, clear uint32,
+) error {
+	was, err := c.Policies(ctx, dir)
+	if err != nil {
+		return err
+	}
+	is, err := c.PreviewPolicy(ctx, dir, tags, clear)
+	if err != nil {
+		return err
+	}
+	err = o.unprotect(ctx, policyLosses(p, was, is), func() error { return c.SetPolicy(ctx, dir, tags, clear) })
+	setsRetention := changedTags(tags, clear)&client.TagSnapshot != 0
+	if err == nil && setsRetention && retentionLosses(p, was.Snapshot, is.Snapshot) == nil {
+		o.say("%s", retentionChange(p, was.Snapshot, is.Snapshot))
+	}
+	return err
 }
 
 // checkSpans refuses a span policy that the disks cannot store, and warns of one that does not survive a failure.

@@ -35,7 +35,8 @@ func rewriteCommand(o *options) *cobra.Command {
 		Long: `rewrite gives the files at and below each PATH the parity, cell size and storage class that
 the policy of their directory asks for now, be that more redundancy or less. Deleted files and
 old versions that snapshots keep are included. Ids, times and content stay as they are, and
-clients may read meanwhile. Inline files and the sizes of spans do not change.
+clients may read meanwhile. Inline files and the sizes of spans do not change. Less redundancy is
+reported before the first change, and needs a confirmation on a terminal.
 
 It may be interrupted at any time: the next run skips what is done. A span is left as it is
 while there are too few writable disks, or too few failure domains are up, to place it as
@@ -74,7 +75,7 @@ not rewritten; the others as in 'eggs help'.`,
 	cmd.Flags().BoolVar(&cfg.WeakenSnapshots, "weaken-snapshots", false,
 		"let the files of named snapshots lose redundancy, too")
 	addRateFlag(cmd, &limit, "write")
-	return cmd
+	return o.withYesFlag(cmd)
 }
 
 // rewriteReport is the result of rewrite in JSON.
@@ -118,8 +119,17 @@ func rewrite(
 		defer mu.Unlock()
 		report.addFailure(p, snapshot, err)
 	}
+	var declined error
+	cfg.Review = func(planned repair.RewriteStats) error {
+		mu.Lock()
+		defer mu.Unlock()
+		declined = o.unprotect(ctx, rewriteLosses(planned), func() error { return nil })
+		return declined
+	}
 	r := repair.NewRewriter(repair.NewWorker(c, repair.WorkerConfig{Rate: limit}), cfg)
 	stop := logProgress(ctx, o, func(took time.Duration) string {
+		mu.Lock() // no progress is printed into the question
+		defer mu.Unlock()
 		st := r.Stats()
 		if activity := r.Activity(); activity != "" {
 			return rewriteLine(st, dryRun) + " (" + activity + ")"
@@ -136,6 +146,9 @@ func rewrite(
 		}
 	}
 	stop()
+	if declined != nil {
+		return declined
+	}
 	st := r.Stats()
 	report.Complete = len(failed) == 0 && st.Failed == 0 && ctx.Err() == nil
 	if err := report.print(o, st); err != nil {
@@ -151,6 +164,18 @@ func rewrite(
 		return partlyError{errors.Join(failed...)}
 	}
 	return allOf(len(paths), failed)
+}
+
+// rewriteLosses describes the planned changes that take redundancy from spans.
+func rewriteLosses(planned repair.RewriteStats) (losses []string) {
+	for change, spans := range planned.Changes {
+		if isWeaker(change.From, change.To) {
+			losses = append(losses, fmt.Sprintf("less redundancy for %s, in data+parity blocks: %s, was %s",
+				display.Count(spans, "span"), change.To, change.From))
+		}
+	}
+	slices.Sort(losses)
+	return losses
 }
 
 // addFailure prints and records a file that is not done, up to a limit.

@@ -46,3 +46,19 @@ func TestRewriteAndLoss(t *testing.T) {
 		t.Errorf("rewrite of a lost file: exit code %d; it printed\n%s", code, out)
 	}
 }
+
+// TestRewriteAsks: any client can lower a policy, so the operator must hear of it before files lose parity.
+func TestRewriteAsks(t *testing.T) {
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
+	for _, d := range w.Disks() {
+		w.SetDisk(t.Context(), c, d.ID, "")
+	}
+	memcluster.Put(t, c, eggs.Root, "f", 20_000)
+	s := commandScript{t, c, []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
+	s.run(exitOK, "policy set / span=64KiB:1+0")
+	const loss = "less redundancy for 1 span, in data+parity blocks: 1+0, was 4+2"
+	if code, shown := s.typed("rewrite /", "n\n"); code != exitFailure || !strings.Contains(shown, loss) {
+		t.Errorf("exit code %d; it printed\n%s", code, shown)
+	}
+	s.run(exitOK, "rewrite /", loss, "1 rewritten")
+}

@@ -32,13 +32,13 @@ whatever policies and clients do later. It copies nothing. Read it with --at NAM
 ` + snapshotDirHelp + "\n\n" + exitCodes,
 	}
 	cmd.AddCommand(
-		snapshotMakeCommand(o),
+		o.withYesFlag(snapshotMakeCommand(o)),
 		snapshotListCommand(o),
-		snapshotRemoveCommand(o),
-		snapshotHoldCommand(o),
+		o.withYesFlag(snapshotRemoveCommand(o)),
+		o.withYesFlag(snapshotHoldCommand(o)),
 		snapshotDiffCommand(o),
 		snapshotRestoreCommand(o),
-		snapshotScheduleCommand(o),
+		o.withYesFlag(snapshotScheduleCommand(o)),
 	)
 	return cmd
 }
@@ -139,7 +139,7 @@ and is crash-consistent across directories. Writers pause for a moment.
 
 NAME begins with a letter, and has up to 128 letters, digits, '.', '_' and '-'. Names such as
 daily-20261229-0000 are reserved for schedules. A client key can have 64 snapshots, and can
-remove only its own.
+remove only its own. On a terminal, an expiry of less than an hour needs a confirmation.
 
 ` + exitCodes,
 		Example: "  eggs snapshot make --expire 7d /data before-run7",
@@ -149,7 +149,11 @@ remove only its own.
 			if err != nil {
 				return err
 			}
-			s, err := c.MakeSnapshot(ctx, dir, a[1], client.SnapshotOptions{ExpireAfter: time.Duration(expire)})
+			life := time.Duration(expire)
+			if err := o.confirmLosses(ctx, expiryLosses(a[0], a[1], life)...); err != nil {
+				return err
+			}
+			s, err := c.MakeSnapshot(ctx, dir, a[1], client.SnapshotOptions{ExpireAfter: life})
 			if err != nil {
 				return snapshotError(a[0], a[1], err)
 			}
@@ -161,10 +165,13 @@ remove only its own.
 				return printJSON(snapshotRowOf(s, client.SnapshotRoot{ID: dir, Path: a[0]}))
 			}
 			o.say("snapshot %s of %s is created", s.Name, quoted(a[0]))
+			if s.Expires != 0 {
+				o.say("it expires in %s, at %s", durationInWords(life), formatSeconds(timeUnlessZero(s.Expires)))
+			}
 			return nil
 		}),
 	}
-	cmd.Flags().Var(&expire, "expire", "remove the snapshot after this time, such as 12h or 7d")
+	cmd.Flags().Var(&expire, "expire", "remove the snapshot after this time, such as 12h, 7d, 6mo or 1y")
 	return cmd
 }
 
@@ -173,7 +180,7 @@ func snapshotRemoveCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove DIR NAME…", Short: "remove snapshots", Args: args(cobra.MinimumNArgs(2)),
 		Long: `remove removes snapshots of DIR itself, never those of a directory above it. This cannot be
-undone. The nodes then free what only these snapshots have retained.
+undone. The nodes then free what only these snapshots have retained. On a terminal it asks first.
 
 --dry-run shows how much space that is.
 ` + snapshotSizeHelp + "\n\n" + snapshotDirHelp + "\n\n" + exitCodes,
@@ -187,23 +194,41 @@ undone. The nodes then free what only these snapshots have retained.
 			if dryRun {
 				return o.printRemovalSize(ctx, c, p, names)
 			}
-			var failed []error
-			for _, name := range names {
-				s, err := snapshotOfDir(ctx, c, p, name)
-				if err == nil {
-					err = snapshotError(p, name, c.RemoveSnapshot(ctx, s))
-				}
-				if err != nil {
-					failed = append(failed, err)
-					continue
-				}
-				o.say("snapshot %s of %s is removed", name, quoted(p))
-			}
-			return allOf(len(names), failed)
+			return o.removeSnapshots(ctx, c, p, names)
 		}),
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the space that would be freed, and remove nothing")
 	return cmd
+}
+
+// removeSnapshots asks once for all snapshots, and continues after one that fails.
+func (o *options) removeSnapshots(ctx context.Context, c *client.Client, p string, names []string) error {
+	var found []client.NamedSnapshot
+	var losses []string
+	var failed []error
+	for _, name := range names {
+		s, err := snapshotOfDir(ctx, c, p, name)
+		if err != nil {
+			failed = append(failed, err)
+			continue
+		}
+		found = append(found, s)
+		if !s.Held { // otherwise the removal is refused
+			losses = append(losses, fmt.Sprintf("%s: what only the snapshot %s of %s retains can't be restored "+
+				"after this", quoted(p), name, formatSeconds(timeUnlessZero(s.Time))))
+		}
+	}
+	if err := o.confirmLosses(ctx, losses...); err != nil {
+		return err
+	}
+	for _, s := range found {
+		if err := c.RemoveSnapshot(ctx, s); err != nil {
+			failed = append(failed, snapshotError(p, s.Name, err))
+			continue
+		}
+		o.say("snapshot %s of %s is removed", s.Name, quoted(p))
+	}
+	return allOf(len(names), failed)
 }
 
 func snapshotHoldCommand(o *options) *cobra.Command {
@@ -212,7 +237,8 @@ func snapshotHoldCommand(o *options) *cobra.Command {
 		Use: "hold DIR NAME", Short: "protect a snapshot from removal and expiry", Args: args(cobra.ExactArgs(2)),
 		Long: `hold protects a snapshot of DIR: it cannot be removed, does not expire, and its schedule does
 not prune it. Only the cluster key can release a hold that was set with the cluster key.
-A snapshot whose expiry has passed is removed as soon as its hold is released.
+A snapshot whose expiry has passed is removed as soon as its hold is released. On a terminal,
+--undo asks first.
 
 ` + snapshotDirHelp + "\n\n" + exitCodes,
 		Example: "  eggs snapshot hold /data daily-20261229-0000",
@@ -222,12 +248,15 @@ A snapshot whose expiry has passed is removed as soon as its hold is released.
 			if err != nil {
 				return err
 			}
-			if err := c.HoldSnapshot(ctx, s, !undo); err != nil {
-				return snapshotError(a[0], a[1], err)
-			}
 			state := "held"
+			var losses []string
 			if undo {
 				state = "not held"
+				losses = releaseLosses(a[0], s, time.Now())
+			}
+			hold := func() error { return snapshotError(a[0], a[1], c.HoldSnapshot(ctx, s, !undo)) }
+			if err := o.unprotect(ctx, losses, hold); err != nil {
+				return err
 			}
 			o.say("snapshot %s of %s is %s", s.Name, quoted(a[0]), state)
 			return nil

@@ -70,17 +70,19 @@ func snapshotScheduleCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use: "schedule DIR {PERIOD=COUNT… | none}", Short: "create snapshots of a directory periodically",
 		Args: args(cobra.MinimumNArgs(2)),
-		Long: `schedule replaces the schedule of DIR; "none" removes it. PERIOD is hourly, daily or weekly,
-and COUNT is how many of its snapshots are kept, not counting held ones. It needs the cluster key.
+		Long: `schedule replaces the schedule of DIR; "none" removes it. PERIOD is hourly, daily, weekly or
+monthly, and COUNT is how many of its snapshots are kept, not counting held ones. It needs the
+cluster key. A period that you omit is dropped. That and a lower COUNT are reported on standard
+error, and need a confirmation on a terminal.
 
-Each period creates a snapshot at once, and then at the start of each hour, day or Monday in
+Each period creates a snapshot at once, and then at the start of each hour, day, Monday or month in
 UTC, with a name such as daily-20261229-0000. Only then does it remove its oldest ones, so the
 snapshots of a period that is no longer scheduled stay until you remove them. A schedule is
 suspended while its directory is removed. It follows the directory when that is moved: if one
 without a schedule takes the path, 'eggs status' and 'eggs snapshot list' report that.
 
 ` + snapshotDirHelp + "\n\n" + exitCodes,
-		Example: "  eggs snapshot schedule /data hourly=24 daily=30 weekly=8\n  eggs snapshot schedule /data none",
+		Example: "  eggs snapshot schedule /data hourly=24 daily=30 monthly=12\n  eggs snapshot schedule /data none",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			periods, err := parsePeriods(a[1:])
 			if err != nil {
@@ -95,8 +97,13 @@ without a schedule takes the path, 'eggs status' and 'eggs snapshot list' report
 				if err != nil {
 					return err
 				}
-				if err := c.ScheduleSnapshots(ctx, dir, periods...); err != nil {
+				losses, err := scheduleLosses(ctx, c, a[0], dir, periods)
+				if err != nil {
 					return snapshotError(a[0], "", err)
+				}
+				set := func() error { return snapshotError(a[0], "", c.ScheduleSnapshots(ctx, dir, periods...)) }
+				if err := o.unprotect(ctx, losses, set); err != nil {
+					return err
 				}
 				o.say("the schedule of %s %s", quoted(a[0]), done)
 				return nil
@@ -114,8 +121,9 @@ func parsePeriods(words []string) (all []client.SnapshotPeriod, err error) {
 		name, count, _ := strings.Cut(word, "=")
 		keep, err := strconv.Atoi(count)
 		switch {
-		case retention.PeriodLength(name) == 0:
-			return nil, fmt.Errorf("%q: write hourly=COUNT, daily=COUNT and weekly=COUNT, or only none", word)
+		case !retention.IsPeriod(name):
+			return nil, fmt.Errorf("%q: write some of %s=COUNT, or only none",
+				word, strings.Join(retention.Periods, "=COUNT, "))
 		case err != nil || keep < 1:
 			return nil, fmt.Errorf("%q: the count must be at least 1; omit a period that you don't want", word)
 		case slices.ContainsFunc(all, func(p client.SnapshotPeriod) bool { return p.Name == name }):

@@ -13,7 +13,7 @@ import (
 // TestFlagSpellings: the flags of every command read the common notation.
 func TestFlagSpellings(t *testing.T) {
 	checked := 0
-	for queue := []*cobra.Command{newRoot()}; len(queue) > 0; queue = queue[1:] {
+	for queue := []*cobra.Command{newRoot(&options{})}; len(queue) > 0; queue = queue[1:] {
 		checked += common.Flags(t, queue[0].CommandPath(), queue[0].LocalFlags())
 		queue = append(queue, queue[0].Commands()...)
 	}

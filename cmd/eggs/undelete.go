@@ -111,6 +111,8 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		bare = false
 		err = c.Restore(ctx, p, r)
 		switch {
+		case errors.Is(err, eggs.NotExist) && len(failed) == reported && o.mounted.mistaken[p]:
+			failed = append(failed, plainError{quoted(p) + ": not a path in the cluster", err}) // nothing is lost
 		case err != nil && len(failed) == reported:
 			if at := pathOf(err); at != "" {
 				p = at

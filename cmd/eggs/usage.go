@@ -14,7 +14,8 @@ import (
 // execute runs a command line. Where cobra would print the help and succeed although the line asks for something else,
 // it returns a usage error. It also fails if a write to standard output has failed.
 func execute(ctx context.Context, line []string) error {
-	root := newRoot()
+	o := &options{}
+	root := newRoot(o)
 	root.SetArgs(line)
 	root.SetOut(stdout)
 	var refused error
@@ -33,6 +34,7 @@ func execute(ctx context.Context, line []string) error {
 	accepted, prepare := false, root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, a []string) error {
 		accepted = true
+		o.mounted.given = clusterPathsOf(cmd, a)
 		return prepare(cmd, a)
 	}
 	cmd, err := root.ExecuteContextC(ctx)
@@ -45,9 +47,9 @@ func execute(ctx context.Context, line []string) error {
 		err = stdout.err
 	}
 	if isUsage(err) {
-		return helpError{err, helpLine(cmd)}
+		err = helpError{err, helpLine(cmd)}
 	}
-	return err
+	return o.withMountHints(ctx, err)
 }
 
 // helpLine returns the command line that prints the help of a command, such as "eggs help disk retire".

@@ -312,8 +312,8 @@ with HOSTNAME=elsewhere run 0 copied --take-over
 record '.cluster = "restored"' | rclone rcat store:backups/restored/copy.json
 with DESTINATION=store:backups/restored run 3 "restored from a backup"
 base=$(record .snapshot.name)
-eggs -q snapshot hold --undo /data "$base"
-eggs -q snapshot remove /data "$base"
+eggs -q snapshot hold --undo --yes /data "$base"
+eggs -q snapshot remove --yes /data "$base"
 run 3 "lacks the snapshot"
 echo stray | rclone rcat "$DESTINATION/tree/stray"
 run 0 "1 deleted" --resync

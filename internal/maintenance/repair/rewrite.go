@@ -25,6 +25,9 @@ type RewriteConfig struct {
 	Provisional bool
 	// WeakenSnapshots lets the files of named snapshots lose redundancy. Otherwise such a file fails.
 	WeakenSnapshots bool
+	// Review, if set, gets what a run is about to do. Its error ends the run before any change. It is not called with
+	// DryRun or Provisional.
+	Review func(planned RewriteStats) error
 	// Failed is called for each file that fails, from several goroutines. snapshot: only a snapshot keeps it.
 	Failed func(path string, snapshot bool, err error)
 }
@@ -153,6 +156,11 @@ func (r *Rewriter) RunAll(ctx context.Context, paths []string) []error {
 		if s.Failed == 0 && w.shortage.none() && (r.cfg.DryRun || s.Spans+s.Relabeled == 0) {
 			r.totals.add(s) // another walk would find the same
 			return errs
+		}
+		if r.cfg.Review != nil && !r.cfg.DryRun {
+			if err := r.cfg.Review(s); err != nil {
+				return slices.Repeat([]error{err}, len(paths))
+			}
 		}
 	}
 	before := r.Stats()

@@ -66,7 +66,7 @@ func (c *Checker) Ends(s *wire.NamedSnapshot) eggs.Time {
 		return 0
 	}
 	i, scheduled := ScheduleIndex(c.catalog, s.Root)
-	if period := PeriodOf(s.Name); scheduled {
+	if period := PeriodOf(s); scheduled {
 		for _, p := range c.catalog.Schedules[i].Periods {
 			if p.Name == period && !c.catalog.Schedules[i].Suspended {
 				return boundary(period, s.Time, int(p.Keep))

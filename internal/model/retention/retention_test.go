@@ -98,7 +98,7 @@ func TestTimes(t *testing.T) {
 	last := at(23, 10, 30) // a Wednesday
 	for name, want := range map[string][2]eggs.Time{
 		"hourly": {at(23, 11, 0), at(23, 12, 0)}, "daily": {at(24, 0, 0), at(25, 0, 0)},
-		"weekly": {at(28, 0, 0), at(35, 0, 0)},
+		"weekly": {at(28, 0, 0), at(35, 0, 0)}, Monthly: {at(32, 0, 0), at(63, 0, 0)},
 	} {
 		p := &wire.ScheduledPeriod{Name: name, Keep: 2, Last: int64(last)}
 		if Due(p) != want[0] || Overdue(p, want[1]) || !Overdue(p, want[1]+eggs.Time(11*time.Minute)) {
@@ -107,8 +107,8 @@ func TestTimes(t *testing.T) {
 		c := NewChecker(&wire.SnapshotCatalog{
 			Schedules: []*wire.SnapshotSchedule{{Root: 1, Periods: []*wire.ScheduledPeriod{p}}},
 		}, nil)
-		s := &wire.NamedSnapshot{Root: 1, Name: ScheduledName(name, last), Time: int64(last)}
-		if PeriodOf(s.Name) != name || PeriodOf(name+"-backup") != "" || c.Ends(s) != want[1] {
+		s := &wire.NamedSnapshot{Root: 1, Name: ScheduledName(name, last), Time: int64(last), Monthly: name == Monthly}
+		if PeriodOf(s) != name || ReservedFor(name+"-backup") != "" || c.Ends(s) != want[1] {
 			t.Errorf("%s ends at %v", s.Name, c.Ends(s))
 		}
 		if s.Hold = wire.NamedSnapshot_BY_KEY; c.Ends(s) != 0 || c.Ends(&wire.NamedSnapshot{Root: 1, Expires: 5}) != 5 {

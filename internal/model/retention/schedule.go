@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -8,13 +9,22 @@ import (
 	"eggsfs/wire"
 )
 
-// Periods are the names of a schedule's periods, from the shortest.
-var Periods = []string{"hourly", "daily", "weekly"}
+// Monthly is the period of calendar months. Its names are not reserved, since users of earlier releases may have them.
+const Monthly = "monthly"
 
+// Periods are the names of a schedule's periods, from the shortest.
+var Periods = []string{"hourly", "daily", "weekly", Monthly}
+
+// periodLengths has the periods of a fixed length.
 var periodLengths = map[string]time.Duration{"hourly": time.Hour, "daily": 24 * time.Hour, "weekly": 7 * 24 * time.Hour}
 
-// PeriodLength returns the length of a period, or 0 if the name is unknown.
-func PeriodLength(name string) time.Duration { return periodLengths[name] }
+// IsPeriod reports whether a name is one of Periods.
+func IsPeriod(name string) bool { return slices.Contains(Periods, name) }
+
+// HasMonthly reports whether a schedule, which may be nil, has the monthly period.
+func HasMonthly(s *wire.SnapshotSchedule) bool {
+	return slices.ContainsFunc(s.GetPeriods(), func(p *wire.ScheduledPeriod) bool { return p.GetName() == Monthly })
+}
 
 // Due returns when a period's next snapshot is due: at once if it has none, and otherwise at the next boundary in UTC.
 // Weeks begin on Monday, as does the year 1, from which Truncate counts.
@@ -27,14 +37,21 @@ func Due(p *wire.ScheduledPeriod) eggs.Time {
 
 // boundary returns a period's nth boundary after a time.
 func boundary(period string, t int64, n int) eggs.Time {
-	length := PeriodLength(period)
+	if period == Monthly {
+		year, month, _ := time.Unix(0, t).UTC().Date()
+		return eggs.TimeOf(time.Date(year, month+time.Month(n), 1, 0, 0, 0, 0, time.UTC))
+	}
+	length := periodLengths[period]
 	return eggs.TimeOf(time.Unix(0, t).Truncate(length).Add(time.Duration(n) * length))
 }
 
 // Overdue reports whether a period has missed two snapshots.
 func Overdue(p *wire.ScheduledPeriod, now eggs.Time) bool {
 	const grace = 10 * time.Minute // for a snapshot that has just become due
-	return now > Due(p)+eggs.Time(PeriodLength(p.Name)+grace)
+	if p.Name == Monthly {
+		return now > boundary(Monthly, int64(Due(p)), 1)+eggs.Time(grace)
+	}
+	return now > Due(p)+eggs.Time(periodLengths[p.Name]+grace)
 }
 
 const nameLayout = "20060102-1504"
@@ -44,10 +61,18 @@ func ScheduledName(period string, t eggs.Time) string {
 	return period + "-" + time.Unix(0, int64(t)).UTC().Format(nameLayout)
 }
 
-// PeriodOf returns the period whose snapshots have names of this form, or "". Only schedules can use such names.
-func PeriodOf(name string) string {
+// PeriodOf returns the period that has created a snapshot, or "".
+func PeriodOf(s *wire.NamedSnapshot) string {
+	if s.GetMonthly() {
+		return Monthly
+	}
+	return ReservedFor(s.GetName())
+}
+
+// ReservedFor returns the period whose snapshots have names of this form, or "". Only schedules can use such names.
+func ReservedFor(name string) string {
 	period, when, _ := strings.Cut(name, "-")
-	if _, err := time.Parse(nameLayout, when); err != nil || PeriodLength(period) == 0 {
+	if _, err := time.Parse(nameLayout, when); err != nil || periodLengths[period] == 0 {
 		return ""
 	}
 	return period

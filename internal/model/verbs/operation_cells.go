@@ -2,6 +2,7 @@ package verbs
 
 import (
 	"eggsfs/eggs"
+	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
 
@@ -30,7 +31,8 @@ func keyFields(r request) protocols {
 }
 
 func scheduleFields(r request) protocols {
-	return needs(wire.SchedulePathVersion, r.GetScheduleSnapshots().GetPath() != "")
+	s := r.GetScheduleSnapshots()
+	return needs(wire.SchedulePathVersion, s.GetPath() != "") | needs(wire.MonthlyVersion, retention.HasMonthly(s))
 }
 
 // The column touches.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/nodeaddr"
 )
 
 // State is the severity of a finding.
@@ -59,7 +60,7 @@ func Examine(ctx context.Context, cfg Config) []Finding {
 		wg.Go(func() { connections[i], clients[i] = cfg.checkConnection(ctx, addr, usable) })
 	}
 	wg.Wait()
-	var own clusterAddresses
+	var own nodeaddr.Cluster
 	for _, c := range clients {
 		if c == nil {
 			continue
@@ -68,7 +69,7 @@ func Examine(ctx context.Context, cfg Config) []Finding {
 		if own == nil {
 			wg.Go(func() { cluster = cfg.checkCluster(ctx, c) })
 			wg.Go(func() { paths = cfg.checkPaths(ctx, c.Routes().GetNodes()) })
-			own = addressesOf(c.Routes(), addrs)
+			own = nodeaddr.ClusterOf(c.Routes(), addrs)
 		}
 	}
 	machine := slices.Concat(checkLimits("/proc", own), checkFuse("/dev/fuse", "/etc/fuse.conf"),

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/memcluster"
@@ -174,7 +175,7 @@ func TestDoctorOfMachine(t *testing.T) {
 // their problems. What it can't attribute to another cluster is still checked.
 func TestDoctorLeavesOutOtherClusters(t *testing.T) {
 	routes := &wire.Routes{Nodes: []*wire.RouteNode{{Address: "203.0.113.2:3447"}}}
-	own, dir := addressesOf(routes, []string{"127.0.0.1:4000"}), t.TempDir()
+	own, dir := nodeaddr.ClusterOf(routes, []string{"127.0.0.1:4000"}), t.TempDir()
 	for source, checked := range map[string]bool{
 		"203.0.113.9:3447,203.0.113.2:3447/sub": true, "203.0.113.2": true, "127.0.0.1:4000": true, "my volume": true,
 		"203.0.113.9": false, "127.0.0.1:5000/sub": false, "203.0.113.2:4000,203.0.113.3:4000": false,

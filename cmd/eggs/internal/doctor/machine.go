@@ -17,6 +17,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
+	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/internal/display"
 )
 
@@ -26,7 +27,7 @@ const (
 )
 
 // checkLimits looks at the cluster's nodes that run on this machine, as far as this user may.
-func checkLimits(proc string, own clusterAddresses) (all findings) {
+func checkLimits(proc string, own nodeaddr.Cluster) (all findings) {
 	names, _ := filepath.Glob(proc + "/[0-9]*/comm") // none without /proc
 	for _, name := range names {
 		if comm, err := os.ReadFile(name); err != nil || string(comm) != "eggsnode\n" {
@@ -38,7 +39,7 @@ func checkLimits(proc string, own clusterAddresses) (all findings) {
 			continue // it has ended
 		}
 		node := "eggsnode (process " + filepath.Base(dir) + ")"
-		if addrs := addressFlags(dir); own.excludes(addrs) {
+		if addrs := addressFlags(dir); own.Excludes(addrs) {
 			all.add(OK, "", "%s is not checked: %s is not an address of this cluster", node, addrs[0])
 			continue
 		}
@@ -127,7 +128,7 @@ func allowsOther(conf string) bool {
 }
 
 // checkMounts finds the cluster's mounts on this machine that don't answer.
-func checkMounts(table string, own clusterAddresses) findings {
+func checkMounts(table string, own nodeaddr.Cluster) findings {
 	f, err := os.Open(table)
 	if err != nil {
 		return nil
@@ -139,7 +140,7 @@ func checkMounts(table string, own clusterAddresses) findings {
 	for i, m := range mounts {
 		wg.Go(func() {
 			// The source is ADDR[,ADDR…][/SUBDIR], unless the option fsname has replaced it.
-			if addrs, _, _ := strings.Cut(m.Source, "/"); own.excludes(strings.Split(addrs, ",")) {
+			if addrs, _, _ := strings.Cut(m.Source, "/"); own.Excludes(strings.Split(addrs, ",")) {
 				each[i].add(OK, "", "the mount at %s is not checked: %s is not an address of this cluster",
 					display.Quote(m.Mountpoint), addrs)
 			} else {

@@ -8,10 +8,20 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // SyntaxError is the error for a path that can't be valid, whatever the file system has. It is a usage error.
 type SyntaxError struct{ error }
+
+func (e SyntaxError) Unwrap() error { return e.error }
+
+// RelativeError is the cause of the SyntaxError for a relative path.
+type RelativeError struct{ Path string }
+
+func (e RelativeError) Error() string {
+	return display.Quote(e.Path) + ": paths are absolute in the file system, as /data/x"
+}
 
 // ErrorAt adds the path of the command line that an error is about.
 func ErrorAt(p string, err error) error {

@@ -21,7 +21,7 @@ func Clean(p string) (string, error) {
 	case p == "":
 		return "", SyntaxError{errors.New("an empty path: paths are absolute in the file system, as /data/x")}
 	case p[0] != '/':
-		return "", SyntaxError{fmt.Errorf("%s: paths are absolute in the file system, as /data/x", display.Quote(p))}
+		return "", SyntaxError{RelativeError{p}}
 	}
 	var names []string
 	for name := range strings.SplitSeq(p, "/") {

@@ -1,4 +1,4 @@
-// Package nodeaddr parses the addresses of nodes as people write them. It resolves no names.
+// Package nodeaddr parses the addresses of nodes as people write them, and tells whether they are a cluster's.
 package nodeaddr
 
 import (

@@ -1,4 +1,4 @@
-package doctor
+package nodeaddr
 
 import (
 	"cmp"
@@ -10,19 +10,18 @@ import (
 	"sync"
 	"time"
 
-	"eggsfs/cmd/eggs/internal/nodeaddr"
 	"eggsfs/wire"
 )
 
 // resolveTime bounds the lookup of one host name. A name that takes longer counts as unknown.
 const resolveTime = 2 * time.Second
 
-// clusterAddresses are the addresses of the cluster that doctor examines, as normalized by resolveAddress. It is nil if
+// Cluster has the addresses of the cluster that a command works on, as normalized by resolveAddress. It is nil if
 // the cluster does not answer.
-type clusterAddresses map[netip.AddrPort]bool
+type Cluster map[netip.AddrPort]bool
 
-// addressesOf returns the addresses of a cluster's nodes, and those by which it was reached.
-func addressesOf(routes *wire.Routes, seeds []string) clusterAddresses {
+// ClusterOf returns the addresses of a cluster's nodes, and those by which it was reached.
+func ClusterOf(routes *wire.Routes, seeds []string) Cluster {
 	addrs := slices.Clone(seeds)
 	for _, n := range routes.GetNodes() {
 		addrs = append(addrs, n.Address)
@@ -33,25 +32,32 @@ func addressesOf(routes *wire.Routes, seeds []string) clusterAddresses {
 		wg.Go(func() { resolved[i] = resolveAddress(addr) })
 	}
 	wg.Wait()
-	own := clusterAddresses{}
+	own := Cluster{}
 	for _, a := range slices.Concat(resolved...) {
 		own[a] = true
 	}
 	return own
 }
 
-// excludes reports whether all of addrs are known not to be the cluster's.
-func (own clusterAddresses) excludes(addrs []string) bool {
+// Excludes reports whether all of addrs are known not to be the cluster's.
+func (own Cluster) Excludes(addrs []string) bool {
 	return own != nil && len(addrs) > 0 && !slices.ContainsFunc(addrs, func(addr string) bool {
 		resolved := resolveAddress(addr)
 		return len(resolved) == 0 || slices.ContainsFunc(resolved, func(a netip.AddrPort) bool { return own[a] })
 	})
 }
 
+// Includes reports whether one of addrs is known to be the cluster's.
+func (own Cluster) Includes(addrs []string) bool {
+	return slices.ContainsFunc(addrs, func(addr string) bool {
+		return slices.ContainsFunc(resolveAddress(addr), func(a netip.AddrPort) bool { return own[a] })
+	})
+}
+
 // resolveAddress returns what HOST[:PORT] stands for, or nothing if that is unknown. All IP addresses of this machine
 // become one, since a node may listen on all of them.
 func resolveAddress(addr string) (all []netip.AddrPort) {
-	parsed := nodeaddr.Parse(addr)
+	parsed := Parse(addr)
 	if len(parsed) != 1 {
 		return nil
 	}

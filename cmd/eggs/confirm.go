@@ -1,0 +1,103 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"eggsfs/internal/display"
+)
+
+var errDeclined = errors.New("not confirmed: nothing was changed")
+
+// withYesFlag adds --yes to a command that can remove protection.
+func (o *options) withYesFlag(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask on a terminal before protection is removed")
+	return cmd
+}
+
+// unprotect makes a change. losses has a sentence for each protection that it removes. A user at a terminal has to
+// confirm them first. Otherwise they are printed once the change is made, even with --quiet.
+func (o *options) unprotect(ctx context.Context, losses []string, change func() error) error {
+	asks := o.asks()
+	if err := o.confirmLosses(ctx, losses...); err != nil {
+		return err
+	}
+	err := change()
+	if err == nil && !asks {
+		o.printLosses(losses)
+	}
+	return err
+}
+
+// confirmLosses lets a user at a terminal confirm some losses. In a script it does nothing.
+func (o *options) confirmLosses(ctx context.Context, losses ...string) error {
+	if len(losses) == 0 || !o.asks() {
+		return nil
+	}
+	o.printLosses(losses)
+	agreed, err := askYesNo(ctx, "Continue?")
+	if err == nil && !agreed {
+		return errDeclined
+	}
+	return err
+}
+
+func (o *options) printLosses(losses []string) {
+	for _, loss := range losses {
+		o.warn("%s", loss)
+	}
+}
+
+// asks reports whether a question is wanted, and whether somebody can see and answer it. The kernel would stop a
+// background job that reads its terminal.
+func (o *options) asks() bool {
+	in := int(os.Stdin.Fd())
+	if o.yes || !term.IsTerminal(in) || !term.IsTerminal(int(os.Stderr.Fd())) {
+		return false
+	}
+	foreground, err := unix.IoctlGetUint32(in, unix.TIOCGPGRP) // fails unless it is the controlling terminal
+	return err != nil || int(foreground) == unix.Getpgrp()
+}
+
+// askYesNo reports whether the user answers a question with yes.
+func askYesNo(ctx context.Context, question string) (bool, error) {
+	fmt.Fprint(os.Stderr, question, " [y/N] ")
+	answer, err := orInterrupted(ctx, func() (string, error) { return bufio.NewReader(os.Stdin).ReadString('\n') })
+	if err != nil {
+		fmt.Fprintln(os.Stderr)
+		if errors.Is(err, io.EOF) || ctx.Err() != nil {
+			return false, nil
+		}
+		return false, fmt.Errorf("read the answer: %w", err)
+	}
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	return answer == "y" || answer == "yes", nil
+}
+
+// durationInWords spells out the units, so that a user who has taken 6m for six months notices it.
+func durationInWords(d time.Duration) string {
+	var words []string
+	for _, unit := range []struct {
+		length time.Duration
+		name   string
+	}{{24 * time.Hour, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}, {time.Second, "second"}} {
+		if d >= unit.length {
+			words = append(words, display.Count(int64(d/unit.length), unit.name))
+			d %= unit.length
+		}
+	}
+	if len(words) == 0 {
+		return fmt.Sprintf("%g seconds", d.Seconds())
+	}
+	return strings.Join(words, " ")
+}
