@@ -18,3 +18,11 @@ func checkProtocol(r *wire.CdcRequest, current uint32) error {
 	return eggs.E("cdc.Do", eggs.Unavailable, fmt.Sprintf(
 		"the request needs protocol %d, and this leader still uses %d", needed, current))
 }
+
+// dropEarlyActor removes the actor of a request while some member does not know it. Such a member would store the
+// fields of the transaction in another order.
+func dropEarlyActor(r *wire.CdcRequest, current uint32) {
+	if r.Actor != nil && current < wire.ActorVersion {
+		r.Actor = nil
+	}
+}

@@ -9,7 +9,7 @@ func (e *engine) noteHolder(r *wire.CdcRequest) *wire.CdcRequest {
 	return &wire.CdcRequest{
 		Session: r.Session, Sequence: r.Sequence, Lowest: r.Lowest, Op: r.Op, IfVersion: r.IfVersion,
 		Client: r.Client, Registrations: r.Registrations, Confinement: r.Confinement,
-		Key: r.Key, MirrorToken: r.MirrorToken,
+		Key: r.Key, MirrorToken: r.MirrorToken, Actor: r.Actor,
 	}
 }
 

@@ -52,6 +52,7 @@ func (s *steps) do(stage uint32, at uint64, v *wire.Verb) (r *wire.Result, no *w
 
 // doAll is do for a step of several verbs. Unless it is refused, each has a result.
 func (s *steps) doAll(stage uint32, at uint64, verbs ...*wire.Verb) (r []*wire.Result, no *wire.Error, ok bool) {
+	s.nameActor(verbs)
 	pause := minBackoff
 	for try := range uint32(lockTries) {
 		r, no, ok = s.step(stage<<8|try, at, verbs)

@@ -28,6 +28,9 @@ func (c *Client) SupportsLinks() bool { return c.protocol() >= wire.LinksVersion
 // placesLinks reports whether anchors are known to have the places of their links.
 func (c *Client) placesLinks() bool { return c.protocol() >= wire.LinkPlacesVersion }
 
+// storesActors reports whether the cluster records who has ended a name.
+func (c *Client) storesActors() bool { return c.protocol() >= wire.ActorVersion }
+
 // renamesTouch reports whether renames are known to advance the ctime of files.
 func (c *Client) renamesTouch() bool { return c.protocol() >= wire.RenameCtimeVersion }
 

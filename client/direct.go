@@ -221,6 +221,7 @@ func (d *direct) transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRep
 			return &wire.CdcRequest{
 				Session: session, Sequence: sequence, Lowest: lowest, Op: r.Op, IfVersion: r.IfVersion,
 				Holder: r.Holder, Client: r.Client, Registrations: r.Registrations, MirrorToken: mirrorToken(ctx),
+				Actor: d.c.operationActor(ctx, r),
 			}
 		},
 		Reply: newCdcReply, Refusal: cdcRefusal,

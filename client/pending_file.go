@@ -21,6 +21,7 @@ type pendingFile struct {
 
 	// Set before its operation is queued.
 	replaces eggs.InodeID // the file that has the name until the link is committed; 0: none
+	actor    *wire.Actor  // who replaces that file; may be nil
 	dirTime  eggs.Time    // the directory's mtime and ctime after the link
 	span     *spanUpload  // nil: the content is inline, or stored already
 
@@ -113,7 +114,9 @@ func (p *pendingFile) linkVerbs() []*wire.Verb {
 	link.IfAbsent, link.Replaces = link.IfAbsent || p.replaces == 0, cmp.Or(link.Replaces, uint64(p.replaces))
 	link.Ctime, link.DirTime = int64(p.attrs.Ctime), int64(p.dirTime)
 	p.markExclusive(link, false)
-	return append(p.completeVerbs(), linkVerb(link))
+	v := linkVerb(link)
+	v.Actor = p.actor
+	return append(p.completeVerbs(), v)
 }
 
 // joinedVerbs returns linkVerbs for a request that the file shares with others, and the reservation of its name or nil.

@@ -61,6 +61,9 @@ func (ch shardChange) holderID() uint64 {
 
 // commit sends a change through all layers, exactly once. It fences a change of names, unless that only archives.
 func (c *Client) commit(ctx context.Context, ch shardChange, verbs ...*wire.Verb) (reply *wire.ShardReply, err error) {
+	for _, v := range verbs {
+		c.withActor(ctx, v)
+	}
 	ch.verbs, ch.touched = verbs, lease.Touched(verbs)
 	if len(ch.touched) == 0 || verbs[len(verbs)-1].GetLinkFile().GetArchive() {
 		return c.meta.commit(ctx, ch)

@@ -31,6 +31,9 @@ type Version struct {
 	// Shared means that the name was a hard link, and this is one of the versions that its file had meanwhile. The
 	// anchor retains it, and Undelete restores a copy. A link's last version is not Shared: its Target is the link.
 	Shared bool
+	// Actor is who deleted, moved or replaced it. It is nil if that is not recorded, or if the client has a restricted
+	// key and the actor has used another one. Only its key is verified.
+	Actor *wire.Actor
 
 	changed    bool      // a change of the file has replaced it
 	renamedTo  string    // its next name in the directory, if that is known
@@ -190,7 +193,7 @@ func (c *Client) edgesSince(ctx context.Context, dir eggs.InodeID, name string, 
 		ans, err := c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(dir.Shard()),
 			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(dir), Name: name, Before: before, Limit: maxVersions,
+				Dir: uint64(dir), Name: name, Before: before, Limit: maxVersions, Actors: true,
 			}},
 		})
 		if err != nil {
@@ -222,7 +225,7 @@ func (c *Client) Past(ctx context.Context, dir eggs.InodeID, f func(versions []V
 		ans, err := c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(dir.Shard()),
 			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(dir), After: after, Limit: maxVersions,
+				Dir: uint64(dir), After: after, Limit: maxVersions, Actors: true,
 			}},
 		})
 		if err != nil {
@@ -280,6 +283,7 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 		v := Version{
 			Name: e.Name, Target: eggs.InodeID(e.Target), From: eggs.Time(e.Time), Owned: e.Owned, changed: e.Thin,
 			ObjectLock: e.ObjectLock.AsObjectLock(), Anchor: eggs.InodeID(e.Anchor), renamedTo: e.RenamedTo,
+			Actor: e.Actor,
 		}
 		if !e.Current && i+1 < len(edges) && edges[i+1].Name == e.Name {
 			v.To = eggs.Time(edges[i+1].Time)

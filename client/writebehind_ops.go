@@ -128,6 +128,9 @@ func (b *writeBehind) tryLink(ctx context.Context, o linkOffer, handOver func() 
 			after := touchTimes(dir)
 			p = handOver()
 			p.replaces, p.dirTime = replaced, after.Ctime
+			if replaced != 0 {
+				p.actor = b.c.actorOf(ctx)
+			}
 			a := p.attr()
 			now[0].Target, now[0].Attr, now[0].Time = uint64(a.ID), &a, int64(a.Ctime)
 			return &plan{Names: now, Attr: after, Creates: true}
@@ -179,7 +182,7 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 			return &plan{Names: now, Attr: after}
 		})
 	}, func(local *localChange) {
-		v := unlinkVerb(dir, name, file)
+		v := b.c.withActor(ctx, unlinkVerb(dir, name, file))
 		v.GetUnlink().DirTime = int64(after.Ctime)
 		b.add(&pendingOp{
 			what: "unlink " + name, dir: dir, local: local, name: name, unlink: v, barrier: barrier,
@@ -236,10 +239,10 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	}, func(local *localChange) {
 		b.add(&pendingOp{
 			what: "rename " + from + " to " + to, dir: dir, file: file, local: local, name: to, to: file,
-			barrier: barrier, run: b.verb(dir, renameVerb(&wire.Rename{
+			barrier: barrier, run: b.verb(dir, b.c.withActor(ctx, renameVerb(&wire.Rename{
 				Dir: uint64(dir), From: from, To: to, Target: uint64(file), DirTime: int64(after.Ctime),
 				NoReplace: replaced == 0, AssumesFree: b.c.hasRegistrations(), Replaces: uint64(replaced),
-			})),
+			}))),
 		}, lease.Touch{Inode: uint64(dir), Name: from}, lease.Touch{Inode: uint64(dir), Name: to},
 			lease.Touch{Inode: uint64(file)})
 	})

@@ -123,7 +123,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 	f.past = past.NewChecker(querier, c.Root, c.NoACL)
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
-		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,
+		Backend: backend, Kernel: f, Processes: f.procs, Actor: f.actors.Current, Logger: c.Logger, Root: c.Root,
 		Limits: &f.limits, NoLinks: c.NoLinks, CrossVolumes: c.CrossVolumes, Cache: f.cache,
 		RootPath: c.RootPath, Mountpoint: c.Mountpoint,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,

@@ -48,7 +48,9 @@ func (a *apply) changed(p *dirEntry, t eggs.Time) {
 
 // archive makes a snapshot edge of the current one. The caller removes or overwrites the current one.
 func (a *apply) archive(p *dirEntry, e *EdgeRecord, owned bool) {
-	a.putSnapshot(p, eggs.Time(e.Time), snapshotOf(e, owned))
+	s := snapshotOf(e, owned)
+	s.Actor = a.actor()
+	a.putSnapshot(p, eggs.Time(e.Time), s)
 	if owned && e.Anchor != 0 {
 		a.noteEndedLink(p, e)
 	}
@@ -57,6 +59,7 @@ func (a *apply) archive(p *dirEntry, e *EdgeRecord, owned bool) {
 // archiveRenamed is archive for an edge whose target gets another name in the same directory.
 func (a *apply) archiveRenamed(p *dirEntry, e *EdgeRecord, to string) {
 	s := snapshotOf(e, false)
+	s.Actor = a.actor()
 	if a.version() >= wire.AccessChangeVersion {
 		s.RenamedTo = to
 	}

@@ -93,6 +93,9 @@ func (s *Shard) evict(ctx context.Context, t *leaseTable, all []*registration) e
 			p := g.process()
 			s.logger.Warn("evicted a client that does not respond", "client", fmt.Sprintf("%016x", g.client),
 				"host", p.GetHost(), "pid", p.GetPid(), "mount_point", string(p.GetMountPoint()), "directory", g.dir)
+			if s.evicted != nil {
+				s.evicted(g.client, p)
+			}
 		}
 	}
 	return nil

@@ -47,7 +47,7 @@ func TestProtocol17Logs(t *testing.T) {
 	counting.Check(t, "testdata/protocol17.log.gz")
 
 	v := &wire.Verb{}
-	fields := v.ProtoReflect().Descriptor().Fields()
+	fields := v.ProtoReflect().Descriptor().Oneofs().ByName("verb").Fields()
 	for i := range fields.Len() {
 		v.ProtoReflect().Mutable(fields.Get(i))
 		row := verbs.Of(v)

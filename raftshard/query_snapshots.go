@@ -15,7 +15,7 @@ func (a *query) listSnapshots(v *wire.ListSnapshots) error {
 	if err != nil {
 		return err
 	}
-	l := &history{query: a, dir: dir, limit: listLimit(v.GetLimit()), out: &wire.SnapshotEdges{
+	l := &history{query: a, dir: dir, limit: listLimit(v.GetLimit()), actors: v.GetActors(), out: &wire.SnapshotEdges{
 		Now: int64(a.now), Dir: dirAttr(a.r, dir, d), End: true, Next: v.GetAfter(),
 		Due: d.LeftDue, Basis: d.LeftBasis,
 		RemovedLinks: d.Frozen,
@@ -61,7 +61,7 @@ func (a *query) newestEdges(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.S
 				out.End = false
 				return false
 			}
-			if e := snapshotEdgeOf(k, val); e != nil {
+			if e := snapshotEdgeOf(k, val, v.Actors); e != nil {
 				out.Edges = append(out.Edges, e)
 			}
 			return true
@@ -83,7 +83,7 @@ func (a *query) edgesSince(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.Sn
 			out.End = false
 			return false
 		}
-		if e := snapshotEdgeOf(k, val); e != nil {
+		if e := snapshotEdgeOf(k, val, v.Actors); e != nil {
 			out.Edges = append(out.Edges, e)
 		}
 		return true
@@ -106,30 +106,34 @@ func (a *query) currentEdge(dir eggs.InodeID, hash uint64, name string) *wire.Sn
 }
 
 // snapshotEdgeOf returns a stored snapshot edge, nil when it can't be read.
-func snapshotEdgeOf(k, v []byte) *wire.SnapshotEdge {
+func snapshotEdgeOf(k, v []byte, withActor bool) *wire.SnapshotEdge {
 	var s SnapshotRecord
 	if s.UnmarshalVT(v) != nil {
 		return nil
+	}
+	if !withActor {
+		s.Actor = nil
 	}
 	_, _, name, time := splitSnapshotKey(k)
 	return &wire.SnapshotEdge{
 		Name: string(name), Target: s.Target, Time: int64(time), Owned: s.Owned, Thin: s.Thin,
 		Origin: s.Origin, ObjectLock: s.ObjectLock.wire(), Hidden: s.Hidden, Anchor: s.Anchor,
-		Presences: wirePresences(s.Presences), RenamedTo: s.RenamedTo,
+		Presences: wirePresences(s.Presences), RenamedTo: s.RenamedTo, Actor: s.actor(),
 	}
 }
 
 // history collects edges name by name.
 type history struct {
 	*query
-	dir   eggs.InodeID
-	limit int
-	out   *wire.SnapshotEdges
-	size  int
-	name  string // whose edges are being collected
-	hash  uint64
-	edges int    // how many of them
-	rest  []byte // where the next name begins, when this one has too many; nil otherwise
+	dir    eggs.InodeID
+	limit  int
+	actors bool
+	out    *wire.SnapshotEdges
+	size   int
+	name   string // whose edges are being collected
+	hash   uint64
+	edges  int    // how many of them
+	rest   []byte // where the next name begins, when this one has too many; nil otherwise
 }
 
 // collectSnapshots collects the snapshot edges between two keys, until the answer is full.
@@ -178,7 +182,7 @@ func (h *history) edge(k, v []byte) bool {
 		h.rest = after(snapshotPrefix(h.dir, hash, h.name))
 		return false
 	}
-	if e := snapshotEdgeOf(k, v); e != nil {
+	if e := snapshotEdgeOf(k, v, h.actors); e != nil {
 		h.out.Next = hash
 		h.add(e)
 	}
@@ -187,7 +191,7 @@ func (h *history) edge(k, v []byte) bool {
 
 func (h *history) add(e *wire.SnapshotEdge) {
 	h.out.Edges = append(h.out.Edges, e)
-	h.size += 32 + len(e.Name) + len(e.RenamedTo) + e.ObjectLock.SizeVT() + 20*len(e.Presences)
+	h.size += 32 + len(e.Name) + len(e.RenamedTo) + e.ObjectLock.SizeVT() + 20*len(e.Presences) + e.Actor.SizeVT()
 }
 
 // current adds the current edge of the name just collected.

@@ -64,7 +64,11 @@ type Config struct {
 	Blocks  Blocks           // nil: no span of blocks can be started
 	Clock   func() eggs.Time // this node's clock; nil: the system's
 	Logger  *slog.Logger     // nil: discard
-	Holders Holders          // nil: no directory is leased, and no client is recalled or evicted
+
+	// Evicted is called for each registration that this leader ends because its client does not respond. May be nil.
+	Evicted func(client uint64, p *wire.Process)
+
+	Holders Holders // nil: no directory is leased, and no client is recalled or evicted
 
 	// Version returns the cluster's version, in which entries are written. nil: the lowest that this binary speaks.
 	Version func() uint32
@@ -98,6 +102,7 @@ type Shard struct {
 	blocks   Blocks
 	clock    func() eggs.Time
 	logger   *slog.Logger
+	evicted  func(client uint64, p *wire.Process)
 	version  func() uint32
 	topology func() safety.Topology
 	writable func(eggs.DiskID) bool
@@ -119,7 +124,8 @@ func New(c Config) *Shard {
 	s := &Shard{
 		id: c.Shard, group: c.Group, machine: c.Machine, key: c.Key, blocks: c.Blocks,
 		clock: c.Clock, logger: c.Logger, holders: c.Holders, topology: c.Topology, writable: c.Writable,
-		peers: c.Peers,
+		evicted: c.Evicted,
+		peers:   c.Peers,
 	}
 	if s.peers == nil {
 		s.peers = noPeers

@@ -1,18 +1,23 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/actor"
 )
 
 func eventsCommand(o *options) *cobra.Command {
@@ -23,7 +28,12 @@ func eventsCommand(o *options) *cobra.Command {
 		Long: `events shows the nodes' recent operational events, oldest first. Each node keeps its
 last 100 events since it started. With --follow it keeps printing new ones.
 
+It also shows who changed policies, keys, volumes, snapshots, schedules, mirrors, nodes and
+disks, evicted a client, or ran 'eggs gc --now'. Each node keeps the last 1,000 of these
+events, and writes them to its log. A restricted key sees only its own.
+
 ` + exitCodes,
+		Example: "  eggs events -n 1000 | grep policy",
 		PreRunE: func(*cobra.Command, []string) error {
 			if last < 0 {
 				return usageError{fmt.Errorf("--last %d: must not be negative", last)}
@@ -31,7 +41,8 @@ last 100 events since it started. With --follow it keeps printing new ones.
 			return nil
 		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
-			return watchEvents(ctx, o, c.ClusterStatus, last, follow)
+			status := func(ctx context.Context) (*client.ClusterStatus, error) { return statusWithAdminEvents(ctx, c) }
+			return watchEvents(ctx, o, status, last, follow)
 		}),
 	}
 	cmd.Flags().IntVarP(&last, "last", "n", 100, "number of events to show")
@@ -43,7 +54,7 @@ last 100 events since it started. With --follow it keeps printing new ones.
 func watchEvents(
 	ctx context.Context, o *options, status func(context.Context) (*client.ClusterStatus, error), last int, follow bool,
 ) error {
-	newest := int64(0)
+	newest := map[eventSource]int64{}
 	for {
 		st, err := status(ctx)
 		if err != nil {
@@ -52,9 +63,6 @@ func watchEvents(
 		all := eventsOf(st, newest)
 		if err := showEvents(o, all[max(len(all)-last, 0):], follow); err != nil {
 			return err
-		}
-		if len(all) > 0 {
-			newest = all[len(all)-1].Nanoseconds
 		}
 		if !follow || !backoff.Sleep(ctx, time.Second) {
 			return nil
@@ -69,17 +77,39 @@ type eventItem struct {
 	Level       string `json:"level"`
 	Text        string `json:"text"`
 	Nanoseconds int64  `json:"time_ns"`
+
+	Actor *actorItem `json:"actor,omitempty"`
+	by    string     // follows the text
 }
 
-// eventsOf lists the events of all nodes after a time, oldest first.
-func eventsOf(st *client.ClusterStatus, newer int64) []eventItem {
+// eventSource is a list of events. Lists are read at different moments, and have the times of different clocks.
+type eventSource struct {
+	node  uint64
+	admin bool
+}
+
+// eventsOf lists the events that are later than the newest of their source, oldest first. It updates newest.
+func eventsOf(st *client.ClusterStatus, newest map[eventSource]int64) []eventItem {
+	before := maps.Clone(newest)
 	all := []eventItem{}
-	for _, e := range health.Events(st.Nodes) {
-		if int64(e.Time) > newer {
-			at := e.Time.Std().Format(time.RFC3339)
-			all = append(all, eventItem{at, e.Node.String(), e.Level, e.Text, int64(e.Time)})
+	for _, n := range st.Nodes {
+		for _, e := range n.Events {
+			source := eventSource{n.Id, e.Actor != nil}
+			if e.Time <= before[source] {
+				continue
+			}
+			newest[source] = max(newest[source], e.Time)
+			item := eventItem{
+				Time: eggs.Time(e.Time).Std().Format(time.RFC3339), Node: eggs.NodeID(n.Id).String(),
+				Level: e.Level, Text: e.Text, Nanoseconds: e.Time, Actor: actorItemOf(e.Actor, e.KeyName),
+			}
+			if e.Actor != nil {
+				item.by = " (" + actor.FromWire(e.Actor).Describe(e.KeyName) + ")"
+			}
+			all = append(all, item)
 		}
 	}
+	slices.SortStableFunc(all, func(a, b eventItem) int { return cmp.Compare(a.Nanoseconds, b.Nanoseconds) })
 	return all
 }
 
@@ -94,7 +124,7 @@ func showEvents(o *options, all []eventItem, follow bool) error {
 			}
 			continue
 		}
-		fmt.Fprintf(stdout, "%s  %s  %-5s  %s\n", e.Time, e.Node[:8], e.Level, display.Line(e.Text))
+		fmt.Fprintf(stdout, "%s  %s  %-5s  %s\n", e.Time, e.Node[:8], e.Level, display.Line(e.Text+e.by))
 	}
 	return stdout.err
 }

@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/wire"
 )
 
 // versionItem is one line of snapshots in JSON.
@@ -30,10 +31,16 @@ type versionItem struct {
 
 	LockedUntil *time.Time `json:"locked_until,omitempty"` // the end of its object lock's retention period
 	LegalHold   bool       `json:"legal_hold,omitempty"`
+
+	Actor *actorItem `json:"actor,omitempty"` // with --who
+
+	actor     *wire.Actor
+	movedAway bool // it is a directory that was removed only later, so not by that actor
 }
 
 func snapshotsCommand(o *options) *cobra.Command {
-	return &cobra.Command{
+	var who bool
+	cmd := &cobra.Command{
 		Use: "snapshots PATH…", Short: "show deleted and replaced files, and until when they are kept",
 		Args: args(cobra.MinimumNArgs(1)),
 		Long: `snapshots lists the versions of a file: the size of each, when it was current, and until
@@ -54,12 +61,22 @@ the list of a directory omits them. The snapshot policy of the directory, or of 
 file, sets the retention ('eggs policy').
 To read an old version: 'eggs cat --at TIME PATH', 'eggs ls --at TIME DIR'.
 
+--who shows who deleted, moved or replaced each retained version. For a path in a removed or
+moved tree, it begins with the top of that tree. The nodes verify the key; the rest is what
+the client reports. A restricted key sees only what was done with that key. No actor is
+recorded for changes within a changeable file, for unfinished files, or by nodes up to 0.3.
+Clients up to 0.3 report no user or job.
+
 For named snapshots, see 'eggs snapshot' and 'eggs snapshot list'.
 
 ` + exitCodes,
 		Example: `  eggs snapshots /data/report.pdf
-  eggs snapshots /data`,
+  eggs snapshots /data
+  eggs snapshots --who /projects/run7/results.csv`,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+			if who {
+				return showActors(ctx, o, c, paths)
+			}
 			items := []versionItem{}
 			for _, p := range paths {
 				more, err := versionsAt(ctx, c, p)
@@ -71,6 +88,8 @@ For named snapshots, see 'eggs snapshot' and 'eggs snapshot list'.
 			return printVersions(o, items)
 		}),
 	}
+	cmd.Flags().BoolVar(&who, "who", false, "show who deleted, moved or replaced each version")
+	return cmd
 }
 
 // versionsAt lists the versions of a file, or the old versions of what is or was in a directory.
@@ -153,10 +172,11 @@ func versionItems(versions []client.Version, p string, current bool) []versionIt
 		}
 		x := versionItem{
 			pathField: fieldOf(p), State: "current", Kind: v.Target.Kind().String(), ID: v.Target.String(),
-			Since: begin.Std().UTC(),
+			Since: begin.Std().UTC(), actor: v.Actor,
 		}
 		if v.Attr != nil {
 			x.Size = v.Attr.Size
+			x.movedAway = v.Removed() && v.Attr.LastTime != v.From
 		}
 		if l := v.ObjectLock; l.Until != 0 {
 			x.LockedUntil = new(l.Until.Std().UTC())

@@ -79,6 +79,7 @@ func TestRoles(t *testing.T) {
 	}
 	checkClientList(t, n)
 	workWithRoles(t, n)
+	checkActors(t, n)
 }
 
 // refusedInWords checks the error for something that a key may not do.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/node/adminlog"
 	"eggsfs/wire"
 )
 
@@ -15,6 +16,8 @@ const keepEvents = 100
 
 // events has what happened lately, for the status page.
 type events struct {
+	admin *adminlog.Log // these name users, so the page does not show them
+
 	log  *slog.Logger
 	mu   sync.Mutex
 	ring []*wire.Event

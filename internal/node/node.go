@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/safety"
+	"eggsfs/internal/node/adminlog"
 	"eggsfs/internal/node/clock"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/links"
@@ -87,6 +88,9 @@ func newNode(cfg Config) *Node {
 		cfg: cfg, log: cfg.Logger, events: newEvents(cfg.Logger), replicas: newReplicas(), enrolment: newEnrolment(),
 		serving: make(chan struct{}), ready: make(chan struct{}),
 	}
+	n.events.admin = adminlog.New(n.log, func(ctx context.Context, dir eggs.InodeID) (string, error) {
+		return n.client.PathOf(ctx, dir)
+	})
 	n.started, n.failed = time.Now(), make(chan error, 1)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.limits = &volumeLimits{ctx: n.ctx, stat: n.statVolume, local: n.replicas.localVolume}

@@ -111,6 +111,7 @@ func (n *Node) addGroups(groups []int) error {
 			Shard: shard, Group: n.replicas.Group(shard.Group()), Machine: m, Key: n.key, Blocks: n.router,
 			Clock: n.clock.Now, Logger: n.log, Version: n.writes, Holders: &n.replicas.holders,
 			Topology: n.router.Topology, Writable: n.router.Writable, Peers: n.client.Query,
+			Evicted: n.events.admin.Evicted,
 		}))
 	}
 	if machines[eggs.CDCGroup] != nil {
@@ -178,6 +179,7 @@ func (n *Node) openClient() error {
 		return err
 	}
 	n.onClose(func() { n.client.Close() })
+	n.background(n.events.admin.Run)
 	return nil
 }
 

@@ -53,6 +53,17 @@ func unaryFrom[T any, P decoded[T]](
 	})
 }
 
+// withEvent adds the administrative event to a handler that does not use Node.local.
+func withEvent[P wire.Message](
+	n *Node, do func(context.Context, P) (wire.Message, error),
+) func(context.Context, P) (wire.Message, error) {
+	return func(ctx context.Context, req P) (wire.Message, error) {
+		reply, err := do(ctx, req)
+		n.events.admin.Served(ctx, req, reply, err)
+		return reply, err
+	}
+}
+
 // handle registers everything that this node answers.
 func (n *Node) handle(s *wire.Server) {
 	unaryFrom(s, wire.MethodShard, n.changeShard)
@@ -90,8 +101,11 @@ func (n *Node) handle(s *wire.Server) {
 	rotation := &keyRotation{
 		key: n.key, file: n.dir.Identity().KeyFile, gossip: n.gossip, router: n.router, event: n.events.add,
 	}
-	unary(s, wire.MethodChangeKey, rotation.serve)
-	unary(s, wire.MethodAddDisk, n.addDisk)
+	unary(s, wire.MethodChangeKey, withEvent(n, rotation.serve))
+	unary(s, wire.MethodAddDisk, withEvent(n, n.addDisk))
+	unary(s, wire.MethodNotice, withEvent(n, func(context.Context, *wire.Notice) (wire.Message, error) {
+		return &wire.Empty{}, nil
+	}))
 	unary(s, wire.MethodReplaceBlocks, n.serveReplacement)
 	unary(s, wire.MethodListClients, n.listClients)
 	s.HandleStream(wire.MethodWatchRoutes, n.watchRoutes)
@@ -132,6 +146,9 @@ func (n *Node) changeShard(ctx context.Context, r *wire.ShardRequest, from *wire
 // own answers a request of the node's own client, without the network. Until the node is ready, that client retries
 // requests to groups that are still starting. Those are not measured: they would count as failures.
 func (n *Node) own(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error) {
+	if wire.OriginOf(ctx) != nil { // the node acts by itself while it serves a peer
+		ctx = wire.WithOrigin(ctx, nil)
+	}
 	if !n.isReady.Load() {
 		return n.answer(ctx, m, req)
 	}
@@ -145,13 +162,12 @@ func (n *Node) local(ctx context.Context, m wire.Method, req wire.Message) (wire
 		authz.Confine(req, n.limits.confinementOf(ctx, volume, req))
 		ctx = authz.Unconfined(ctx)
 	}
-	method := methodOf(req)
-	if method < 0 {
-		return n.answer(ctx, m, req)
-	}
 	begin := time.Now()
 	reply, err := n.answer(ctx, m, req)
-	n.stats.requests.count(ctx, method, time.Since(begin), reply, err)
+	if method := methodOf(req); method >= 0 {
+		n.stats.requests.count(ctx, method, time.Since(begin), reply, err)
+	}
+	n.events.admin.Served(ctx, req, reply, err)
 	return reply, err
 }
 
@@ -171,7 +187,9 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		if err != nil {
 			return nil, err
 		}
-		return answered(s.Query(ctx, r))
+		a, err := s.Query(ctx, r)
+		authz.HideActors(ctx, a)
+		return answered(a, err)
 	case *wire.CdcRequest:
 		c := n.replicas.cdc.Load()
 		if c == nil {
@@ -209,6 +227,9 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 	case *wire.Heartbeat:
 		return raftshard.Heartbeat(ctx, r, n.replicas.hosted), nil
 	case *wire.GetNodeStatus:
+		if r.AdminEvents {
+			return &wire.NodeStatus{Id: uint64(n.id), Events: n.events.admin.List(ctx)}, nil
+		}
 		return n.statusFor(ctx, r), nil
 	case *wire.HostGroup:
 		return &wire.HostGroupReply{Error: wire.ErrorOf(n.hostGroups(ctx, r))}, nil

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/client/flow"
+	"eggsfs/internal/model/actor"
 )
 
 // accountOf returns the account that made a request. That of a request without a signature is empty.
@@ -26,4 +27,13 @@ func owned(ctx context.Context, mode uint32) client.CreateOptions {
 // signature are one user.
 func asFlowUser(ctx context.Context) context.Context {
 	return flow.WithUser(ctx, strings.Clone(accountOf(ctx).Access))
+}
+
+// ActorOf returns the actor of a request, whose job is the account's access key.
+func ActorOf(ctx context.Context) actor.Actor {
+	account := accountOf(ctx)
+	if account.Access == "" {
+		return actor.Actor{Program: "eggss3", Job: "s3"}
+	}
+	return actor.Actor{UID: uint32(account.UserID), HasUID: true, Program: "eggss3", Job: "s3/" + account.Access}
 }

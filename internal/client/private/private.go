@@ -35,6 +35,8 @@ type Methods interface {
 type Maintenance interface {
 	// ProbeBlock reads the last page of a block. Kinds: NotExist and Corrupt if the block is bad.
 	ProbeBlock(ctx context.Context, cert *wire.Certificate) error
+	// ActorKeys returns the names of the keys whose actors the client may see. It fails if the cluster stores none.
+	ActorKeys(ctx context.Context) (map[uint64]string, error)
 	// Cookie returns what gives the cluster key access to a file under construction.
 	Cookie(id eggs.InodeID) []byte
 	// DefaultPolicies returns those of a root that has no tags.

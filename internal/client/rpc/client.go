@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/actor"
 	"eggsfs/wire"
 )
 
@@ -112,5 +113,8 @@ func (c *Client) Retries() uint64 { return c.retries.Load() }
 func (c *Client) hello(cluster eggs.ClusterID) *wire.Hello {
 	h := wire.NewHello(cluster, c.cfg.Self, c.cfg.Software)
 	h.Process = c.cfg.Process
+	if h.Process != nil && len(h.Process.MountPoint) == 0 { // a mount acts only for others
+		h.Actor = actor.Self().Wire()
+	}
 	return h
 }

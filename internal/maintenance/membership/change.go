@@ -12,12 +12,12 @@ import (
 
 // The bits of PutNode.mask and PutDisk.mask that an operator sets.
 const (
-	maskDraining = 1
-	maskLost     = 4
+	MaskDraining = 1
+	MaskLost     = 4
 
-	maskNoWrite      = 1
-	maskDiskDraining = 2
-	maskRetired      = 4
+	MaskNoWrite      = 1
+	MaskDiskDraining = 2
+	MaskRetired      = 4
 )
 
 // CheckCoordinator fails if the coordinator has no leader: a change would wait for one.
@@ -38,7 +38,7 @@ func (v *View) DrainNode(ctx context.Context, f *wire.NodeFact, on bool) error {
 			return err
 		}
 	}
-	return v.putNode(ctx, &wire.NodeFact{Id: f.Id, Draining: on}, maskDraining)
+	return v.putNode(ctx, &wire.NodeFact{Id: f.Id, Draining: on}, MaskDraining)
 }
 
 // checkVotersFit fails if the other nodes are too few for the voters of each group.
@@ -133,7 +133,7 @@ func (v *View) DeclareNodeLost(ctx context.Context, f *wire.NodeFact, o LossOpti
 			return err
 		}
 	}
-	return v.putNode(ctx, &wire.NodeFact{Id: f.Id, Lost: true}, maskLost)
+	return v.putNode(ctx, &wire.NodeFact{Id: f.Id, Lost: true}, MaskLost)
 }
 
 // checkRepairable fails if a group has no majority without a node, and so could not replace it.
@@ -158,12 +158,12 @@ func (v *View) checkRepairable(node uint64) error {
 
 // DrainDisk starts or cancels the drain of a disk.
 func (v *View) DrainDisk(ctx context.Context, f *wire.DiskFact, on bool) error {
-	return v.putDisk(ctx, &wire.DiskFact{Id: f.Id, Draining: on}, maskDiskDraining)
+	return v.putDisk(ctx, &wire.DiskFact{Id: f.Id, Draining: on}, MaskDiskDraining)
 }
 
 // SetNoWrite closes a disk for new blocks, or opens it again.
 func (v *View) SetNoWrite(ctx context.Context, f *wire.DiskFact, on bool) error {
-	return v.putDisk(ctx, &wire.DiskFact{Id: f.Id, NoWrite: on}, maskNoWrite)
+	return v.putDisk(ctx, &wire.DiskFact{Id: f.Id, NoWrite: on}, MaskNoWrite)
 }
 
 // RetireDisk retires a disk permanently, unless a file needs it.
@@ -187,7 +187,7 @@ func (v *View) RetireLostDisk(ctx context.Context, f *wire.DiskFact, o LossOptio
 }
 
 func (v *View) retire(ctx context.Context, disk uint64, why string) error {
-	return v.putDisk(ctx, &wire.DiskFact{Id: disk, Retired: true, Why: why}, maskRetired)
+	return v.putDisk(ctx, &wire.DiskFact{Id: disk, Retired: true, Why: why}, MaskRetired)
 }
 
 func (v *View) putNode(ctx context.Context, n *wire.NodeFact, mask uint32) error {

@@ -59,15 +59,22 @@ func shorten(text string, maxBytes int) string {
 	return strings.ToValidUTF8(text[:maxBytes], "")
 }
 
-type contextKey struct{}
+// ContextKey is the key of a context's actor. A server that cannot wrap the contexts of its requests stores a
+// func() Actor under it.
+type ContextKey struct{}
 
 // With returns a context whose requests a client makes for an actor, and not for its own process.
 func With(ctx context.Context, a Actor) context.Context {
-	return context.WithValue(ctx, contextKey{}, a)
+	return context.WithValue(ctx, ContextKey{}, a)
 }
 
-// From returns the actor that With has given a context.
+// From returns the actor of a context.
 func From(ctx context.Context) (Actor, bool) {
-	a, ok := ctx.Value(contextKey{}).(Actor)
-	return a, ok
+	switch a := ctx.Value(ContextKey{}).(type) {
+	case Actor:
+		return a, true
+	case func() Actor:
+		return a(), true
+	}
+	return Actor{}, false
 }

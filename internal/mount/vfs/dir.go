@@ -89,7 +89,9 @@ func (fs *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
 		return err
 	}
 	if f == nil || over || f.id != 0 {
-		err := fs.unsettled.commit(nameChange{from: at}, func() error { return fs.client.Unlink(fs.ctx, dir, name, 0) })
+		err := fs.unsettled.commit(nameChange{from: at}, func() error {
+			return fs.client.Unlink(fs.as(c), dir, name, 0)
+		})
 		if err != nil && (f == nil || eggs.KindOf(err) != eggs.NotExist) {
 			return err
 		}
@@ -107,7 +109,7 @@ func (fs *FS) Rmdir(ctx context.Context, c Caller, dir eggs.InodeID, name string
 	if err := fs.checkNoNewFiles(ctx, dentry{dir, name}, dir); err != nil {
 		return err
 	}
-	return fs.client.Rmdir(fs.ctx, dir, name)
+	return fs.client.Rmdir(fs.as(c), dir, name)
 }
 
 // Rename renames a published file or a directory, or an unpublished file. flags are those of renameat2(2).
@@ -123,7 +125,7 @@ func (fs *FS) Rename(
 	switch flags {
 	case 0, unix.RENAME_NOREPLACE:
 	case unix.RENAME_EXCHANGE:
-		return fs.exchange(ctx, from, to, c.PID)
+		return fs.exchange(ctx, c, from, to)
 	default:
 		return eggs.Invalid
 	}
@@ -179,7 +181,7 @@ func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace b
 	}
 	if f != nil {
 		if s := f.info(); (!over || s.visibility == toAll) && s.id == 0 && s.unpublished && s.linked && s.at == from {
-			err = fs.renameNew(ctx, f, to, noReplace)
+			err = fs.renameNew(ctx, c, f, to, noReplace)
 			if c := f.changeable.Load(); c != nil && err == nil {
 				c.publishRenamedLog()
 			}
@@ -196,7 +198,7 @@ func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace b
 		return err
 	}
 	err = fs.unsettled.commit(nameChange{from: from, to: to}, func() error {
-		return fs.client.Rename(fs.ctx, from.dir, from.name, to.dir, to.name, noReplace)
+		return fs.client.Rename(fs.as(c), from.dir, from.name, to.dir, to.name, noReplace)
 	})
 	if err != nil {
 		return fs.paths.staleIfRemoved(fs.ctx, c.PID, to.dir, err)
@@ -212,12 +214,12 @@ func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace b
 
 // exchange swaps what two names have. Between two directories that would have to be atomic over two shards, which is
 // not supported; and a file that is still unpublished cannot be exchanged.
-func (fs *FS) exchange(ctx context.Context, a, b dentry, pid uint32) (err error) {
+func (fs *FS) exchange(ctx context.Context, c Caller, a, b dentry) (err error) {
 	if a.dir != b.dir {
 		return eggs.CrossDir
 	}
 	for _, at := range []dentry{a, b} {
-		if f, _ := fs.visible(at, pid); f != nil && f.info().unpublished {
+		if f, _ := fs.visible(at, c.PID); f != nil && f.info().unpublished {
 			return eggs.Busy
 		}
 	}
@@ -233,7 +235,7 @@ func (fs *FS) exchange(ctx context.Context, a, b dentry, pid uint32) (err error)
 	defer locked.unlock()
 	if err == nil {
 		err = fs.unsettled.commit(nameChange{from: a, to: b, exchange: true}, func() error {
-			return fs.client.Exchange(fs.ctx, a.dir, a.name, b.name)
+			return fs.client.Exchange(fs.as(c), a.dir, a.name, b.name)
 		})
 	}
 	if err != nil {
@@ -253,7 +255,7 @@ func (fs *FS) exchange(ctx context.Context, a, b dentry, pid uint32) (err error)
 
 // renameNew changes the name that a new file will be published under. Other mounts see neither the old name nor the new
 // one before that. io is held.
-func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool) error {
+func (fs *FS) renameNew(ctx context.Context, c Caller, f *file, to dentry, noReplace bool) error {
 	e, err := fs.client.Lookup(ctx, to.dir, to.name)
 	there := err == nil
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
@@ -274,7 +276,7 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 		return err
 	}
 	if s := f.info(); s.replaces && f.isChangeable() { // what it had displaced must not come back
-		err = fs.client.Unlink(fs.ctx, s.at.dir, s.at.name, 0)
+		err = fs.client.Unlink(fs.as(c), s.at.dir, s.at.name, 0)
 	}
 	if err != nil && eggs.KindOf(err) != eggs.NotExist { // the file keeps its old name
 		f.unreserve()
@@ -283,6 +285,9 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 	}
 	f.releaseLease()
 	f.renamed, f.joins = true, 0
+	if there {
+		f.author = fs.actorOf(c)
+	}
 	t := fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()

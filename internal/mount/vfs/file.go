@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -104,6 +105,8 @@ type openers struct {
 	creator fileUser   // whose open(2) has begun it
 	guests  []fileUser // the others, while it has no version
 	idle    bool       // it was opened with O_TRUNC to replace a file, and has not been changed or renamed since
+
+	author actor.Actor // who replaces the version that has the name, when the file is published
 }
 
 // attrs are the attributes of what will be published.
@@ -221,6 +224,7 @@ func (f *file) beginChange(by origin, e event) error {
 		by.h.changed = f.publishes + 1
 	}
 	f.addWriter(by.PID)
+	f.noteAuthor(by, e)
 	if !f.state.unpublished() {
 		f.fs.log.Debug("a new version of a published file", "inode", f.node, "pid", by.PID)
 		if err := f.beginVersion(e); err != nil {

@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/lru/capacity"
+	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
@@ -55,6 +56,8 @@ type Config struct {
 	Root      eggs.InodeID     // the directory at the mount point
 	Limits    *spool.Limits    // memory and disk space for unpublished content
 	Cache     *filecache.Cache // published files are read through it; default none
+
+	Actor func(thread, uid uint32) actor.Actor // identifies who ends a name; default: by the uid only
 
 	CrossVolumes         bool   // show what is in the volumes below Root
 	RootPath, Mountpoint string // of Root in the cluster and on this machine, for the log; default "/" and none

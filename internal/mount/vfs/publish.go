@@ -117,7 +117,7 @@ func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err 
 	}
 	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
 	f.inherits = next.Private.Inherits
-	if replaced, err = f.writer.Close(f.fs.ctx); err != nil {
+	if replaced, err = f.writer.Close(f.linkContext(next)); err != nil {
 		f.sent = f.writer
 	}
 	return replaced, err

@@ -63,6 +63,10 @@ func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, o client.Create
 	f.setOpener(c.PID)
 	f.creator = userOf(c)
 	f.user = o.UID
+	f.author = c.user()
+	if b.replaces {
+		f.author = fs.actorOf(c)
+	}
 	f.charge = o.Charge
 	f.writer, f.writerFor, f.exclusive = w, b.at, exclusive
 	f.attrs = initialAttrs(w)

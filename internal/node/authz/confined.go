@@ -87,12 +87,3 @@ func Confine(req wire.Message, c *wire.Confinement) {
 		r.Confinement = c
 	}
 }
-
-// NameSender sets the key of a request about a snapshot to that of the peer of a handler's context.
-func NameSender(ctx context.Context, req wire.Message) {
-	r, _ := req.(*wire.CdcRequest)
-	if r.GetMakeSnapshot() != nil || r.GetRemoveSnapshot() != nil || r.GetHoldSnapshot() != nil {
-		g, _ := wire.GuardOf(ctx).(guard)
-		r.Key = uint64(g.who.Key)
-	}
-}

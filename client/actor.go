@@ -1,0 +1,51 @@
+package client
+
+import (
+	"context"
+
+	"eggsfs/internal/model/actor"
+	"eggsfs/internal/model/verbs"
+	"eggsfs/wire"
+)
+
+// actorOf returns the actor of a context. After nil, the node takes that of the client's hello.
+func (c *Client) actorOf(ctx context.Context) *wire.Actor {
+	if a, ok := actor.From(ctx); ok && c.storesActors() {
+		return a.Wire()
+	}
+	return nil
+}
+
+// withActor gives a verb the actor of a context, if it needs one. A change that write-behind defers gets it before its
+// caller returns.
+func (c *Client) withActor(ctx context.Context, v *wire.Verb) *wire.Verb {
+	if verbs.HasActor(v) && v.Actor == nil {
+		if a := c.actorOf(ctx); a != nil {
+			v.Actor = a
+		}
+	}
+	return v
+}
+
+// operationActor returns the actor that a request to the coordinator needs, or nil.
+func (c *Client) operationActor(ctx context.Context, r *wire.CdcRequest) *wire.Actor {
+	if !verbs.OperationHasActor(r) {
+		return nil
+	}
+	return c.actorOf(ctx)
+}
+
+func (p privateMethods) ActorKeys(ctx context.Context) (map[uint64]string, error) {
+	if err := p.c.checkProtocol(ctx, wire.ActorVersion, "records of who removed a name"); err != nil {
+		return nil, fail("ActorKeys", 0, "", err)
+	}
+	if own := p.c.o.Key.Holder(); own.Key != 0 {
+		return map[uint64]string{uint64(own.Key): own.Name}, nil
+	}
+	keys, err := p.c.listKeys(ctx)
+	names := map[uint64]string{}
+	for _, k := range keys {
+		names[k.Id] = k.Name
+	}
+	return names, fail("ActorKeys", 0, "", err)
+}

@@ -1,0 +1,41 @@
+package vfs
+
+import (
+	"context"
+
+	"eggsfs/client"
+	"eggsfs/internal/model/actor"
+)
+
+// actorOf identifies a caller. That must happen during its system call, since it may exit before the change is sent.
+func (fs *FS) actorOf(c Caller) actor.Actor {
+	if fs.config.Actor == nil {
+		return c.user()
+	}
+	return fs.config.Actor(c.PID, c.UID)
+}
+
+// user returns the part of a caller's actor that costs nothing.
+func (c Caller) user() actor.Actor { return actor.Actor{UID: c.UID, HasUID: true} }
+
+// as returns the context for a change of names by a caller.
+func (fs *FS) as(c Caller) context.Context { return actor.With(fs.ctx, fs.actorOf(c)) }
+
+// noteAuthor records who makes the next version of a published file: who begins it, or truncates it. io is held.
+func (f *file) noteAuthor(by origin, e event) {
+	if f.id == 0 || f.state.unpublished() && e == onWrite {
+		return
+	}
+	if by.PID == 0 && by.h != nil && !by.h.byName { // the kernel writes back a mapping, as root
+		by.PID, by.UID = by.h.opener, by.h.uid
+	}
+	f.author = f.fs.actorOf(by.Caller)
+}
+
+// linkContext returns the context in which the file is linked. io is held.
+func (f *file) linkContext(next *client.Succession) context.Context {
+	if next.New {
+		return f.fs.ctx
+	}
+	return actor.With(f.fs.ctx, f.author)
+}
