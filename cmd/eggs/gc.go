@@ -99,6 +99,7 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 			if err := c.Discard(ctx, eggs.InodeID(n)); err != nil {
 				return gc.Report{}, err
 			}
+			noticePurge(ctx, c, []string{"--transient", transient})
 		}
 		return g.CollectTransient(ctx, eggs.InodeID(n))
 	case len(a) == 1:
@@ -153,6 +154,7 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 			return sum, err
 		}
 	}
+	noticePurge(ctx, c, paths)
 	purge := g.NewPurge()
 	for _, n := range names {
 		r, failed := purge.Collect(ctx, n.dir, n.name)
