@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/attribution"
 	"eggsfs/internal/client/blockio"
 	"eggsfs/internal/client/blocklease"
 	"eggsfs/internal/client/fileread"
@@ -92,6 +93,7 @@ type Client struct {
 	rpc     *rpc.Client
 	blocks  *blockio.Client
 	reads   *fileread.Client
+	load    *attribution.Counter
 	ctx     context.Context // canceled by Close
 	closing sync.Once
 
@@ -212,10 +214,11 @@ func New(o Options) (*Client, error) {
 		lru.New[eggs.InodeID, eggs.InodeID](dirs),
 	}
 	c.quotas = c.newQuotaCaches()
+	c.load = newLoadCounter(o.Router)
 	c.rpc = rpc.New(rpc.Config{
 		Router: o.Router, Invalidate: func() { invalidate(o.Router) }, Cluster: o.Cluster, Dial: o.Dial,
 		Timeout: o.Timeout, Random: o.Random, Logger: o.Logger, Self: o.Self, Local: o.Local,
-		Software: o.Software, Process: o.process, NewSessionState: newIDPool,
+		Software: o.Software, Process: o.process, NewSessionState: newIDPool, OnAttempt: c.load.Begin,
 		OnNodeChange: func(m *rpc.Map, n *wire.RouteNode) { c.blocks.NodeChanged(m, n) },
 	})
 	c.blocks = blockio.New(blockio.Config{
@@ -248,6 +251,7 @@ func (c *Client) tick() {
 			c.blockLeases.EndIdle(now)
 			erasure.FreeIdle(now.Add(-buffersIdle))
 			c.spawn(c.renewKey)
+			c.reportLoad()
 			if c.leased != nil {
 				c.leased.holder.Load().reconnect()
 			}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
@@ -39,33 +40,43 @@ type ConnectedClient struct {
 func (c *Client) ConnectedClients(ctx context.Context) (
 	all []ConnectedClient, unanswered map[eggs.NodeID]error, err error,
 ) {
+	listed, err := c.listConnections(ctx, &wire.ListClients{})
+	if err != nil {
+		return nil, nil, err
+	}
+	var connections []*wire.ClientConnection
+	for _, reply := range listed.ByNode {
+		connections = append(connections, reply.Connections...)
+	}
+	return clientsOf(connections, c.o.process.GetId()), listed.Unanswered, nil
+}
+
+// listConnections sends q to all nodes.
+func (c *Client) listConnections(ctx context.Context, q *wire.ListClients) (listed private.Connections, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	var connections []*wire.ClientConnection
-	unanswered = map[eggs.NodeID]error{}
+	listed.ByNode = map[eggs.NodeID]*wire.ListClientsReply{}
+	listed.Unanswered = map[eggs.NodeID]error{}
 	for _, n := range c.Routes().Nodes {
 		wg.Go(func() {
-			reply, failed := c.CallNode(ctx, eggs.NodeID(n.Id), wire.MethodListClients, &wire.ListClients{},
+			reply, failed := c.CallNode(ctx, eggs.NodeID(n.Id), wire.MethodListClients, q,
 				func() wire.Message { return &wire.ListClientsReply{} })
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
 			case failed == nil:
-				connections = append(connections, reply.(*wire.ListClientsReply).Connections...)
+				listed.ByNode[eggs.NodeID(n.Id)] = reply.(*wire.ListClientsReply)
 			case eggs.KindOf(failed) == eggs.Permission:
 				err = fail("ConnectedClients", 0, "", failed)
 			default:
-				unanswered[eggs.NodeID(n.Id)] = failed
+				listed.Unanswered[eggs.NodeID(n.Id)] = failed
 			}
 		})
 	}
 	wg.Wait()
-	if err != nil {
-		return nil, nil, err
-	}
-	return clientsOf(connections, c.o.process.GetId()), unanswered, nil
+	return listed, err
 }
 
 // clientsOf merges the connections that each client has to several nodes. It leaves out the process with the id self.

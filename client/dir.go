@@ -13,6 +13,9 @@ import (
 // Lookup finds a current entry, with the attributes of its target. Kind NotExist.
 func (c *Client) Lookup(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
 	e, err := c.meta.lookup(ctx, dir, name)
+	if e.Attr != nil { // the lease cache may outlast what the counter remembers
+		c.load.Note(e.Attr.ID, e.Attr.Volume)
+	}
 	return e, fail("Lookup", dir, name, err)
 }
 

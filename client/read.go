@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/attribution"
 	"eggsfs/internal/client/fileread"
 	"eggsfs/wire"
 )
@@ -45,7 +46,16 @@ func (c *Client) cachedListing(dir eggs.InodeID, limit int) []fileread.Listed {
 }
 
 // reader is a Reader and a Viewer.
-type reader struct{ *fileread.Reader }
+type reader struct {
+	*fileread.Reader
+	load *attribution.File
+}
+
+func (r reader) ReadAt(p []byte, off int64) (int, error) {
+	n, err := r.Reader.ReadAt(p, off)
+	r.load.AddRead(n)
+	return n, err
+}
 
 // Open opens a finished file for reading. For the Target of a hard link it opens the current version.
 func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
@@ -67,7 +77,7 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return reader{r}, nil
+	return reader{r, c.load.Open(ctx, id)}, nil
 }
 
 // Anticipate announces that Open will probably follow for a finished file. If the client's recent files had up to 4 MiB
@@ -96,6 +106,7 @@ func (r reader) View(p []byte, off int64) (*View, error) {
 		return nil, err
 	}
 	v.Slices = v.lent.Slices
+	r.load.AddRead(v.Len())
 	return v, nil
 }
 

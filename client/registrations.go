@@ -17,7 +17,8 @@ type (
 	ClientID = registration.ClientID
 	// LockKind is Flock or Fcntl. Locks of different kinds never conflict.
 	LockKind = registration.LockKind
-	// LockRange is a locked range of a file, from byte Start to byte End, for Write or for reading. PID is for display.
+	// LockRange is a locked range of a file, from byte Start to byte End, for Write or for reading. PID and UID are
+	// for display.
 	LockRange = registration.LockRange
 	// LockConflict is the LockRange of another Client, which runs on Host.
 	LockConflict = registration.LockConflict

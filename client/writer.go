@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/attribution"
 	"eggsfs/internal/client/flow"
 	"eggsfs/internal/client/quota"
 	"eggsfs/internal/client/registration"
@@ -32,6 +33,7 @@ type writer struct {
 	keepOpen bool // see CreateOptions.KeepOpen
 	ctx      context.Context
 	cancel   context.CancelFunc
+	load     *attribution.File
 
 	// wmu serializes appending, saving and closing. It is locked before mu.
 	wmu     sync.Mutex
@@ -104,6 +106,9 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 		dir: dir, shard: dir.Shard(), name: name, mustReplace: o.Replaces, ifAbsent: o.IfAbsent, freeSince: o.FreeSince,
 		version: versionOptions{o.ObjectLock, o.Origin},
 	}}}
+	c.load.Note(dir, f.volume)
+	w.load = c.load.Open(ctx, dir)
+	ctx = w.load.Context(ctx)
 	if o.Beside != 0 && c.SharesSpans() && !dir.IsAnchor() {
 		w.shard = o.Beside.Shard()
 	}
@@ -134,7 +139,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 			return nil, err
 		}
 	}
-	w.ctx, w.cancel = context.WithCancel(flow.WithUser(c.ctx, cmp.Or(flow.UserOf(ctx), any(o.UID))))
+	w.ctx, w.cancel = context.WithCancel(flow.WithUser(w.load.Context(c.ctx), cmp.Or(flow.UserOf(ctx), any(o.UID))))
 	if token != 0 { // for the requests in the background
 		w.ctx = context.WithValue(w.ctx, mirrorTokenKey{}, token)
 	}
@@ -163,6 +168,7 @@ func (w *writer) Write(p []byte) (int, error) {
 		}
 		w.spans.reserveBuffer(w.spans.fill + len(p))
 		k := w.spans.append(p)
+		w.load.AddWritten(k)
 		n += k
 		p = p[k:]
 		if w.spans.fill >= w.spans.limit && !w.spans.extendSpan() {

@@ -12,6 +12,7 @@ import (
 
 // Close atomically makes the file durable and visible under its name.
 func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
+	ctx = w.load.Context(ctx)
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
 	if err = w.usable(); err == nil {

@@ -89,7 +89,7 @@ func (s *spanStream) readUploaded(p []byte, off int64) (r *reader, n int, err er
 		if s.reader != nil {
 			s.reader.Close()
 		}
-		s.reader = &reader{s.w.c.reads.NewReader(s.w.id, s.w.cookie, s.attached)}
+		s.reader = &reader{Reader: s.w.c.reads.NewReader(s.w.id, s.w.cookie, s.attached)}
 	}
 	return s.reader, 0, nil
 }

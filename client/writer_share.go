@@ -21,5 +21,6 @@ func (w *writer) WriteShared(b *erasure.Buffer) bool {
 	}
 	s.buf, s.fill = b.Share(), n // all its bytes are in use, so that grow copies it before an append
 	w.attrs.touch()
+	w.load.AddWritten(n)
 	return true
 }

@@ -40,6 +40,9 @@ func timeOf(sec uint64, nsec uint32) *eggs.Time {
 
 // fillAttr encodes attributes.
 func (f *fileSystem) fillAttr(out *gofuse.Attr, a *vfs.Attr) {
+	if a.ID == f.config.Root {
+		f.volumes.noteRoot(a.Volume)
+	}
 	mode := a.Mode
 	if f.config.NoACL {
 		mode = a.ModeWithoutACL()

@@ -23,6 +23,7 @@ func (f *fileSystem) replyEntry(out *gofuse.EntryOut, e *vfs.Entry, err error) g
 		f.fillAttr(&out.Attr, &e.Attr)
 		f.acls.show(e.ID, hasACL(&e.Attr.Attr))
 		out.NodeId, out.Generation = f.node(e.ID), 1
+		f.volumes.note(e.ID, e.Volume)
 		if out.SetAttrTimeout(e.Timeout); f.mayHaveOldACL(&e.Attr.Attr) {
 			out.SetAttrTimeout(0)
 		}
@@ -94,6 +95,7 @@ func (f *fileSystem) Forget(node, lookups uint64) {
 		f.vfs.Forget(f.inode(node), lookups)
 	}
 	f.forgetPastNames(node)
+	f.volumes.forget(f.inode(node))
 }
 
 // Mkdir creates a directory.

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/past"
 	"eggsfs/internal/lru/capacity"
+	"eggsfs/internal/model/load"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/snapshots"
@@ -43,6 +44,7 @@ type fileSystem struct {
 	cacheErr       error            // why not, if Config.CacheDir asks for one
 	passthrough    passthrough
 	measures       measures
+	volumes        nodeVolumes
 	acls           acls
 	dirTimes       dirTimes
 	failedLookups  failedLookups
@@ -70,6 +72,7 @@ type handle struct {
 	view     *snapshots.View // the named snapshot that file is in, or nil
 	dir      *vfs.Dir
 	snapshot *snapshotListing
+	opener   *load.Key // of a file
 }
 
 // handles are the open handles by the number that the kernel knows.
@@ -115,6 +118,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 	}
 	f.procs.CacheDescriptors = c.CacheDescriptors
 	f.requests.active, f.requests.procs = map[*request]struct{}{}, f.procs
+	f.requests.meter, f.requests.keyOf = meterOf(c.Client), f.loadKey
 	f.handles.open = map[uint64]handle{}
 	f.failedLookups.byNode = map[uint64]map[uint32]*failedLookup{}
 	f.pastNames.byName, f.pastNames.byNode = map[kernelName]*pastAnswer{}, map[uint64][]kernelName{}

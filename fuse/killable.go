@@ -37,7 +37,10 @@ func (k killable) track(in *gofuse.InHeader, o order) func() {
 // trackEntry is track for a request whose reply counts as a lookup.
 func (k killable) trackEntry(in *gofuse.InHeader, o order, out *gofuse.EntryOut) func() {
 	r := k.requests.begin(in, o)
-	return func() { k.requests.end(r, func() { k.discardEntry(out) }) }
+	return func() {
+		k.inheritVolume(r, out)
+		k.requests.end(r, func() { k.discardEntry(out) })
+	}
 }
 
 // trackContent is track for a request that changes the content of a node.
@@ -75,12 +78,16 @@ func (k killable) discardHandle(in gofuse.InHeader, node, fh uint64) {
 func (k killable) Create(c <-chan struct{}, in *gofuse.CreateIn, name string, out *gofuse.CreateOut) gofuse.Status {
 	o := changes(entriesOf, in.NodeId)
 	o.opens = true
-	defer k.requests.end(k.requests.begin(&in.InHeader, o), func() {
+	r := k.requests.begin(&in.InHeader, o)
+	defer k.requests.end(r, func() {
 		k.dirTimes.forget(k.inode(in.NodeId))
 		k.discardOpen(in.InHeader, out.NodeId, out.Fh, in.Flags)
 		k.discardEntry(&out.EntryOut)
 	})
-	return k.fileSystem.Create(c, in, name, out)
+	st := k.fileSystem.Create(c, in, name, out)
+	k.inheritVolume(r, &out.EntryOut)
+	k.handles.setOpener(out.Fh, r.load.Key)
+	return st
 }
 
 func (k killable) Open(c <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
@@ -89,7 +96,9 @@ func (k killable) Open(c <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut
 	if st := k.failedLookups.take(in.NodeId, in.Pid); !st.Ok() {
 		return st
 	}
-	return k.fileSystem.Open(c, in, out)
+	st := k.fileSystem.Open(c, in, out)
+	k.handles.setOpener(out.Fh, r.load.Key)
+	return st
 }
 
 func (k killable) Rename(c <-chan struct{}, in *gofuse.RenameIn, from, to string) gofuse.Status {
@@ -237,8 +246,13 @@ func (k killable) RemoveXAttr(c <-chan struct{}, in *gofuse.InHeader, name strin
 }
 
 func (k killable) Read(c <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
-	defer k.track(&in.InHeader, transfers(in.Fh))()
-	return k.fileSystem.Read(c, in, buf)
+	r := k.requests.begin(&in.InHeader, transfers(in.Fh))
+	defer k.requests.end(r, nil)
+	result, st := k.fileSystem.Read(c, in, buf)
+	if st.Ok() {
+		r.load.Read = uint64(result.Size())
+	}
+	return result, st
 }
 
 func (k killable) Write(c <-chan struct{}, in *gofuse.WriteIn, data []byte) (uint32, gofuse.Status) {
@@ -248,8 +262,11 @@ func (k killable) Write(c <-chan struct{}, in *gofuse.WriteIn, data []byte) (uin
 	} else {
 		o.locks = in.NodeId
 	}
-	defer k.trackContent(&in.InHeader, o, in.NodeId)()
-	return k.fileSystem.Write(c, in, data)
+	r, node := k.requests.begin(&in.InHeader, o), in.NodeId
+	defer k.requests.end(r, func() { k.discardPages(node) })
+	n, st := k.fileSystem.Write(c, in, data)
+	r.load.Written = uint64(n)
+	return n, st
 }
 
 func (k killable) Fallocate(c <-chan struct{}, in *gofuse.FallocateIn) gofuse.Status {

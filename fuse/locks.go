@@ -16,6 +16,7 @@ func lockOf(in *gofuse.LkIn) vfs.Lock {
 		Start: in.Lk.Start, End: in.Lk.End, Write: in.Lk.Typ == syscall.F_WRLCK,
 		Flock: in.LkFlags&gofuse.FUSE_LK_FLOCK != 0, Owner: in.Owner,
 		PID: cmp.Or(in.Lk.Pid, in.Pid), // an unlock names its caller only in the header
+		UID: in.Uid,
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/model/load"
 	"eggsfs/internal/mount/procfs"
 )
 
@@ -28,7 +29,7 @@ const (
 	maxAbandoned = 1024
 )
 
-// requests tracks the requests in progress, and abandons those of dying processes.
+// requests tracks and counts the requests in progress, and abandons those of dying processes.
 //
 // Once the daemon has read a request, the kernel waits for the reply even after SIGKILL. A handler cannot return early:
 // it may hold or wait for the locks of a file, and go-fuse reuses the request's buffers when it returns. So the reply
@@ -39,6 +40,8 @@ const (
 type requests struct {
 	device *os.File // /dev/fuse; it belongs to go-fuse
 	procs  *procfs.Inspector
+	meter  *load.Meter
+	keyOf  func(*gofuse.InHeader, order) load.Key
 
 	mu        sync.Mutex
 	active    map[*request]struct{} // without the abandoned ones
@@ -80,6 +83,7 @@ type request struct {
 	unique uint64
 	thread uint32
 	since  time.Time
+	load   load.Op // belongs to the handler
 
 	// Set when it is abandoned, under requests.mu.
 	done   chan struct{} // closed when the handler has returned
@@ -89,6 +93,7 @@ type request struct {
 // begin records a request, and waits for the abandoned ones that precede it.
 func (t *requests) begin(in *gofuse.InHeader, o order) *request {
 	r := &request{order: o, unique: in.Unique, thread: in.Pid, since: time.Now()}
+	r.load = t.meter.Begin(t.keyOf(in, o), r.since)
 	var earlier []chan struct{}
 	t.mu.Lock()
 	t.active[r] = struct{}{}
@@ -111,6 +116,7 @@ func (r *request) inScope(s scope) bool { return s.kind != 0 && slices.Contains(
 
 // end records that a handler has returned. If the kernel will not get its reply, end calls discard, which may be nil.
 func (t *requests) end(r *request, discard func()) {
+	r.load.End()
 	t.mu.Lock()
 	delete(t.active, r)
 	abandoned := r.done != nil

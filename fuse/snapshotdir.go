@@ -216,19 +216,26 @@ func (f *fileSystem) fillSnapshot(ctx context.Context, out *gofuse.Attr, n *snap
 	if err != nil {
 		return err
 	}
-	f.fillAttr(out, new(vfs.NewAttr(&a, snapshotTimeout)))
+	f.encodeSnapshot(out, n, &a)
+	return nil
+}
+
+func (f *fileSystem) encodeSnapshot(out *gofuse.Attr, n *snapshotNode, a *client.Attr) {
+	f.fillAttr(out, new(vfs.NewAttr(a, snapshotTimeout)))
 	if out.Ino = n.ino(); n.view == nil {
 		out.Nlink = 1 // a past time has only the present count
 	}
-	return nil
 }
 
 // replySnapshot encodes the answer to a lookup that has found a node, and counts it.
 func (f *fileSystem) replySnapshot(ctx context.Context, out *gofuse.EntryOut, n *snapshotNode) error {
-	if err := f.fillSnapshot(ctx, &out.Attr, n); err != nil {
+	a, err := n.stat(ctx)
+	if err != nil {
 		return err
 	}
+	f.encodeSnapshot(&out.Attr, n, &a)
 	out.NodeId, out.Generation = f.snapshots.put(n), 1
+	f.volumes.note(f.inode(out.NodeId), a.Volume)
 	out.SetEntryTimeout(snapshotTimeout)
 	out.SetAttrTimeout(snapshotTimeout)
 	return nil

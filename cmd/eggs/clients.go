@@ -117,10 +117,7 @@ func (r clientsReport) print(o *options) (err error) {
 func (r clientsReport) printTable(out io.Writer) error {
 	w := newTable(out, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
 	for _, x := range r.Clients {
-		program, key, last := display.Cell(x.Program), cmp.Or(quoted(x.KeyName), "(cluster key)"), "-"
-		if x.PID != 0 {
-			program += fmt.Sprintf("[%d]", x.PID)
-		}
+		program, key, last := processCell(x.Program, uint32(x.PID)), cmp.Or(quoted(x.KeyName), "(cluster key)"), "-"
 		if x.Count > 1 {
 			program = display.Count(x.Count, "client")
 		}
@@ -132,4 +129,12 @@ func (r clientsReport) printTable(out io.Writer) error {
 			display.Cell(x.MountPoint))
 	}
 	return w.Flush()
+}
+
+// processCell names the program of a client, and its pid if that is known.
+func processCell(program string, pid uint32) string {
+	if pid == 0 {
+		return display.Cell(program)
+	}
+	return fmt.Sprintf("%s[%d]", display.Cell(program), pid)
 }

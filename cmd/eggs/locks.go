@@ -37,6 +37,7 @@ type heldRow struct {
 	Start     *uint64 `json:"start,omitempty"`       // of fcntl: the first byte
 	End       *uint64 `json:"end,omitempty"`         // and the last one, unless the lock has no end
 	LockerPID uint32  `json:"locker_pid,omitempty"`
+	LockerUID *uint32 `json:"locker_uid,omitempty"`
 
 	Client        string    `json:"client"`
 	Host          string    `json:"host,omitempty"`
@@ -54,7 +55,7 @@ func locksCommand(o *options) *cobra.Command {
 		Args: args(cobra.MaximumNArgs(1)),
 		Long: `locks lists what clients hold at or below PATH (default: /):
 
-  flock, fcntl   a lock; PID is a process that holds it, on the client's host
+  flock, fcntl   a lock; PID is a process on HOST that holds it, and USER is its user id
   name           a name that O_EXCL has reserved for a file that is not closed yet
   write          a file that a mount has open for writing, by the name that it had then
   directory      the client is writing a file there, or has just done so
@@ -195,7 +196,9 @@ func rowsOf(x *wire.Registration, dir string) (rows []heldRow) {
 	for _, l := range x.Locks {
 		for _, r := range l.Ranges {
 			row := add(fspath.Join(dir, l.Name), "flock")
-			if row.Mode, row.LockerPID = "read", r.Pid; r.Write {
+			row.LockerPID, row.LockerUID = r.Pid, r.Uid
+			row.Mode = "read"
+			if r.Write {
 				row.Mode = "write"
 			}
 			if l.Kind == wire.NameLocks_POSIX {
@@ -215,9 +218,9 @@ func rowsOf(x *wire.Registration, dir string) (rows []heldRow) {
 }
 
 func (r locksReport) printTable(out io.Writer) error {
-	w := newTable(out, "PATH\tKIND\tMODE\tBYTES\tPID\tCLIENT\tHOST\tPROGRAM\tSILENT\tMOUNT POINT")
+	w := newTable(out, "PATH\tKIND\tMODE\tBYTES\tUSER\tPID\tCLIENT\tHOST\tPROGRAM\tSILENT\tMOUNT POINT")
 	for _, x := range r.Held {
-		bytes, pid, program := "-", "-", display.Cell(x.Program)
+		bytes, user, pid := "-", "-", "-"
 		switch {
 		case x.End != nil:
 			bytes = fmt.Sprintf("%d-%d", *x.Start, *x.End)
@@ -227,11 +230,12 @@ func (r locksReport) printTable(out io.Writer) error {
 		if x.LockerPID != 0 {
 			pid = fmt.Sprint(x.LockerPID)
 		}
-		if x.PID != 0 {
-			program += fmt.Sprintf("[%d]", x.PID)
+		if x.LockerUID != nil {
+			user = fmt.Sprint(*x.LockerUID)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%ds\t%s\n", display.Cell(x.Path), x.Kind, cmp.Or(x.Mode, "-"),
-			bytes, pid, x.Client, display.Cell(x.Host), program, x.SilentSeconds, display.Cell(x.MountPoint))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%ds\t%s\n", display.Cell(x.Path), x.Kind,
+			cmp.Or(x.Mode, "-"), bytes, user, pid, x.Client, display.Cell(x.Host), processCell(x.Program, x.PID),
+			x.SilentSeconds, display.Cell(x.MountPoint))
 	}
 	return w.Flush()
 }

@@ -40,7 +40,7 @@ func TestLocksAndEvict(t *testing.T) {
 	dir, err := c.Walk(t.Context(), "/d")
 	require.NoError(t, err)
 	for name, kind := range map[string]client.LockKind{"L": client.Flock, "db": client.Fcntl} {
-		r := client.LockRange{End: math.MaxInt64, Write: kind == client.Flock, PID: 7}
+		r := client.LockRange{End: math.MaxInt64, Write: kind == client.Flock, PID: 7, UID: 1201, HasUID: true}
 		_, err := c.SetLocks(t.Context(), dir.ID, name, kind, []client.LockRange{r})
 		require.NoError(t, err)
 	}
@@ -50,6 +50,9 @@ func TestLocksAndEvict(t *testing.T) {
 		if got := fmt.Sprint(held(path)); got != want {
 			t.Errorf("eggs locks %s: %s, want %s", path, got, want)
 		}
+	}
+	if out := run(exitOK, "locks /d/L"); !strings.Contains(out, " 1201  7 ") {
+		t.Errorf("locks does not name user and process:\n%s", out)
 	}
 	run(exitNotFound, "locks /no/x")
 	run(exitNotFound, "evict nobody")

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,36 +13,61 @@ import (
 	"golang.org/x/term"
 
 	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/ranking"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/settings/unitflag"
 )
 
 func topCommand(o *options) *cobra.Command {
-	var mount string
+	var mount, by string
 	var every time.Duration
 	cmd := &cobra.Command{
-		Use: "top", Short: "show live activity of the nodes or of a mount", Args: args(cobra.NoArgs),
+		Use: "top", Short: "show live activity, and which job or user causes it", Args: args(cobra.NoArgs),
 		Long: `top shows each node's metadata requests per second, their p99 latency, and its block
 throughput, followed by any disks that are much slower than the others. On a terminal
 it refreshes until Ctrl-C.
 
+With --by job, user, client or volume it shows who causes the load, the heaviest first. That
+needs the cluster key. A job is a Slurm job, a pod, a systemd unit or an S3 account; other
+processes have a row for each user and program. "python +2" is the heaviest of three.
+
+  OPS/s        requests of the kernel to mounts, and metadata requests of other clients
+  READ/s       bytes of files, without what the kernel reads from a cache by itself
+  IN FLIGHT    the mean number of operations in progress
+  REQUESTS/s   metadata requests that reach the nodes; also of clients that are too old to report
+  (others)     what is beyond a client's 16 heaviest rows, or has no known volume
+
+Clients report every 5 s, and are not verified. The volume / is all that is in no volume.
+
 With --mount it shows the FUSE operations of a mount that was started with --metrics.
 
 ` + exitCodes,
+		Example: `  eggs top --by job
+  eggs top --by user -o json | jq -c . >> load.jsonl`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if every < 100*time.Millisecond {
 				return usageError{fmt.Errorf("--every %v: must be at least 100ms", every)}
+			}
+			if cmd.Flags().Changed("by") && loadColumns[ranking.By(by)] == "" {
+				return usageError{fmt.Errorf("--by %q: must be job, user, client or volume", by)}
+			}
+			if by != "" && mount != "" {
+				return usageError{errors.New("--by shows all clients, and cannot be used with --mount")}
 			}
 			if mount != "" {
 				sample := func(ctx context.Context) (*mountSample, error) { return sampleMount(ctx, mount) }
 				return follow(cmd.Context(), o, every, sample, mountReportOf)
 			}
 			return clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
+				if by != "" {
+					return followLoad(ctx, o, c, ranking.By(by), every)
+				}
 				return follow(ctx, o, every, c.ClusterStatus, topOf)
 			}).connectedBy(o.openFailFast)(cmd, a)
 		},
 	}
 	cmd.Flags().Var((*targetFlag)(&mount), "mount", "the mount's --metrics address, HOST:PORT")
+	cmd.Flags().StringVar(&by, "by", "", "rank the load by job, user, client or volume")
 	unitflag.Duration(cmd.Flags(), &every, "every", 2*time.Second, "sampling interval")
 	return cmd
 }

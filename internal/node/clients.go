@@ -9,14 +9,24 @@ import (
 )
 
 // listClients returns this node's connections from clients.
-func (n *Node) listClients(context.Context, *wire.ListClients) (wire.Message, error) {
-	reply := &wire.ListClientsReply{}
+func (n *Node) listClients(_ context.Context, q *wire.ListClients) (wire.Message, error) {
+	reply := &wire.ListClientsReply{CountsLoad: true}
 	for _, p := range n.rpc.Peers() {
-		if p.Hello.Node == 0 {
-			reply.Connections = append(reply.Connections, connectionOf(p))
+		if p.Hello.Node != 0 {
+			continue
 		}
+		c := connectionOf(p)
+		if q.Load {
+			c.Load = n.stats.loads.Get(p.Hello)
+		}
+		reply.Connections = append(reply.Connections, c)
 	}
 	return reply, nil
+}
+
+// reportLoad keeps a client's load report for listClients.
+func (n *Node) reportLoad(ctx context.Context, body []byte, from *wire.Hello) (wire.Message, error) {
+	return answered(&wire.LoadReportReply{}, n.stats.loads.Put(from, authz.VolumeOf(ctx), body))
 }
 
 func connectionOf(p wire.Peer) *wire.ClientConnection {
@@ -24,7 +34,7 @@ func connectionOf(p wire.Peer) *wire.ClientConnection {
 	c := &wire.ClientConnection{
 		Address: p.Conn.RemoteAddr().String(), Software: softwareOf(p.Hello), Process: p.Hello.Process,
 		Key: uint64(who.Key), KeyName: who.Name, Role: who.Role.String(), Since: p.Since.UnixNano(),
-		Protocol: p.Hello.MaxVersion,
+		Protocol: p.Hello.MaxVersion, Requests: p.Requests,
 	}
 	for method, at := range p.LastRequests {
 		switch {

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -47,6 +48,31 @@ func checkClientList(t *testing.T, n *Node) {
 	if host := n.NodeStatus().Host; host != hostName() {
 		t.Errorf("the node reports the host name %q", host)
 	}
+	checkLoad(t, n, operator, mount)
 	mount.Close()
 	wait.Until(t, "the closed client is not listed", func() bool { return len(listed()) == 0 })
+}
+
+// checkLoad: the report of a busy client reaches the cluster key, and no other.
+func checkLoad(t *testing.T, n *Node, operator, busy *client.Client) {
+	if _, err := private.LoadOf(busy).ListLoad(t.Context()); !errors.Is(err, eggs.Permission) {
+		t.Errorf("a client key lists the load: %v", err)
+	}
+	wait.Until(t, "the node has a report, and has counted the requests", func() bool {
+		_, err := busy.Stat(t.Context(), eggs.Root)
+		require.NoError(t, err)
+		listed, err := private.LoadOf(operator).ListLoad(t.Context())
+		require.NoError(t, err)
+		var requests, ops uint64
+		for _, conn := range listed.ByNode[n.id].GetConnections() {
+			if conn.Watches && conn.Requests > 0 {
+				t.Fatalf("background requests are counted: %v", conn)
+			}
+			requests += conn.Requests
+			for _, row := range conn.Load.GetRows() {
+				ops += row.Ops
+			}
+		}
+		return ops > 0 && requests >= ops
+	})
 }

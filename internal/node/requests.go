@@ -14,6 +14,7 @@ import (
 	"eggsfs/blockd"
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/model/load"
 	"eggsfs/wire"
 )
 
@@ -23,6 +24,8 @@ type stats struct {
 	commits  commitStats // of entries that this node proposed
 	minutes  minutes
 	clients  atomic.Int64 // that follow the routes here
+
+	loads load.Store // as the clients report them
 }
 
 // method is what a request to the metadata asks for, by the name of its message, such as lookup.

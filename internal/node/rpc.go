@@ -16,7 +16,7 @@ import (
 // backgroundMethods are the requests that idle clients send, too.
 var backgroundMethods = []wire.Method{
 	wire.MethodWatchRoutes, wire.MethodWatchRecalls, wire.MethodKeepLeases, wire.MethodHeartbeat, wire.MethodRenewKey,
-	wire.MethodPing,
+	wire.MethodPing, wire.MethodReportLoad,
 }
 
 // connLimit returns how many RPC connections a node accepts: a third of its file descriptors, because block
@@ -108,6 +108,7 @@ func (n *Node) handle(s *wire.Server) {
 	}))
 	unary(s, wire.MethodReplaceBlocks, n.serveReplacement)
 	unary(s, wire.MethodListClients, n.listClients)
+	s.Handle(wire.MethodReportLoad, n.reportLoad)
 	s.HandleStream(wire.MethodWatchRoutes, n.watchRoutes)
 	s.HandleStream(wire.MethodWatchRecalls, n.watchRecalls)
 	s.HandleStream(wire.MethodHoldViews, n.views.Hold)

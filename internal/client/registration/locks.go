@@ -23,6 +23,8 @@ type LockRange struct {
 	Start, End uint64 // the first and the last byte
 	Write      bool
 	PID        uint32 // of a process that holds it, for display
+	UID        uint32 // of that process, if HasUID. A conflict does not report it
+	HasUID     bool
 }
 
 // LockConflict is another client's lock.
@@ -97,11 +99,17 @@ func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kin
 		return nil, err
 	}
 	key := lockKey{name, kind}
+	namesUsers := t.cfg.RPC.Map().Protocol >= wire.LockUserVersion
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	d := t.enter(dir)
 	defer t.leave(d)
 	l, weaker := l.replacing(d.locks[key])
+	if !namesUsers {
+		for i := range l.Ranges {
+			l.Ranges[i].HasUID = false
+		}
+	}
 	switch {
 	case l.Equal(d.locks[key]) && !d.unsent[key]:
 		if len(l.Ranges) == 0 {
@@ -241,7 +249,11 @@ func (k lockKey) wire(l FileLocks) *wire.NameLocks {
 		w.Files = append(w.Files, uint64(id))
 	}
 	for _, r := range l.Ranges {
-		w.Ranges = append(w.Ranges, &wire.LockRange{Start: r.Start, End: r.End, Write: r.Write, Pid: r.PID})
+		m := &wire.LockRange{Start: r.Start, End: r.End, Write: r.Write, Pid: r.PID}
+		if r.HasUID {
+			m.Uid = new(r.UID)
+		}
+		w.Ranges = append(w.Ranges, m)
 	}
 	return w
 }
@@ -253,7 +265,7 @@ func conflictOf(set *wire.LocksSet) *LockConflict {
 	}
 	r := c.Range
 	return &LockConflict{
-		LockRange{r.GetStart(), r.GetEnd(), r.GetWrite(), r.GetPid()},
+		LockRange{Start: r.GetStart(), End: r.GetEnd(), Write: r.GetWrite(), PID: r.GetPid()},
 		ClientID(c.Client), c.Process.GetHost(),
 		c.Widened,
 	}

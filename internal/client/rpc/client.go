@@ -46,6 +46,9 @@ type Config struct {
 
 	// OnNodeChange is called when a new map shows that a node has gone down or come back. It must not block.
 	OnNodeChange func(m *Map, n *wire.RouteNode)
+	// OnAttempt, if not nil, is called before a request is sent to a group. Its result, if not nil, is called
+	// afterwards with the reply, or with nil.
+	OnAttempt func(ctx context.Context, req wire.Message) (end func(reply wire.Message))
 	// NewSessionState returns the State of a new session.
 	NewSessionState func() any
 }

@@ -45,7 +45,7 @@ type retrier struct {
 // attempt sends one request to the node that the retrier chooses.
 func (c *Client) attempt(call context.Context, r *retrier, m wire.Method, req wire.Message,
 	reply func() wire.Message,
-) (wire.Message, error) {
+) (msg wire.Message, _ error) {
 	ctx, cancel := c.attemptContext(r.observe(call))
 	defer cancel()
 	r.changed = c.cfg.Router.Changed()
@@ -69,6 +69,11 @@ func (c *Client) attempt(call context.Context, r *retrier, m wire.Method, req wi
 		cancel()
 	})
 	defer watch.Stop()
+	if c.cfg.OnAttempt != nil {
+		if end := c.cfg.OnAttempt(call, req); end != nil {
+			defer func() { end(msg) }()
+		}
+	}
 	return c.callNode(ctx, node, m, req, reply)
 }
 

@@ -50,6 +50,7 @@ type Watcher struct {
 	cancel      context.CancelFunc // ends the current subscription
 	invalidated time.Time          // when Invalidate last did that
 	current     string             // address of the node subscribed to
+	conn        *wire.Conn         // to that node
 	next        *wire.Conn         // replaces the current subscription, which is ending
 	nextAddr    string
 }
@@ -67,6 +68,13 @@ func (w *Watcher) Routes() *wire.Routes {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.routes
+}
+
+// Conn returns the connection of the last subscription, which may have ended, or nil.
+func (w *Watcher) Conn() *wire.Conn {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.conn
 }
 
 // Changed implements Router.
@@ -279,7 +287,7 @@ func (w *Watcher) follow(c *Client, conn *wire.Conn, addr string) (ok bool, err 
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	w.mu.Lock()
-	w.cancel, w.current = cancel, addr
+	w.cancel, w.current, w.conn = cancel, addr, conn
 	w.mu.Unlock()
 	err = conn.Stream(ctx, wire.MethodWatchRoutes, w.follower.Subscribe(), func(body []byte) error {
 		r, err := w.follower.Apply(body)

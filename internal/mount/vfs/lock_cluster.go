@@ -125,12 +125,14 @@ func (c *clusterLocks) unionWith(
 	}
 	all.Ranges = lockUnion(all.Ranges).plus()
 	for i, r := range all.Ranges {
-		all.Ranges[i].PID = file.lastLocker
+		holder := file.lastAsked
 		for _, x := range holders {
 			if x.Write == r.Write && x.Start <= r.End && r.Start <= x.End {
-				all.Ranges[i].PID = x.PID
+				holder = x.Lock
 			}
 		}
+		r.PID, r.UID, r.HasUID = holder.PID, holder.UID, true
+		all.Ranges[i] = r
 	}
 	return all
 }

@@ -18,6 +18,7 @@ type Lock struct {
 	Flock      bool   // of flock(2), not of fcntl(2)
 	Owner      uint64 // the kernel's number of a process, or of an open file description
 	PID        uint32 // of the process, for F_GETLK; 0: in another pid namespace
+	UID        uint32 // of that process, for "eggs locks"
 }
 
 // fileLock is a Lock that was acquired through a handle.

@@ -57,7 +57,7 @@ type fileLocks struct {
 	turn    chan struct{} // has an element while the locks change, which may take requests to the cluster
 	changed chan struct{} // closed at the next change of locks; nil: nobody waits
 
-	lastLocker uint32 // the process that asked for a lock last; only the turn guards it
+	lastAsked Lock // the lock that was asked for last; only the turn guards it
 }
 
 // lockWait is a request for a lock.
@@ -217,7 +217,7 @@ func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle
 	if err := t.checkShare(ctx, w.file); err != nil {
 		return nil, err
 	}
-	w.file.lastLocker = w.PID
+	w.file.lastAsked = w.Lock
 	// A lock may have become weaker, or have failed halfway. The next unlock reports what could not be published.
 	defer func() { _ = t.settle(w.by, w.file, w.PID) }()
 	if w.kind == client.Flock && w.Write { // otherwise two readers that both want to write would wait forever

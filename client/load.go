@@ -1,0 +1,57 @@
+package client
+
+import (
+	"context"
+	"slices"
+
+	"eggsfs/internal/client/attribution"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/model/load"
+	"eggsfs/wire"
+)
+
+// newLoadCounter returns a client's counter, which is disabled unless the client has a subscription for its reports.
+func newLoadCounter(router Router) *attribution.Counter {
+	counter := attribution.New()
+	if _, ok := router.(*rpc.Watcher); !ok {
+		counter.Disable()
+	}
+	return counter
+}
+
+// reportLoad sends the load since its last call in the background. A report that fails is not repeated.
+func (c *Client) reportLoad() {
+	w, ok := c.o.Router.(*rpc.Watcher)
+	if !ok {
+		return
+	}
+	report, conn := c.load.Meter.Report(), w.Conn()
+	if report == nil || conn == nil || conn.Peer().MaxVersion < wire.LoadVersion {
+		return
+	}
+	c.spawn(func() {
+		ctx, cancel := context.WithTimeout(c.rpc.Context(), tickEvery)
+		defer cancel()
+		if err := conn.Call(ctx, wire.MethodReportLoad, report, &wire.LoadReportReply{}); err != nil {
+			c.log.Debug("the load report was not accepted", "err", err)
+		}
+	})
+}
+
+var _ private.Load = privateMethods{}
+
+func (p privateMethods) TakeMeter() *load.Meter {
+	p.c.load.Disable()
+	return p.c.load.Meter
+}
+
+func (p privateMethods) ListLoad(ctx context.Context) (private.Connections, error) {
+	listed, err := p.c.listConnections(ctx, &wire.ListClients{Load: true})
+	for _, reply := range listed.ByNode {
+		reply.Connections = slices.DeleteFunc(reply.Connections, func(conn *wire.ClientConnection) bool {
+			return conn.Process != nil && conn.Process.Id == p.c.o.process.GetId()
+		})
+	}
+	return listed, err
+}

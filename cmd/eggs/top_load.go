@@ -1,0 +1,189 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"golang.org/x/term"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/ranking"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/display"
+	"eggsfs/wire"
+)
+
+// volumePathsWait is how long one refresh waits for the paths of volumes. Without them it shows their ids.
+const volumePathsWait = 2 * time.Second
+
+// loadColumns are the first columns for each value of --by.
+var loadColumns = map[ranking.By]string{
+	ranking.ByJob:    "JOB\tUSER\tPROGRAM\tHOST",
+	ranking.ByUser:   "USER\tJOB\tPROGRAM\tHOST",
+	ranking.ByVolume: "VOLUME\tJOB\tUSER\tHOST",
+	ranking.ByClient: "HOST\tPROGRAM\tMOUNT POINT\tKEY\tREQUESTS/s",
+}
+
+type loadReport struct {
+	Time       time.Time        `json:"time"`
+	By         ranking.By       `json:"by"`
+	Rows       []ranking.Row    `json:"rows"`
+	Unreported int              `json:"clients_without_reports"`
+	Unanswered []unansweredNode `json:"unanswered_nodes"` // also those that are too old to count
+}
+
+type loadSample struct {
+	ranking.Sample
+	unanswered []unansweredNode
+}
+
+// followLoad runs "eggs top --by".
+func followLoad(ctx context.Context, o *options, c *client.Client, by ranking.By, every time.Duration) error {
+	paths := volumePathCache{0: "", eggs.Root: "/"}
+	sample := func(ctx context.Context) (loadSample, error) {
+		listed, err := private.LoadOf(c).ListLoad(ctx)
+		if err != nil {
+			return loadSample{}, err
+		}
+		return loadSampleOf(listed)
+	}
+	return follow(ctx, o, every, sample, func(before, after loadSample) loadReport {
+		r := loadReport{Time: after.Time.UTC(), By: by, Unanswered: after.unanswered}
+		r.Rows, r.Unreported = ranking.Rank(by, before.Sample, after.Sample)
+		paths.fill(ctx, c, r.Rows)
+		return r
+	})
+}
+
+// loadSampleOf fails if no node has counted, since an empty table would say that the cluster is idle.
+func loadSampleOf(listed private.Connections) (loadSample, error) {
+	tooOld := eggs.E("", eggs.Unsupported,
+		fmt.Sprintf("top --by needs protocol %d: upgrade the nodes", wire.LoadVersion))
+	failures := map[eggs.NodeID]error{}
+	for id, err := range listed.Unanswered {
+		if eggs.KindOf(err) == eggs.Unsupported {
+			err = tooOld
+		}
+		failures[id] = err
+	}
+	for id, reply := range listed.ByNode {
+		if !reply.CountsLoad {
+			failures[id] = tooOld
+		}
+	}
+	s := loadSample{ranking.Sample{Time: time.Now(), ByNode: listed.ByNode}, []unansweredNode{}}
+	for _, id := range slices.Sorted(maps.Keys(failures)) {
+		if len(failures) == len(listed.ByNode)+len(listed.Unanswered) {
+			return s, failures[id]
+		}
+		s.unanswered = append(s.unanswered, unansweredNode{ID: id.String(), Error: userMessage(failures[id])})
+	}
+	return s, nil
+}
+
+// volumePathCache caches the paths of volumes.
+type volumePathCache map[eggs.InodeID]string
+
+func (p volumePathCache) fill(ctx context.Context, c *client.Client, rows []ranking.Row) {
+	ctx, cancel := context.WithTimeout(ctx, volumePathsWait)
+	defer cancel()
+	for i, r := range rows {
+		if path, ok := p[r.Volume]; ok {
+			rows[i].Path = path
+		} else if path, err := c.PathOf(ctx, r.Volume); err == nil {
+			rows[i].Path, p[r.Volume] = path, path
+		} else {
+			rows[i].Path = fmt.Sprintf("(volume %v)", r.Volume)
+		}
+	}
+}
+
+func (r loadReport) print(out io.Writer) error {
+	rows, notes := r.Rows, r.notes()
+	if _, height, err := term.GetSize(int(os.Stdout.Fd())); err == nil && height > 0 {
+		rows = rows[:min(len(rows), max(height-len(notes)-3, 1))] // the heaviest must not scroll away
+	}
+	w := newTable(out, loadColumns[r.By]+"\tOPS/s\tREAD/s\tWRITTEN/s\tIN FLIGHT")
+	for _, x := range rows {
+		rates := "-\t-\t-\t-"
+		if x.Client == nil || x.Client.Reports {
+			rates = fmt.Sprintf("%s\t%s\t%s\t%s", roughly(x.Ops), humanize.IBytes(uint64(x.Read)),
+				humanize.IBytes(uint64(x.Written)), roughly(x.InFlight))
+		}
+		fmt.Fprintf(w, "%s\t%s\n", loadCells(r.By, x), rates)
+	}
+	if hidden := len(r.Rows) - len(rows); hidden > 0 {
+		fmt.Fprintln(w, "and", display.Count(hidden, "more row"))
+	}
+	for _, note := range notes {
+		fmt.Fprintln(w, display.Line(note))
+	}
+	return w.Flush()
+}
+
+// notes say what the rows lack.
+func (r loadReport) notes() (notes []string) {
+	if len(r.Rows) == 0 {
+		notes = append(notes, "no load is reported; a busy client reports every 5 s")
+	}
+	if r.Unreported > 0 && r.By != ranking.ByClient {
+		notes = append(notes, fmt.Sprintf("%s cannot report jobs, users or volumes: see --by client",
+			display.Count(r.Unreported, "client")))
+	}
+	if n := len(r.Unanswered); n > 0 {
+		notes = append(notes, fmt.Sprintf("the counts of %s are missing; node %s: %s",
+			display.Count(n, "node"), r.Unanswered[0].ID, r.Unanswered[0].Error))
+	}
+	return notes
+}
+
+// loadCells returns a row's cells under loadColumns.
+func loadCells(by ranking.By, x ranking.Row) string {
+	job, user, program, host := heaviest(x.Jobs), heaviest(x.Users), heaviest(x.Programs), heaviest(x.Hosts)
+	var first, rest string
+	switch by {
+	case ranking.ByJob:
+		first, rest = job, user+"\t"+program
+	case ranking.ByUser:
+		first, rest = user, job+"\t"+program
+	case ranking.ByVolume:
+		first, rest = display.Cell(x.Path), job+"\t"+user
+	case ranking.ByClient:
+		c := x.Client
+		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", host, processCell(c.Program, c.PID), display.Cell(c.MountPoint),
+			cmp.Or(quoted(c.KeyName), "(cluster key)"), roughly(c.Requests))
+	}
+	if x.Others {
+		first = "(others)"
+	}
+	return first + "\t" + rest + "\t" + host
+}
+
+// heaviest returns the first element of a list, and the number of further ones.
+func heaviest[T any](list []T) string {
+	if len(list) == 0 {
+		return "-"
+	}
+	cell := display.Cell(fmt.Sprint(list[0]))
+	if len(list) > 1 {
+		cell += fmt.Sprintf(" +%d", len(list)-1)
+	}
+	return cell
+}
+
+// roughly formats a number with one decimal if it is small.
+func roughly(x float64) string {
+	if x < 10 {
+		return humanize.Commaf(math.Round(x*10) / 10)
+	}
+	return humanize.Commaf(math.Round(x))
+}

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/cmd/eggs/internal/ranking"
+	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
+)
+
+// loadedCluster has a job on two mounts, one of which has changed its node, and a released mount.
+func loadedCluster(seconds uint64, job, program, host string) ranking.Sample {
+	mount := func(id uint64, host string, sequence uint64, rows ...*wire.LoadRow) *wire.ClientConnection {
+		return &wire.ClientConnection{
+			Address: host + ":1", Process: &wire.Process{Id: id, Host: host, Program: "eggsfuse"}, Since: 1,
+			Protocol: wire.LoadVersion, Requests: 10 * seconds,
+			Load: &wire.LoadReport{IntervalNs: 5e9, Sequence: sequence, Rows: rows},
+		}
+	}
+	training := &wire.LoadRow{
+		Actor:  &wire.Actor{Uid: new(uint32(1202)), Program: program, Job: job},
+		Volume: 9, Ops: 5000, ReadBytes: 5 << 20, BusyNs: 20e9,
+	}
+	ls := &wire.LoadRow{Actor: &wire.Actor{Uid: new(uint32(0)), Program: "ls"}, Volume: uint64(eggs.Root), Ops: 60}
+	released := mount(3, "old", 0)
+	released.Protocol, released.Load = wire.MirrorsVersion, nil
+	return ranking.Sample{Time: time.Unix(int64(seconds), 0), ByNode: map[eggs.NodeID]*wire.ListClientsReply{
+		1: {CountsLoad: true, Connections: []*wire.ClientConnection{
+			mount(1, host, 2, training, ls, &wire.LoadRow{Ops: 1}), released,
+		}},
+		2: {CountsLoad: true, Connections: []*wire.ClientConnection{mount(1, host, 1, ls), mount(2, "gpu2", 1, training)}},
+	}}
+}
+
+func TestTopBy(t *testing.T) {
+	const note = " 1 client cannot report jobs, users or volumes: see --by client"
+	for by, want := range map[ranking.By]string{
+		ranking.ByJob: `4711 1202 python gpu1 +1 2,000 2.0 MiB 0 B 8
+			- 0 ls gpu1 12 0 B 0 B 0
+			(others) - - gpu1 0.2 0 B 0 B 0` + note,
+		ranking.ByUser: `1202 4711 python gpu1 +1 2,000 2.0 MiB 0 B 8
+			0 - ls gpu1 12 0 B 0 B 0
+			(others) - - gpu1 0.2 0 B 0 B 0` + note,
+		ranking.ByVolume: `/ann 4711 1202 gpu1 +1 2,000 2.0 MiB 0 B 8
+			/ - 0 gpu1 12 0 B 0 B 0
+			(others) - - gpu1 0.2 0 B 0 B 0` + note,
+		ranking.ByClient: `gpu1 eggsfuse - (cluster key) 20 1,012 1.0 MiB 0 B 4
+			gpu2 eggsfuse - (cluster key) 10 1,000 1.0 MiB 0 B 4
+			old eggsfuse - (cluster key) 10 - - - -`,
+	} {
+		table := func(job, program, host, volume string) string {
+			r := loadReport{By: by}
+			r.Rows, r.Unreported = ranking.Rank(by,
+				loadedCluster(10, job, program, host), loadedCluster(12, job, program, host))
+			volumePathCache{0: "", eggs.Root: "/", 9: volume}.fill(t.Context(), nil, r.Rows)
+			var out strings.Builder
+			require.NoError(t, r.print(&out))
+			return out.String()
+		}
+		_, got, _ := strings.Cut(table("4711", "python", "gpu1", "/ann"), "\n")
+		if strings.Join(strings.Fields(got), " ") != strings.Join(strings.Fields(want), " ") {
+			t.Errorf("--by %s printed\n%s\nwant\n%s", by, got, want)
+		}
+		checkEscaped(t, "top --by "+string(by), table(hostile, hostile, hostile, hostile))
+	}
+}
+
+// TestTopByOnReleasedNodes: a released cluster does not look idle, and neither does a half upgraded one.
+func TestTopByOnReleasedNodes(t *testing.T) {
+	watching := &wire.ClientConnection{Process: &wire.Process{Id: 1}, Protocol: wire.LoadVersion, Watches: true}
+	listed := private.Connections{
+		ByNode: map[eggs.NodeID]*wire.ListClientsReply{1: {Connections: []*wire.ClientConnection{watching}}},
+	}
+	if _, err := loadSampleOf(listed); !errors.Is(err, eggs.Unsupported) {
+		t.Errorf("a released cluster: %v", err)
+	}
+	listed.ByNode[2] = &wire.ListClientsReply{CountsLoad: true}
+	s, err := loadSampleOf(listed)
+	require.NoError(t, err)
+	if _, unreported := ranking.Rank(ranking.ByJob, ranking.Sample{}, s.Sample); unreported != 1 || len(s.unanswered) != 1 {
+		t.Errorf("%d clients without reports, missing nodes %v", unreported, s.unanswered)
+	}
+}
+
+func TestTopByUsage(t *testing.T) {
+	for _, line := range []string{"top --by pod", "top --by=", "top --by job --mount 127.0.0.1:1"} {
+		if code, out := runCommand(t, strings.Fields(line)); code != exitUsage || !strings.Contains(out, "--by") {
+			t.Errorf("eggs %s: exit code %d\n%s", line, code, out)
+		}
+	}
+}
