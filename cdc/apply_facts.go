@@ -93,6 +93,7 @@ const (
 	setRetired      = 4
 	setDiskNode     = 8
 	setSilent       = 16
+	setLabels       = 32
 )
 
 // putNode registers a node or changes what the mask names. The node's disks follow, see updateDisksOf.
@@ -252,6 +253,9 @@ func (a *applier) putDisk(op *wire.PutDisk) *wire.Error {
 	}
 	if op.Mask&setDiskNode != 0 && have.Node != want.Node {
 		have.Node, have.Draining = want.Node, have.Draining || home.Draining
+	}
+	if op.Mask&setLabels != 0 && a.version >= wire.DriveVersion {
+		have.Path, have.Drive = want.Path, want.Drive
 	}
 	if op.Mask&setSilent != 0 {
 		have.SilentSince = want.SilentSince

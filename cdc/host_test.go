@@ -30,3 +30,32 @@ func TestHostName(t *testing.T) {
 		}
 	}
 }
+
+// TestDiskLabels: the same holds for the drive of a disk, which also outlasts its retirement.
+func TestDiskLabels(t *testing.T) {
+	l := newLoneMachine(t)
+	session := l.open()
+	for i, step := range []struct {
+		version, mask uint32
+		label, want   string
+	}{
+		{wire.DriveVersion - 1, 0, "", ""},
+		{wire.DriveVersion - 1, setLabels, "a", ""},
+		{wire.DriveVersion, setLabels, "a", "a"},
+		{wire.DriveVersion, setRetired, "", "a"},
+	} {
+		l.clock++
+		l.m.Apply(l.state, statestore.Entry{Data: encode(&wire.CdcEntry{
+			Version: step.version, Clock: l.clock, Begin: []*wire.CdcRequest{{
+				Session: session, Sequence: uint64(i + 1), Op: &wire.CdcRequest_PutDisk{PutDisk: &wire.PutDisk{
+					Disk: &wire.DiskFact{Id: 1, Path: step.label, Drive: step.label, Retired: step.mask == setRetired},
+					Mask: step.mask,
+				}},
+			}},
+		})})
+		l.state.commit()
+		if got := l.m.Facts().Disks[0]; got.Path != step.want || got.Drive != step.want {
+			t.Errorf("step %d: %v, want the labels %q", i, got, step.want)
+		}
+	}
+}

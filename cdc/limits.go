@@ -32,6 +32,8 @@ const (
 	maxVoters = 9
 	// maxFactText bytes of an address or a failure domain: facts are in memory everywhere.
 	maxFactText = 255
+	// MaxLabel bounds the path and the drive of a disk, in bytes.
+	MaxLabel = maxFactText
 	// maxKeys restricted keys: some 100 bytes each, in memory everywhere. That is two for each of wire.MaxVolumes.
 	maxKeys              = 10_000
 	maxKeysBeforeVolumes = 1000

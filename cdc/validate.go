@@ -159,9 +159,9 @@ func validateFact(r *wire.CdcRequest) *wire.Error {
 			return bad("no node named")
 		}
 	case *wire.CdcRequest_PutDisk:
-		if op.PutDisk.GetDisk().GetId() == 0 || op.PutDisk.Mask > 31 ||
-			len(op.PutDisk.Disk.Why) > maxFactText {
-			return bad("a disk needs an id, a mask of bits 1 to 16, and short texts")
+		d := op.PutDisk.GetDisk()
+		if d.GetId() == 0 || op.PutDisk.Mask > 63 || max(len(d.Why), len(d.Path), len(d.Drive)) > maxFactText {
+			return bad("a disk needs an id, a mask of bits 1 to 32, and short texts")
 		}
 	case *wire.CdcRequest_PutReplicas:
 		return validateReplicas(op.PutReplicas, bad)

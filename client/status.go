@@ -39,6 +39,8 @@ type ClusterStatus struct {
 	Safety *wire.Safety
 	// Notes are warnings that don't affect Health, such as which failures the cluster is too small to survive.
 	Notes []string
+	// Warnings are the notes that call for action, with codes: low space and missing backups.
+	Warnings []*wire.Problem
 
 	stuck int // groups without a majority of their replicas
 }
@@ -110,7 +112,7 @@ func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
 	}
 	return &ClusterStatus{
 		Cluster: c.rpc.Cluster(), Nodes: in.Nodes, Routes: r.Routes, Silent: in.Silent, Problems: r.Problems,
-		Health: r.State, Safety: r.Safety, Notes: r.Notes, stuck: r.NoMajority,
+		Health: r.State, Safety: r.Safety, Notes: r.Notes, Warnings: r.Warnings, stuck: r.NoMajority,
 	}, nil
 }
 

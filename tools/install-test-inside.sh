@@ -59,7 +59,7 @@ install_package
 not systemctl start eggsnode
 [ "$(systemctl is-active eggsnode)" = failed ]
 systemd-analyze --man=no verify eggsnode.service eggss3.service eggsfuse@mnt-eggs.service eggs-mirror@ann.service
-systemd-analyze --man=no verify eggs-rclone@data.service eggs-rclone@data.timer
+systemd-analyze --man=no verify eggs-rclone@data.service eggs-rclone@data.timer eggs-alert.service eggs-alert.timer
 man -w eggs-status mount.eggs || [ -e /usr/share/man/man1/eggs-status.1.gz ]
 for page in $(awk '$1 == "runbook_url:" { print $2 }' /usr/share/eggsfs/prometheus/eggsfs.rules.yml); do
   [ -s "/usr/share/doc/eggsfs/$page" ]

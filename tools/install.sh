@@ -48,13 +48,14 @@ for p in eggs eggsnode eggsfuse eggss3; do
   put 644 "$tmp/fish" "$prefix/share/fish/vendor_completions.d/$p.fish"
 done
 
-for u in eggsnode.service eggsfuse@.service eggss3.service eggs-mirror@.service eggs-rclone@.{service,timer}; do
+for u in eggsnode.service eggsfuse@.service eggss3.service eggs-mirror@.service eggs-{rclone@,alert}.{service,timer}; do
   sed "s|@BIN@|$prefix/bin|; s|/etc/eggsfs|$etc/eggsfs|" "packaging/$u" >"$tmp/unit"
   put 644 "$tmp/unit" "$units/$u"
 done
 sed "s|@BIN@|$prefix/bin|; s|/etc/eggsfs|$etc/eggsfs|" packaging/eggsfs-generator >"$tmp/generator"
 put 755 "$tmp/generator" "$prefix/lib/systemd/system-generators/eggsfs-generator"
 put 644 packaging/mirror.conf "$prefix/share/eggsfs/mirror.conf"
+put 644 packaging/alert.conf "$prefix/share/eggsfs/alert.conf"
 sed "s|/etc/eggsfs|$etc/eggsfs|" packaging/eggs-rclone >"$tmp/script"
 put 755 "$tmp/script" "$prefix/bin/eggs-rclone"
 for f in packaging/prometheus/*; do put 644 "$f" "$prefix/share/eggsfs/prometheus/$(basename "$f")"; done

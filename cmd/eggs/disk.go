@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -34,6 +36,8 @@ type diskRow struct {
 	Node     string `json:"node"`
 	Host     string `json:"host,omitempty"`
 	Path     string `json:"path,omitempty"`
+	Drive    string `json:"drive,omitempty"` // like the path, the last known one
+	Served   bool   `json:"served"`          // if not, capacity, free space and blocks are unknown
 	Class    string `json:"class"`
 	State    string `json:"state"` // ok, no-write, read-only, draining, drained, not served or retired
 	Capacity uint64 `json:"capacity_bytes"`
@@ -48,17 +52,20 @@ type diskRow struct {
 func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRow {
 	r := diskRow{
 		ID: eggs.DiskID(f.Id).String(), Node: eggs.NodeID(f.Node).String(), Class: display.Class(f.Class),
-		State: m.DiskState(ctx, f), Why: f.Why, Host: m.Host(f.Node),
+		State: m.DiskState(ctx, f), Why: f.Why, Host: m.Host(f.Node), Path: f.Path, Drive: f.Drive,
 	}
 	s := m.ServedDisk(f.Id)
 	if s != nil {
-		r.Path, r.Capacity, r.Free, r.Blocks = s.Path, s.Capacity, s.Free, s.Blocks
+		r.Served = true
+		r.Path, r.Drive = s.Path, s.Drive
+		r.Capacity, r.Free, r.Blocks = s.Capacity, s.Free, s.Blocks
 	}
 	if scrub := s.GetScrub(); scrub != nil {
 		r.OldestCheck = new(time.Duration(scrub.OldestNs).Truncate(time.Second).Seconds())
 	}
 	if b := m.FailedDisk(f.Id); s == nil && b != nil && !f.Retired {
 		r.Path, r.Why = b.Path, client.PlainCause(b.Error)
+		r.Drive = cmp.Or(r.Drive, b.Drive)
 	}
 	if s.GetReadOnly() != "" && !f.Retired {
 		r.Why = client.PlainCause(s.ReadOnly)
@@ -79,12 +86,17 @@ func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRo
 func diskListCommand(o *options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "list disks with their state and block count",
+		Use: "list", Aliases: []string{"ls"}, Short: "list disks with their state, block count and drive",
 		Args: args(cobra.NoArgs),
 		Long: `list shows every disk: its node, its state (ok, no-write, read-only, draining, drained, not
-served) and the blocks on it. --all includes retired disks.
+served) and the blocks on it. A "-" stands for what is unknown. --all includes retired disks.
+
+DRIVE and PATH are where the disk was last served, so they remain when it or its node fails.
+DRIVE has the kernel's name, and the name in /dev/disk/by-id with model and serial number. Pull a
+drive by its serial number: the kernel's name can change at a reboot.
 
 ` + exitCodes,
+		Example: "  eggs disk list --all | grep -v ' ok '     which drive to pull",
 		RunE: withMembers(o, func(ctx context.Context, _ *client.Client, m *membership.View, _ []string) error {
 			rows := []diskRow{}
 			for _, f := range m.Facts.Disks {
@@ -96,18 +108,25 @@ served) and the blocks on it. --all includes retired disks.
 			if o.json() {
 				return printJSON(rows)
 			}
-			w := newTable(stdout, "DISK\tNODE\tCLASS\tSTATE\tBLOCKS\tFREE\tCAPACITY\tHOST\tPATH")
-			for _, r := range rows {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", r.ID, r.Node, r.Class,
-					strings.TrimSpace(r.State+" "+r.Since), r.Blocks, humanize.IBytes(r.Free),
-					humanize.IBytes(r.Capacity), display.Cell(r.Host),
-					strings.TrimSpace(quoted(r.Path)+" "+display.Line(r.Why)))
-			}
-			return w.Flush()
+			return printDisks(stdout, rows)
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "include retired disks")
 	return cmd
+}
+
+func printDisks(out io.Writer, rows []diskRow) error {
+	w := newTable(out, "DISK\tNODE\tCLASS\tSTATE\tBLOCKS\tFREE\tCAPACITY\tHOST\tDRIVE\tPATH")
+	for _, r := range rows {
+		numbers := "-\t-\t-"
+		if r.Served {
+			numbers = fmt.Sprintf("%d\t%s\t%s", r.Blocks, humanize.IBytes(r.Free), humanize.IBytes(r.Capacity))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.ID, r.Node, r.Class,
+			strings.TrimSpace(r.State+" "+r.Since), numbers, display.Cell(r.Host), cmp.Or(display.Line(r.Drive), "-"),
+			strings.TrimSpace(display.Cell(r.Path)+" "+display.Line(r.Why)))
+	}
+	return w.Flush()
 }
 
 // diskToChange returns the disk that a user names. It fails while nothing about disks can be changed.

@@ -43,6 +43,7 @@ func unscheduledPaths(
 // movedScheduleProblem describes a result of unscheduledPaths.
 func movedScheduleProblem(former, present string) *wire.Problem {
 	return &wire.Problem{
+		Code: "schedule-moved", Subject: quoted(former),
 		What: fmt.Sprintf("%s has no snapshot schedule: it has followed the former directory to %s",
 			quoted(former), quoted(present)),
 		Doing: "run 'eggs snapshot schedule' for the new directory, or again for the moved one to confirm its path",
@@ -66,6 +67,7 @@ func addMovedSchedules(ctx context.Context, c *client.Client, st *client.Cluster
 	}
 	if len(problems) > movedSchedulesShown {
 		problems = append(problems[:movedSchedulesShown], &wire.Problem{
+			Code:  "schedules-moved",
 			What:  fmt.Sprintf("%d paths in all have lost their snapshot schedule", len(problems)),
 			Doing: "'eggs snapshot list' names them",
 		})

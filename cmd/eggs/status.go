@@ -25,6 +25,7 @@ import (
 
 func statusCommand(o *options) *cobra.Command {
 	var exit bool
+	var notify notifyFlags
 	cmd := &cobra.Command{
 		Use: "status", Short: "show the cluster's health and problems", Args: args(cobra.NoArgs),
 		Long: `status queries every node and reports the cluster as healthy, degraded (everything works,
@@ -35,37 +36,59 @@ volumes, it shows the usage and limits of the 20 fullest. It counts the named sn
 their schedules, and lists the newest snapshots and the schedules that create none. It shows
 the lag and state of up to 20 mirrors, and the snapshots that mirrors have abandoned.
 
+` + notifyHelp + `
+
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
 Otherwise: ` + exitCodes,
-		RunE: clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
-			st, err := c.ClusterStatus(ctx)
-			if err != nil {
-				return err
+		Example: `  eggs status
+  eggs status --notify 'mail -s eggsfs root' --state ~/eggs-alert.json     from cron
+  eggs status --notify-config /etc/eggsfs/alert.conf                       test the timer's settings`,
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if given := cmd.Flags().Changed; notify.requested(given) {
+				return notify.run(cmd.Context(), o, given)
 			}
-			var paths map[uint64]string // of the roots of snapshots, schedules and replicas
-			if !st.NoMajority() {
-				addLeavingDisks(ctx, c, st)
-				addMovedSchedules(ctx, c, st)
-				paths = usage.DisplayPaths(ctx, c, health.Directories(st.Nodes))
-			}
-			if o.json() {
-				err = printJSON(statusJSON(st, paths))
-			} else {
-				err = printStatus(stdout, st, paths)
-			}
-			if err == nil && exit {
-				switch st.Health {
-				case "degraded":
-					return codeError{1}
-				case "unavailable":
-					return codeError{2}
-				}
-			}
-			return err
-		}).connectedBy(o.openFailFast),
+			return clientCommand(func(ctx context.Context, c *client.Client, _ []string) error {
+				return showStatus(ctx, o, c, exit)
+			}).connectedBy(o.openFailFast)(cmd, a)
+		},
 	}
 	cmd.Flags().BoolVar(&exit, "exit-code", false, "exit with 0 if healthy, 1 if degraded, 2 if unavailable")
+	notify.add(cmd.Flags())
 	return cmd
+}
+
+// showStatus prints the status. With exit, the health is the exit code.
+func showStatus(ctx context.Context, o *options, c *client.Client, exit bool) error {
+	st, paths, err := fullStatus(ctx, c)
+	if err != nil {
+		return err
+	}
+	if o.json() {
+		err = printJSON(statusJSON(st, paths))
+	} else {
+		err = printStatus(stdout, st, paths)
+	}
+	if err == nil && exit {
+		switch st.Health {
+		case client.Degraded:
+			return codeError{1}
+		case client.Unavailable:
+			return codeError{2}
+		}
+	}
+	return err
+}
+
+// fullStatus adds to the nodes' status what only the shards know. paths has the roots of snapshots, schedules and
+// replicas.
+func fullStatus(ctx context.Context, c *client.Client) (st *client.ClusterStatus, paths map[uint64]string, err error) {
+	st, err = c.ClusterStatus(ctx)
+	if err != nil || st.NoMajority() {
+		return st, nil, err
+	}
+	addLeavingDisks(ctx, c, st)
+	addMovedSchedules(ctx, c, st)
+	return st, usage.DisplayPaths(ctx, c, health.Directories(st.Nodes)), nil
 }
 
 type statusReport struct {
@@ -77,6 +100,7 @@ type statusReport struct {
 	Nodes    []statusNode    `json:"nodes"`
 	Safety   *safetyReport   `json:"safety"` // null if the files are not counted
 	Notes    []string        `json:"notes"`
+	Warnings []statusProblem `json:"warnings"` // they call for action, and don't affect the health
 	Backups  []statusBackup  `json:"backups"`
 	Scrub    *statusScrub    `json:"scrub"`   // null if no disk scrubs itself
 	Volumes  *statusVolumes  `json:"volumes"` // null without volumes, or without a leader of the coordinator
@@ -93,6 +117,23 @@ type statusProblem struct {
 	What        string `json:"what"`
 	Doing       string `json:"doing,omitempty"`
 	Unavailable bool   `json:"unavailable"`
+	Code        string `json:"code,omitempty"` // absent if an older node reports the problem
+	Subject     string `json:"subject,omitempty"`
+}
+
+func statusProblems(all []*wire.Problem) []statusProblem {
+	rows := []statusProblem{}
+	for _, p := range all {
+		rows = append(rows, statusProblem{
+			What: p.What, Doing: p.Doing, Unavailable: p.Unavailable, Code: p.Code, Subject: p.Subject,
+		})
+	}
+	return rows
+}
+
+// statusWarnings returns the warnings about the cluster and its volumes.
+func statusWarnings(st *client.ClusterStatus) []*wire.Problem {
+	return slices.Concat(st.Warnings, health.VolumeWarnings(st.Nodes))
 }
 
 type statusNode struct {
@@ -108,18 +149,17 @@ type statusNode struct {
 	Memory   uint64 `json:"memory_bytes"`
 	Capacity uint64 `json:"capacity_bytes"`
 	Free     uint64 `json:"free_bytes"`
+
+	answers bool
 }
 
 func statusJSON(st *client.ClusterStatus, paths map[uint64]string) statusReport {
 	r := statusReport{
 		Cluster: st.Cluster.String(), Health: st.Health, Groups: eggs.Groups,
-		Problems: []statusProblem{}, Nodes: statusNodes(st), Safety: safetyOf(st),
-		Notes:   append([]string{}, st.Notes...),
+		Problems: statusProblems(st.Problems), Nodes: statusNodes(st), Safety: safetyOf(st),
+		Notes: append([]string{}, st.Notes...), Warnings: statusProblems(statusWarnings(st)),
 		Backups: statusBackups(st), Scrub: scrubOf(st), Volumes: statusVolumesOf(st),
 		Snapshots: statusSnapshotsOf(st, paths), Mirrors: statusMirrorsOf(st, paths),
-	}
-	for _, p := range st.Problems {
-		r.Problems = append(r.Problems, statusProblem{What: p.What, Doing: p.Doing, Unavailable: p.Unavailable})
 	}
 	for _, l := range st.Routes.GetLeaders() {
 		if l != 0 {
@@ -147,7 +187,7 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 	for _, rn := range st.Routes.GetNodes() {
 		n := statusNode{
 			ID: eggs.NodeID(rn.Id).String(), Address: rn.Address, State: membership.Liveness(byID[rn.Id]),
-			Leads: led[rn.Id], Host: hosts[eggs.NodeID(rn.Id)],
+			Leads: led[rn.Id], Host: hosts[eggs.NodeID(rn.Id)], answers: byID[rn.Id] != nil,
 		}
 		if s := byID[rn.Id]; s != nil {
 			n.Version, n.Memory = s.Version, s.Memory
@@ -183,7 +223,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 		humanize.IBytes(r.Free), humanize.IBytes(r.Capacity), display.Count(len(r.Nodes), "node"), r.Protocol)
 	printSafety(out, st)
 	printScrub(out, r.Scrub)
-	printLastBackup(out, r.Backups, time.Now())
+	fmt.Fprintf(out, "last automatic backup: %s\n", health.LastBackup(st.Nodes, time.Now()))
 	if r.Next > 0 {
 		fmt.Fprintf(out, "%d nodes speak protocol %d already; the cluster follows when all do\n", r.Next, r.Protocol+1)
 	}
@@ -194,8 +234,12 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 		if n.DisksBad > 0 {
 			disks += fmt.Sprintf(" (%d failed)", n.DisksBad)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", n.ID, quoted(n.Address), n.State, n.Leads, n.Holds,
-			disks, humanize.IBytes(n.Free), humanize.IBytes(n.Memory), display.Cell(n.Host))
+		numbers := "-\t-\t-\t-"
+		if n.answers {
+			numbers = fmt.Sprintf("%d\t%s\t%s\t%s", n.Holds, disks, humanize.IBytes(n.Free), humanize.IBytes(n.Memory))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", n.ID, quoted(n.Address), n.State, n.Leads, numbers,
+			display.Cell(n.Host))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -221,8 +265,10 @@ func addLeavingDisks(ctx context.Context, c *client.Client, st *client.ClusterSt
 	if len(all) == 0 {
 		return
 	}
-	tell := func(doing, what string, a ...any) {
-		st.Problems = append(st.Problems, &wire.Problem{What: fmt.Sprintf(what, a...), Doing: doing})
+	tell := func(code, subject, doing, what string, a ...any) {
+		st.Problems = append(st.Problems, &wire.Problem{
+			Code: code, Subject: subject, What: fmt.Sprintf(what, a...), Doing: doing,
+		})
 		if st.Health == client.Healthy {
 			st.Health = client.Degraded
 		}
@@ -237,14 +283,15 @@ func addLeavingDisks(ctx context.Context, c *client.Client, st *client.ClusterSt
 		switch n := left[d]; {
 		case n.Blocks == 0:
 		case m.HasOnlyGarbage(ctx, d):
-			tell("run 'eggs disk retire "+d.String()+"'", "disk %s is drained, but %d blocks that no file needs "+
-				"can't be erased", d, n.Blocks)
+			tell("disk-drained", d.String(), "run 'eggs disk retire "+d.String()+"'",
+				"disk %s is drained, but %d blocks that no file needs can't be erased", d, n.Blocks)
 		default:
-			tell(doing, "disk %s is leaving and still has %d blocks of %d files", d, n.Blocks, n.Files)
+			tell("disk-leaving", d.String(), doing,
+				"disk %s is leaving and still has %d blocks of %d files", d, n.Blocks, n.Files)
 		}
 	}
 	if err != nil {
-		tell("ask again", "what is still on %s that blocks leave could not be counted: %s",
+		tell("leaving-uncounted", "", "ask again", "what is still on %s that blocks leave could not be counted: %s",
 			display.Count(len(all), "disk"), userMessage(err))
 	}
 }

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"io"
 	"time"
 
 	"eggsfs/client"
@@ -36,23 +34,4 @@ func statusBackups(st *client.ClusterStatus) []statusBackup {
 		all = append(all, row)
 	}
 	return all
-}
-
-// printLastBackup prints the age of the newest automatic backup.
-func printLastBackup(out io.Writer, all []statusBackup, now time.Time) {
-	var newest *statusBackup
-	for i, b := range all {
-		if b.Last != nil && (newest == nil || b.Last.After(*newest.Last)) {
-			newest = &all[i]
-		}
-	}
-	switch {
-	case len(all) == 0:
-		fmt.Fprintln(out, "last automatic backup: none; no node that answers has --backup-dir")
-	case newest == nil:
-		fmt.Fprintln(out, "last automatic backup: none yet")
-	default:
-		fmt.Fprintf(out, "last automatic backup: %s ago, in %s on node %s\n",
-			max(now.Sub(*newest.Last), 0).Truncate(time.Second), quoted(newest.Dir), newest.Node)
-	}
 }

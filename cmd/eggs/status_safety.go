@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -52,7 +53,7 @@ func printSafety(out io.Writer, st *client.ClusterStatus) {
 		fmt.Fprintf(out, "files, as far as they are counted: %s\n", classCounts(st.Safety))
 	}
 	for _, note := range st.Notes {
-		fmt.Fprintf(out, "note: %s\n", note)
+		fmt.Fprintf(out, "note: %s\n", display.Line(note))
 	}
 }
 

@@ -23,7 +23,10 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 	for _, program := range []string{"eggs", "eggsnode", "eggsfuse", "eggss3"} {
 		err = errors.Join(err, os.Symlink(self, filepath.Join(bin, program)))
 	}
-	for _, unit := range []string{"eggsnode.service", "eggsfuse@.service", "eggss3.service", "eggs-mirror@.service"} {
+	for _, unit := range []string{
+		"eggsnode.service", "eggsfuse@.service", "eggss3.service", "eggs-mirror@.service", "eggs-alert.service",
+		"eggs-alert.timer",
+	} {
 		b, readErr := os.ReadFile("../../packaging/" + unit)
 		text := strings.ReplaceAll(string(b), "@BIN@", bin)
 		_, target, _ := strings.Cut(text, "\nWantedBy=")
@@ -48,7 +51,8 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 // values of a unit's property.
 func loadUnits(t *testing.T, dir string) func(unit, property string) []string {
 	verify := exec.Command("systemd-analyze", "--man=no", "verify", "multi-user.target", "remote-fs.target",
-		"eggsnode.service", "eggss3.service", "eggsfuse@mnt-eggs.service", "eggs-mirror@mnt-eggs.service")
+		"eggsnode.service", "eggss3.service", "eggsfuse@mnt-eggs.service", "eggs-mirror@mnt-eggs.service",
+		"eggs-alert.service", "eggs-alert.timer")
 	verify.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL=debug") // debug dumps the units
 	var log bytes.Buffer
 	verify.Stderr = &log
@@ -97,6 +101,9 @@ func TestUnitOrder(t *testing.T) {
 		{"eggsfuse@mnt-eggs.service", "After", "eggsnode.service", true}, // so it stops first
 		{"eggs-mirror@mnt-eggs.service", "After", "eggsnode.service", true},
 		{"eggs-mirror@mnt-eggs.service", "Type", "exec", true}, // so the boot does not wait for a cluster
+		{"eggs-alert.timer", "Triggers", "eggs-alert.service", true},
+		{"eggs-alert.service", "After", "eggsnode.service", false}, // it must report a node that can't start
+		{"eggs-alert.service", "KillMode", "process", true},        // mail is delivered in the background
 		{"eggss3.service", "ReadWritePaths", "-/etc/eggsfs -/srv/s3", true},
 	} {
 		if got := get(c.unit, c.property); slices.Contains(got, c.value) != c.want {

@@ -92,11 +92,13 @@ func backupProblem(node string, b *wire.BackupStatus, now time.Time) *wire.Probl
 	switch {
 	case b.GetError() != "":
 		return &wire.Problem{
+			Code: "backup-failing", Subject: node,
 			What:  fmt.Sprintf("automatic backups of node %s fail: %s", node, b.Error),
 			Doing: last + "; the node retries every minute: check that the folder is mounted, writable and not full",
 		}
 	case b.GetOverdue():
 		return &wire.Problem{
+			Code: "backup-overdue", Subject: node,
 			What:  fmt.Sprintf("the automatic backup of node %s is overdue: %s", node, last),
 			Doing: "check that the node is ready and that the folder's file system responds",
 		}

@@ -66,6 +66,7 @@ func safetyProblems(me string, s *wire.Safety) (all []*wire.Problem) {
 		files := safety.Tally(s, c.Bit).GetFiles()
 		if files > 0 && c.Bit&(safety.Lost|safety.Unavailable|safety.Degraded) != 0 {
 			all = append(all, &wire.Problem{
+				Code: "files-" + c.Name, Subject: me,
 				What:        fmt.Sprintf("the shards that node %s leads have %s files: %d", me, c.Name, files),
 				Doing:       "a newer 'eggs status' and the status page show the totals and what to do",
 				Unavailable: !c.Bit.Readable(),

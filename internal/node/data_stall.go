@@ -25,6 +25,7 @@ func stallProblem(me, data string, h raftgroup.LogHealth) *wire.Problem {
 		effect = "other nodes lead its groups"
 	}
 	return &wire.Problem{
+		Code: "data-stalled", Subject: me,
 		What: fmt.Sprintf("the data directory %s of node %s is stalled: a sync has been waiting for %v",
 			data, me, h.Stalled.Round(time.Second)),
 		Doing: effect + "; check its device: the node recovers when that responds (runbook: data-stalled)",

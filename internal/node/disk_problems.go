@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"eggsfs/client"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
@@ -17,6 +18,7 @@ func readOnlyProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 		}
 		id, why := display.ShortID(d.Id), client.PlainCause(d.ReadOnly)
 		all = append(all, &wire.Problem{
+			Code: "disk-read-only", Subject: health.DiskSubject(d),
 			What: fmt.Sprintf("disk %s (%s) of node %s is read-only: %s", d.Path, id, me, why),
 			Doing: "its blocks are still read, but it takes no new ones and erases none; repair it and restart the " +
 				"node, or run 'eggs disk drain " + id + "' and then 'eggs disk retire " + id + "'",
@@ -30,6 +32,7 @@ func inodeProblems(me string, disks []*wire.DiskStatus) (all []*wire.Problem) {
 	for _, d := range disks {
 		if d.NoInodes {
 			all = append(all, &wire.Problem{
+				Code: "disk-no-inodes", Subject: health.DiskSubject(d),
 				What:  fmt.Sprintf("disk %s of node %s is full: its file system has no free inodes", d.Path, me),
 				Doing: "each large block needs an inode ('df -i'); enlarge the file system, remove files, or add disks",
 			})

@@ -31,6 +31,7 @@ type diskSet struct {
 	event     func(level, text string)
 
 	blocks *blockd.Server // set by open
+	drives driveLabels
 
 	// Set when gossip is open. find and open come before that.
 	gossip *gossip.Gossip

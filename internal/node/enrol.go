@@ -167,22 +167,48 @@ func (e *RemovedError) Error() string {
 	return "this node " + was + ": " + datadir.JoinAsNewNode
 }
 
-// enrolDisk records a disk that is new or comes from another node. A disk keeps its id, and belongs to the node that
-// serves it.
+// enrolDisk records a disk that is new, comes from another node, or has another path or drive. A disk keeps its id, and
+// belongs to the node that serves it.
 func (n *Node) enrolDisk(ctx context.Context, facts *wire.Facts, d *wire.DiskStatus) error {
-	put := &wire.PutDisk{Disk: &wire.DiskFact{Id: d.Id, Node: uint64(n.id), Class: d.Class}}
-	f := clusterfacts.Disk(facts, d.Id)
-	switch {
-	case d.Id == 0 || d.Error != "":
+	n.disks.drives.fill(d, n.blocks, facts)
+	put := diskChange(facts, n.id, d)
+	if put == nil {
 		return nil
-	case f == nil:
-	case f.Retired || f.Node == uint64(n.id):
-		return nil
-	default:
-		put.Mask = diskNodeMask
-		n.events.add("info", fmt.Sprintf("disk %s comes here from node %s", eggs.DiskID(d.Id), eggs.NodeID(f.Node)))
+	}
+	if put.Mask&diskNodeMask != 0 {
+		from := eggs.NodeID(clusterfacts.Disk(facts, d.Id).Node)
+		n.events.add("info", fmt.Sprintf("disk %s comes here from node %s", eggs.DiskID(d.Id), from))
 	}
 	return n.record(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutDisk{PutDisk: put}})
 }
 
-const diskNodeMask = 8 // of PutDisk: the node
+// diskChange returns what the facts lack about a disk of a node, or nil.
+func diskChange(facts *wire.Facts, node eggs.NodeID, d *wire.DiskStatus) *wire.PutDisk {
+	f := clusterfacts.Disk(facts, d.Id)
+	if d.Id == 0 || d.Error != "" || f.GetRetired() {
+		return nil
+	}
+	put := &wire.PutDisk{Disk: &wire.DiskFact{Id: d.Id, Node: uint64(node), Class: d.Class}}
+	if facts.Protocol >= wire.DriveVersion {
+		put.Disk.Path, put.Disk.Drive = factText(d.Path), factText(d.Drive)
+	}
+	if f == nil {
+		return put
+	}
+	if f.Node != uint64(node) {
+		put.Mask |= diskNodeMask
+	}
+	if f.Path != put.Disk.Path || f.Drive != put.Disk.Drive {
+		put.Mask |= diskLabelsMask
+	}
+	if put.Mask == 0 {
+		return nil
+	}
+	return put
+}
+
+// Bits of PutDisk.mask.
+const (
+	diskNodeMask   = 8
+	diskLabelsMask = 32
+)

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
@@ -20,6 +21,7 @@ func hangProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 		}
 		id := display.ShortID(d.Id)
 		all = append(all, &wire.Problem{
+			Code: "disk-hangs", Subject: health.DiskSubject(d),
 			What: fmt.Sprintf("disk %s (%s) of node %s hangs: it has not answered for %s",
 				d.Path, id, me, hung.Truncate(time.Second)),
 			Doing: "reads and writes go around it until it answers; see 'dmesg' on that machine, and if the disk has " +

@@ -20,11 +20,14 @@ type minutes struct {
 	over   []*wire.Minute // the latest last; none is changed any more
 }
 
-// watchMinutes ends each minute when it is over.
+// watchMinutes ends each minute when it is over, and samples the space for the status page.
 func (n *Node) watchMinutes(ctx context.Context) {
 	for {
 		now := n.clock.Now().Std()
 		n.stats.lastMinutes(now, n.blocks)
+		if n.web != nil {
+			n.web.RecordSpace(time.Now(), n.router.Routes())
+		}
 		select {
 		case <-ctx.Done():
 			return

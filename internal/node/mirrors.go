@@ -116,6 +116,7 @@ func mirrorProblems(s *wire.MirrorSummary) []*wire.Problem {
 		return nil
 	}
 	return []*wire.Problem{{
+		Code: "mirrors-lagging",
 		What: fmt.Sprintf("the lag of %s is above the limit, at up to %s",
 			display.Count(int(s.Lagging), "mirror"), display.Age(time.Duration(s.Mirrors[0].LagNs))),
 		Doing: "a failover would lose the source's changes of that time; see 'eggs mirror list', and check that " +

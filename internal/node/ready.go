@@ -92,6 +92,7 @@ func (n *Node) movedProblem() *wire.Problem {
 		return nil
 	}
 	return &wire.Problem{
+		Code: "node-moved", Subject: display.ShortID(n.id),
 		Unavailable: true, What: fmt.Sprintf("node %s has moved from %s to %s", display.ShortID(n.id), from, to),
 		Doing: "if the others have new addresses too, restart it with those in --join",
 	}

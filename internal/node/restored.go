@@ -53,6 +53,7 @@ func (n *Node) searchProblem(me string) *wire.Problem {
 		return nil
 	}
 	p := &wire.Problem{
+		Code: "block-search", Subject: me,
 		What:  fmt.Sprintf("%d shards of node %s search for blocks that have moved since the backup", led, me),
 		Doing: "files with such blocks can be read when their shard has searched all disks",
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"eggsfs/blockd"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
@@ -28,6 +29,7 @@ func lossProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 			continue
 		}
 		p := &wire.Problem{
+			Code: "disk-lost-blocks", Subject: health.DiskSubject(d),
 			What:  fmt.Sprintf("disk %s (%s) of node %s has lost blocks", d.Path, display.ShortID(d.Id), me),
 			Doing: "the node finds the files that had them, and they are rebuilt from parity",
 		}
@@ -57,6 +59,7 @@ func scrubProblems(me string, st *wire.NodeStatus, rate int64) []*wire.Problem {
 		return nil
 	}
 	p := &wire.Problem{
+		Code: "scrub-overdue", Subject: me,
 		What: fmt.Sprintf("the scrub of %s of node %s is overdue: the oldest check on %s was %s ago",
 			display.Count(count, "disk"), me, worst.Path, display.Age(time.Duration(worst.Scrub.OldestNs))),
 		Doing: "it continues; if the age keeps growing, set a --scrub-rate that reads the node's disks within a month",

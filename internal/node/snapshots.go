@@ -154,6 +154,7 @@ func scheduleProblems(s *wire.SnapshotSummary) (all []*wire.Problem) {
 			doing += "; the last failure: " + s.Error
 		}
 		all = append(all, &wire.Problem{
+			Code: "snapshots-overdue",
 			What: fmt.Sprintf("the snapshots of %s are overdue, by up to %s",
 				display.Count(int(s.Overdue), "schedule"), display.Age(time.Duration(s.DelayNs))),
 			Doing: doing,
@@ -161,6 +162,7 @@ func scheduleProblems(s *wire.SnapshotSummary) (all []*wire.Problem) {
 	}
 	if s.GetSuspended() > 0 {
 		all = append(all, &wire.Problem{
+			Code: "snapshots-suspended",
 			What: fmt.Sprintf("the snapshots of %s are suspended, because the directory was removed",
 				display.Count(int(s.Suspended), "schedule")),
 			Doing: "its existing snapshots stay; undelete the directory, or remove the schedule " +

@@ -12,6 +12,7 @@ import (
 	"eggsfs/cdc"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/repair"
@@ -94,6 +95,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	}
 	for _, d := range st.Disks {
 		d.Node = uint64(n.id)
+		n.disks.drives.fill(d, n.blocks, st.Facts)
 	}
 	n.stats.addWork(st, n.blocks)
 	if c := n.replicas.cdc.Load(); c != nil && n.replicas.leadsCDC() {
@@ -138,9 +140,15 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 		all = append(all, stallProblem(me, n.cfg.Data, n.replicas.host.LogHealth()))
 	case len(st.Facts.GetGroups()) == 0 && strings.HasPrefix(why, awaitsMajority):
 		// The status can't conclude this from the facts: they are in the log, which waits for the others.
-		all = append(all, &wire.Problem{Unavailable: true, What: "node " + me + " is " + why, Doing: "start those"})
+		all = append(all, &wire.Problem{
+			Code: "node-awaits-majority", Subject: me,
+			Unavailable: true, What: "node " + me + " is " + why, Doing: "start those",
+		})
 	default:
-		all = append(all, &wire.Problem{What: fmt.Sprintf("node %s is not ready: %s", me, why)})
+		all = append(all, &wire.Problem{
+			Code: "node-not-ready", Subject: me,
+			What: fmt.Sprintf("node %s is not ready: %s", me, why),
+		})
 	}
 	if p := n.clock.Problem(n.replicas.ledTimes()); p != nil {
 		all = append(all, p)
@@ -157,6 +165,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 		if f := clusterfacts.Disk(st.Facts, d.Id); f != nil && f.Retired && d.Error == "" &&
 			!strings.HasPrefix(f.Why, "asked for") {
 			all = append(all, &wire.Problem{
+				Code: "disk-retired", Subject: health.DiskSubject(d),
 				What: fmt.Sprintf("disk %s of node %s was retired (%s) and takes no new blocks", d.Path, me, f.Why),
 				Doing: "it may hold the only copy of blocks that are not rebuilt yet: replace it only when " +
 					"'eggs status' lists no blocks on it any more",
@@ -164,6 +173,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 		}
 		if d.Error != "" {
 			all = append(all, &wire.Problem{
+				Code: "disk-failed", Subject: health.DiskSubject(d),
 				What: fmt.Sprintf("disk %s of node %s does not serve: %s", d.Path, me, d.Error),
 				Doing: "reads rebuild what was on it from parity; repair the disk, or retire it; keep its content " +
 					"until its blocks are rebuilt",

@@ -44,7 +44,7 @@ func (n *Node) followVersion(facts *wire.Facts) error {
 	if !raised {
 		return nil
 	}
-	if v < wire.MaxVersion || n.lacksHostName(facts) {
+	if v < wire.MaxVersion || n.lacksHostName(facts) || lacksDiskLabels(facts, n.id) {
 		n.enrolment.request()
 	}
 	n.events.add("info", fmt.Sprintf("the cluster speaks protocol %d now", v))

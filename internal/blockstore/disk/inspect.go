@@ -43,18 +43,30 @@ func DeviceOf(path string) string {
 	if err != nil {
 		return ""
 	}
-	return driveOf("/sys/dev/block", fmt.Sprintf("%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev)))
+	return driveOf("/sys/dev/block", deviceNumber(st.Dev))
 }
 
-// driveOf looks a device number up in sysfs, where a partition is a subdirectory of its drive. It returns the number
-// for file systems without a block device.
+func deviceNumber(device uint64) string {
+	return fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
+}
+
+// driveOf looks a device number up in sysfs. It returns the number for file systems without a block device.
 func driveOf(sysfs, number string) string {
-	dir, err := filepath.EvalSymlinks(filepath.Join(sysfs, number))
+	dir, err := wholeDevice(filepath.Join(sysfs, number))
 	if err != nil {
 		return number
+	}
+	return filepath.Base(dir)
+}
+
+// wholeDevice resolves a link to a device in sysfs. For a partition it returns the parent directory, its drive.
+func wholeDevice(link string) (string, error) {
+	dir, err := filepath.EvalSymlinks(link)
+	if err != nil {
+		return "", err
 	}
 	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
 		dir = filepath.Dir(dir)
 	}
-	return filepath.Base(dir)
+	return dir, nil
 }

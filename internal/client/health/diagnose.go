@@ -39,6 +39,7 @@ type Result struct {
 	Routes     *wire.Routes    // Input.Map with the leaders that the nodes report
 	Safety     *wire.Safety    // counts of unsafe files; nil if the cluster does not count them
 	Notes      []string        // failures that the cluster is too small for, and other warnings; no part of State
+	Warnings   []*wire.Problem // the notes that call for action, with codes
 	NoMajority int             // number of groups without a majority of their replicas
 }
 
@@ -80,6 +81,9 @@ func (e *diagnosis) run() {
 	}
 	e.nodeProblems()
 	e.fileSafety()
+	e.nameDrives()
+	e.lowSpace()
+	e.missingBackups()
 	e.undeclaredHardDisks()
 	e.rebalancing()
 	e.restoreHold()
@@ -159,12 +163,6 @@ func (e *diagnosis) up(node uint64) bool {
 		!errors.Is(e.Errors[node], syscall.ECONNREFUSED)
 }
 
-func (e *diagnosis) problem(unavailable bool, action, what string, a ...any) {
-	e.Problems = append(e.Problems, &wire.Problem{
-		What: fmt.Sprintf(what, a...), Doing: action, Unavailable: unavailable,
-	})
-}
-
 // currentLeaders returns the cluster map with the leaders that the nodes report. A node that is down leads no group.
 func (e *diagnosis) currentLeaders() *wire.Routes {
 	r := &wire.Routes{
@@ -228,12 +226,14 @@ func (e *diagnosis) groupsWithoutMajority() (needed map[uint64]bool) {
 		}
 	}
 	if e.NoMajority > lost {
-		e.problem(true, "they recover when enough of their nodes are up: start "+e.nodeNames(needed)+
-			"; replicas can't be replaced without a majority, so do not declare these nodes lost",
+		e.problem(ofCluster("no-majority"), true,
+			"they recover when enough of their nodes are up: start "+e.nodeNames(needed)+
+				"; replicas can't be replaced without a majority, so do not declare these nodes lost",
 			"%d of %d groups have no majority of their replicas up, and can't be read or written",
 			e.NoMajority-lost, eggs.Groups)
 	} else if n := e.Leaderless() - lost; n > 0 {
-		e.problem(true, "their replicas elect one within seconds", "%d of %d groups have no leader", n, eggs.Groups)
+		e.problem(ofCluster("no-leader"), true,
+			"their replicas elect one within seconds", "%d of %d groups have no leader", n, eggs.Groups)
 	}
 	return needed
 }
@@ -275,13 +275,14 @@ func (e *diagnosis) unreachableNodes(needed map[uint64]bool) {
 		m := e.gossip[uint64(id)]
 		switch {
 		case e.up(uint64(id)):
-			e.problem(false, "the other nodes can reach it: check the network path to it; 'eggs doctor' tests its "+
-				"advertised address, and the MTU", "%s", what)
+			e.problem(ofNode("node-unreachable", uint64(id)), false,
+				"the other nodes can reach it: check the network path to it; 'eggs doctor' tests its "+
+					"advertised address, and the MTU", "%s", what)
 			continue
 		case m.GetState() != "alive" && m.GetSince() != 0:
 			what += "; it is down since " + eggs.Time(m.Since).Std().Local().Format(time.DateTime)
 		}
-		e.problem(false, e.remedy(uint64(id), needed), "%s", what)
+		e.problem(ofNode("node-down", uint64(id)), false, e.remedy(uint64(id), needed), "%s", what)
 	}
 }
 
@@ -365,14 +366,15 @@ func (e *diagnosis) leavingNodes() {
 		switch {
 		case n.Removed || left == 0:
 		case n.Lost && eligible < voters:
-			e.problem(false, "join another node", "node %s is lost, and its %s can't be replaced: a group has %d "+
-				"voters, and only %d other nodes hold replicas", display.ShortID(n.Id), count(left, "replica"),
+			e.problem(ofNode("node-irreplaceable", n.Id), false,
+				"join another node", "node %s is lost, and its %s can't be replaced: a group has %d "+
+					"voters, and only %d other nodes hold replicas", display.ShortID(n.Id), count(left, "replica"),
 				voters, eligible)
 		case n.Lost:
-			e.problem(false, "other nodes replace them, a few groups at a time",
+			e.problem(ofNode("node-lost", n.Id), false, "other nodes replace them, a few groups at a time",
 				"node %s is lost: %d of its replicas are not replaced yet", display.ShortID(n.Id), left)
 		case n.Draining && eligible < voters:
-			e.problem(false,
+			e.problem(ofNode("drain-stuck", n.Id), false,
 				"join another node, or cancel the drain with 'eggs node drain --undo "+display.ShortID(n.Id)+"'",
 				"node %s can't drain: a group has %d voters, and only %d other nodes hold replicas",
 				display.ShortID(n.Id), voters, eligible)

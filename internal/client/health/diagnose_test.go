@@ -30,7 +30,7 @@ func sceneOf(nodes int) scene {
 	}
 	for n := 1; n <= nodes; n++ {
 		addr := fmt.Sprintf("10.0.0.%d:3447", n)
-		st := &wire.NodeStatus{Id: id(n), Address: addr, Ready: true, Facts: s.facts}
+		st := &wire.NodeStatus{Id: id(n), Address: addr, Ready: true, Facts: s.facts, Backup: &wire.BackupStatus{}}
 		for g, l := range routes.Leaders {
 			state := "follower"
 			if l == id(n) {

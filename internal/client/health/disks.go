@@ -38,24 +38,27 @@ func (e *diagnosis) missingDisks() {
 			switch {
 			case f.GetRetired():
 				if !strings.HasPrefix(f.Why, "asked for") {
-					e.problem(false, "it may hold the only copy of blocks that are not rebuilt yet: "+replace,
+					e.problem(ofDisk("disk-retired", d), false,
+						"it may hold the only copy of blocks that are not rebuilt yet: "+replace,
 						"disk %s of node %s was retired (%s) and takes no new blocks",
 						disk(d), display.ShortID(n.Id), f.Why)
 				}
 			case strings.Contains(d.Error, "--disk"): // the disk may be intact: the node was started without it
 				reported[d.Id] = true
-				e.missing(f, disk(d), n.Id, PlainCause(d.Error))
+				e.missing(f, d, n.Id, PlainCause(d.Error))
 			case d.Id == 0 && strings.Contains(d.Error, "is a copy of"): // the original is served
-				e.problem(false, "remove the copy from the node's disks and restart the node; do not retire the "+
-					"original", "disk %s of node %s does not serve: %s",
+				e.problem(ofDisk("disk-copy", d), false,
+					"remove the copy from the node's disks and restart the node; do not retire the "+
+						"original", "disk %s of node %s does not serve: %s",
 					disk(d), display.ShortID(n.Id), PlainCause(d.Error))
 			case d.Error != "":
 				if reported[d.Id] = true; d.Id == 0 {
 					unidentified[n.Id]++ // it is one of this node's disks that no node serves
 				}
-				e.problem(false, "its data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+
-					"; repair the disk, or retire it ('eggs disk retire --lost' first reports any data loss); "+
-					"keep its content until its blocks are rebuilt",
+				e.problem(ofDisk("disk-failed", d), false,
+					"its data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+
+						"; repair the disk, or retire it ('eggs disk retire --lost' first reports any data loss); "+
+						"keep its content until its blocks are rebuilt",
 					"disk %s of node %s does not serve: %s", disk(d), display.ShortID(n.Id), PlainCause(d.Error))
 			}
 		}
@@ -68,16 +71,17 @@ func (e *diagnosis) missingDisks() {
 			unidentified[f.Node]--
 			continue
 		}
-		e.missing(f, display.ShortID(f.Id), f.Node, "no node serves it")
+		e.missing(f, &wire.DiskStatus{Id: f.Id, Path: f.Path}, f.Node, "no node serves it")
 	}
 }
 
 // missing reports a disk that is not served but may be intact.
-func (e *diagnosis) missing(f *wire.DiskFact, disk string, node uint64, why string) {
-	e.problem(false, "restart the node with --disk for each of its disks, or name this one where it is now: its "+
-		"data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+"; if it is permanently lost, retire it "+
-		"('eggs disk retire --lost' first reports any data loss)", "disk %s of node %s is missing: %s", disk,
-		display.ShortID(node), why)
+func (e *diagnosis) missing(f *wire.DiskFact, d *wire.DiskStatus, node uint64, why string) {
+	e.problem(ofDisk("disk-missing", d), false,
+		"restart the node with --disk for each of its disks, or name this one where it is now: its "+
+			"data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+
+			"; if it is permanently lost, retire it ('eggs disk retire --lost' first reports any data loss)",
+		"disk %s of node %s is missing: %s", disk(d), display.ShortID(node), why)
 }
 
 // shortage counts the disks that a span cannot use, by reason.
@@ -139,7 +143,8 @@ func (e *diagnosis) narrowSpans() {
 	if e.diskShortage != "" {
 		action += " when enough disks have free space"
 	}
-	e.problem(false, action, "%d spans of files have fewer blocks than their policy asks for", spans)
+	e.problem(ofCluster("spans-narrow"), false,
+		action, "%d spans of files have fewer blocks than their policy asks for", spans)
 }
 
 // diskSpace reports when fewer disks have free space than the span policy needs.
@@ -156,7 +161,7 @@ func (e *diagnosis) diskSpace() {
 			k.Parity, need, have, short)
 		narrower, ok := k.Parity.Fit(have)
 		if ok {
-			e.problem(false, short.remedy(),
+			e.problem(ofCluster("too-few-disks"), false, short.remedy(),
 				"files are written as %s for now: %s", narrower, e.diskShortage)
 			return
 		}
@@ -168,7 +173,7 @@ func (e *diagnosis) diskSpace() {
 			}
 			over = "files over " + humanize.IBytes(uint64(smaller.MaxSize))
 		}
-		e.problem(true, short.remedy(), "%s can't be written: %s", over, e.diskShortage)
+		e.problem(ofCluster("writes-fail"), true, short.remedy(), "%s can't be written: %s", over, e.diskShortage)
 		return
 	}
 }

@@ -43,7 +43,7 @@ func (e *diagnosis) domainSpace() {
 			}
 		}
 		if survivesDomain(all, k.Parity) && !survivesDomain(open, k.Parity) {
-			e.problem(false, short.remedy()+"; the nodes then spread these files",
+			e.problem(ofCluster("too-few-domains"), false, short.remedy()+"; the nodes then spread these files",
 				"new files don't survive the loss of a failure domain: too few domains have disks that take "+
 					"new blocks for %s%s", k.Parity, short)
 			return

@@ -27,8 +27,9 @@ func (e *diagnosis) blockedUDP() {
 		}
 	}
 	report := func(who, port string) {
-		e.problem(false, "open UDP port "+port+" between the nodes, in both directions, as for TCP; until then a busy "+
-			"node may be declared dead", "UDP is blocked between %s, and TCP is not", who)
+		e.problem(ofCluster("udp-blocked"), false,
+			"open UDP port "+port+" between the nodes, in both directions, as for TCP; until then a busy "+
+				"node may be declared dead", "UDP is blocked between %s, and TCP is not", who)
 	}
 	all := len(e.Nodes) > 2
 	for _, n := range e.Nodes {

@@ -50,12 +50,14 @@ func (e *diagnosis) missingReplicas() {
 		}
 	}
 	if len(lost) > 0 {
-		e.problem(true, "restarting nodes does not help; with all nodes up, the coordinator restores within a minute "+
-			"the shards for which that is safe; for the other groups follow docs/runbook/replica-missing.md",
+		e.problem(ofCluster("replicas-lost"), true,
+			"restarting nodes does not help; with all nodes up, the coordinator restores within a minute "+
+				"the shards for which that is safe; for the other groups follow docs/runbook/replica-missing.md",
 			"%s no majority, because voters have no replica: %s", groupsHave(len(lost)), e.lackingNames(lost))
 	}
 	if len(degraded) > 0 {
-		e.problem(false, "the coordinator removes these voters and adds new replicas; keep the other nodes running",
+		e.problem(ofCluster("replicas-missing"), false,
+			"the coordinator removes these voters and adds new replicas; keep the other nodes running",
 			"%s a voter without a replica: %s", groupsHave(len(degraded)), e.lackingNames(degraded))
 	}
 }

@@ -22,37 +22,52 @@ func (e *diagnosis) fileSafety() {
 	}
 	e.Safety = s
 	const list = "'eggs explain -r /' lists those that are not deleted"
-	e.files(s.Lost, true, "if a disk that had their blocks still exists, serve it again; otherwise replace or delete "+
-		"them, and their snapshots; "+list+", and 'eggs fsck' lists all", "lost: too few blocks are left")
-	e.files(s.Unavailable, true, "bring back the nodes and disks that are missing; "+list,
+	e.files("files-lost", s.Lost, true,
+		"if a disk that had their blocks still exists, serve it again; otherwise replace or delete "+
+			"them, and their snapshots; "+list+", and 'eggs fsck' lists all", "lost: too few blocks are left")
+	e.files("files-unavailable", s.Unavailable, true,
+		"bring back the nodes and disks that are missing; "+list,
 		"unavailable: too few blocks are reachable")
-	e.files(s.Degraded, false, "they can be read; the nodes rebuild damaged blocks and those of retired disks",
+	e.files("files-degraded", s.Degraded, false,
+		"they can be read; the nodes rebuild damaged blocks and those of retired disks",
 		"degraded: blocks are damaged or on missing disks")
-	e.files(s.Provisional, false, "the nodes add parity to them",
+	e.files("files-below-policy", s.Provisional, false,
+		"the nodes add parity to them",
 		"below the default policy, which has more parity since disks were added")
 	if len(e.facts.MemberDisks()) >= safety.SurvivingDomains {
 		state := "at risk: the loss of one node would make them unreadable"
 		if others := int(s.AtRisk.GetFiles()) - int(s.Crowded.GetFiles()); others > 0 {
-			state += ", and also " + count(others, "other file") + " without parity"
+			state += ", and also " + count(others, "other file") + " " + otherRisk(s)
 		}
-		e.files(s.Crowded, false, "the nodes move blocks if other nodes have disks with free space; otherwise add "+
-			"disks to those, or run 'eggs rewrite' with a policy that fits (the default does)", state)
+		e.files("files-at-risk", s.Crowded, false,
+			"the nodes move blocks if other nodes have disks with free space; otherwise add "+
+				"disks to those, or run 'eggs rewrite' with a policy that fits (the default does)", state)
 	}
 	if s.Reported > 0 {
-		e.problem(false, "the nodes verify them, and repair the damaged ones", "%s reported as damaged",
+		e.problem(ofCluster("blocks-damaged"), false,
+			"the nodes verify them, and repair the damaged ones", "%s reported as damaged",
 			count(int(s.Reported), "block"))
 	}
 	// A shard without a leader, or with one that does not respond, is already reported.
 	if uncounted := eggs.Shards - int(s.Shards); s.Incomplete > 0 || uncounted > 0 && len(e.Problems) == 0 {
-		e.problem(false, "the nodes are counting; until then the numbers may be too low",
+		e.problem(ofCluster("files-uncounted"), false, "the nodes are counting; until then the numbers may be too low",
 			"the files of %s are not counted yet", count(int(s.Incomplete)+max(uncounted, 0), "shard"))
 	}
 }
 
+// otherRisk says why files that are not crowded are at risk. The counts don't tell the two causes apart.
+func otherRisk(s *wire.Safety) string {
+	if s.Degraded.GetFiles()+s.Unavailable.GetFiles()+s.Lost.GetFiles() == 0 {
+		return "without parity"
+	}
+	return "with no margin left: missing nodes, disks or blocks have used up any parity"
+}
+
 // files reports a class of files, if it has any.
-func (e *diagnosis) files(t *wire.Tally, unavailable bool, action, state string) {
+func (e *diagnosis) files(code string, t *wire.Tally, unavailable bool, action, state string) {
 	if t.GetFiles() > 0 {
-		e.problem(unavailable, action, "%s (%s) %s", count(int(t.Files), "file"), humanize.IBytes(t.Bytes), state)
+		e.problem(ofCluster(code), unavailable,
+			action, "%s (%s) %s", count(int(t.Files), "file"), humanize.IBytes(t.Bytes), state)
 	}
 }
 

@@ -31,6 +31,9 @@ func TestFileSafety(t *testing.T) {
 		{"crowded, and others have no parity", func(_ scene, x *wire.Safety) {
 			x.Crowded, x.AtRisk = two, &wire.Tally{Files: 16}
 		}, Degraded, "and also 14 other files without parity"},
+		{"crowded, and a missing node has the parity of others", func(_ scene, x *wire.Safety) {
+			x.Crowded, x.AtRisk, x.Degraded = two, &wire.Tally{Files: 30}, &wire.Tally{Files: 30}
+		}, Degraded, "28 other files with no margin left: missing nodes"},
 		{"no parity by choice", func(_ scene, x *wire.Safety) { x.AtRisk = two }, Healthy, ""},
 		{"crowded, and nothing else is possible", func(s scene, x *wire.Safety) {
 			x.Crowded, x.AtRisk = two, two

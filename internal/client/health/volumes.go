@@ -39,3 +39,18 @@ func VolumeName(v *wire.VolumeStatus) string {
 	}
 	return display.Quote(string(v.Path))
 }
+
+// VolumeWarnings returns a warning for each volume of the summary that is near a limit.
+func VolumeWarnings(nodes []*wire.NodeStatus) (all []*wire.Problem) {
+	l := Volumes(nodes)
+	for i, v := range l.GetVolumes() {
+		if i < int(l.NearLimit) { // the fullest come first
+			all = append(all, &wire.Problem{
+				Code: CodeVolumeNearLimit, Subject: eggs.InodeID(v.Id).String(),
+				What: fmt.Sprintf("volume %s is at %.0f %% of a limit or more", VolumeName(v),
+					100*metrics.VolumeNearLimit),
+			})
+		}
+	}
+	return all
+}

@@ -28,6 +28,7 @@ func (c *Clock) Problem(led []eggs.Time) *wire.Problem {
 // jumpProblem reports a forward jump that the node holds back.
 func (c *Clock) jumpProblem(held time.Duration) *wire.Problem {
 	return &wire.Problem{
+		Code: "clock-jumped", Subject: c.node.String()[:8],
 		What: fmt.Sprintf("the clock of node %s has jumped ahead by %v", c.node.String()[:8], held.Round(time.Second)),
 		Doing: fmt.Sprintf("the node ignores the jump for %v, and then follows it unless other nodes disagree; if the "+
 			"new time is wrong, set the clock now", clockHold),
@@ -52,6 +53,7 @@ func shardsAhead(leader eggs.NodeID, times []eggs.Time, now eggs.Time) *wire.Pro
 		names += fmt.Sprintf(" and %d more", more)
 	}
 	return &wire.Problem{
+		Code: "shard-time-ahead", Subject: leader.String()[:8],
 		What: fmt.Sprintf("the time of shards is ahead of the clock of node %s, at up to %s: shard %s",
 			leader.String()[:8], latest.Std().UTC().Format(time.DateTime+" MST"), names),
 		Doing: "if that clock is behind, set it. Otherwise a clock was ahead earlier: until that time, changes in " +
@@ -70,16 +72,19 @@ func (c *Clock) clockProblem(v Verdict) *wire.Problem {
 	switch {
 	case v.off && v.by > 0:
 		return &wire.Problem{
+			Code: "clock-ahead", Subject: me,
 			What:  fmt.Sprintf("the clock of node %s is %v ahead of the others'", me, v.by.Round(time.Second)),
 			Doing: whileOff,
 		}
 	case v.off:
 		return &wire.Problem{
+			Code: "clock-behind", Subject: me,
 			What:  fmt.Sprintf("the clock of node %s is %v behind the others'", me, (-v.by).Round(time.Second)),
 			Doing: whileOff,
 		}
 	case v.unsure:
 		return &wire.Problem{
+			Code: "clocks-differ", Subject: me,
 			What: fmt.Sprintf("the clocks of node %s and of others differ by more than %v, and nobody can tell "+
 				"whose is wrong", me, clockLimit),
 			Doing: whileUnsure,

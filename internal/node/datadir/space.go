@@ -41,18 +41,21 @@ func (s Space) Problem(me, data string, reserve uint64) *wire.Problem {
 	switch {
 	case s.Short(reserve):
 		return &wire.Problem{
+			Code: "data-full", Subject: me,
 			What: "only " + left,
 			Doing: "free up space there, or enlarge the file system; when most replicas of a group are low on " +
 				"space, it accepts only removals",
 		}
 	case len(s.Oversized) > 0:
 		return &wire.Problem{
+			Code: "replica-too-large", Subject: me,
 			What: fmt.Sprintf("a replica of group %s did not fit: %s", s.Oversized[0], left),
 			Doing: "free up space there, or enlarge the file system; for an hour, or until the node restarts, " +
 				"it gets only replicas that no other node can take",
 		}
 	case s.own && s.Free*100 < s.Capacity*warnPart:
 		return &wire.Problem{
+			Code: "data-low-space", Subject: me,
 			What:  left,
 			Doing: "free up space there, or enlarge the file system, before metadata and small files run out of space",
 		}

@@ -20,14 +20,23 @@ func (r round) problem(self, peer Peer) *wire.Problem {
 		megabits(max(r.ref.transfers[0].atLeast(), r.ref.transfers[1].atLeast())))
 	switch r.verdict {
 	case slow:
-		return &wire.Problem{Doing: linkAdvice, What: fmt.Sprintf("the network link of %s is slow: %s", peer, rates)}
+		return &wire.Problem{
+			Code: "link-slow", Subject: display.ShortID(peer.ID),
+			Doing: linkAdvice, What: fmt.Sprintf("the network link of %s is slow: %s", peer, rates),
+		}
 	case lossy:
-		return &wire.Problem{Doing: linkAdvice, What: fmt.Sprintf(
-			"the network link of %s loses packets: about %.0f %% are retransmitted; %s",
-			peer, 100*r.peer.loss(), rates)}
+		return &wire.Problem{
+			Code: "link-lossy", Subject: display.ShortID(peer.ID),
+			Doing: linkAdvice, What: fmt.Sprintf(
+				"the network link of %s loses packets: about %.0f %% are retransmitted; %s",
+				peer, 100*r.peer.loss(), rates),
+		}
 	case dropsLarge:
-		return &wire.Problem{Doing: mtu.Advice, What: fmt.Sprintf(
-			"large packets are lost between %s and %s, and small ones are not: an MTU mismatch", self, peer)}
+		return &wire.Problem{
+			Code: "link-mtu", Subject: display.ShortID(peer.ID),
+			Doing: mtu.Advice, What: fmt.Sprintf(
+				"large packets are lost between %s and %s, and small ones are not: an MTU mismatch", self, peer),
+		}
 	}
 	return nil
 }

@@ -38,6 +38,7 @@ func DownProblems(facts *wire.Facts, view *gossip.View) []*wire.Problem {
 			}
 		}
 		all = append(all, &wire.Problem{
+			Code: "node-down", Subject: display.ShortID(nv.ID),
 			What: fmt.Sprintf("node %s (%s) is down since %s", display.ShortID(nv.ID), nv.Addr,
 				nv.Since.Std().Format(time.TimeOnly)),
 			Doing: doing,
@@ -80,6 +81,7 @@ func Problems(facts *wire.Facts, alive map[uint64]bool) []*wire.Problem {
 	if len(dead) > 0 {
 		names := strings.Join(dead[:min(len(dead), 4)], ", ")
 		all = append(all, &wire.Problem{
+			Code:        "no-majority",
 			Unavailable: true,
 			What:        fmt.Sprintf("%d groups (%s …) have no majority of their replicas up", len(dead), names),
 			Doing: "they serve again when enough of their nodes do: start those; what no majority has can't be " +
@@ -88,6 +90,7 @@ func Problems(facts *wire.Facts, alive map[uint64]bool) []*wire.Problem {
 	}
 	if degraded > 0 {
 		all = append(all, &wire.Problem{
+			Code:  "replicas-down",
 			What:  fmt.Sprintf("%d groups have fewer replicas up than they should", degraded),
 			Doing: fmt.Sprintf("%d are being replaced; those of nodes that are only down wait for them", moving),
 		})
@@ -103,18 +106,21 @@ func nodeProblems(facts *wire.Facts, fit, voters int) (all []*wire.Problem) {
 		case x.Removed || left == 0:
 		case x.Lost && fit < voters:
 			all = append(all, &wire.Problem{
+				Code: "node-irreplaceable", Subject: display.ShortID(x.Id),
 				What: fmt.Sprintf("node %s is lost, and %d replicas of it can't be replaced: a group has %d voters "+
 					"and only %d other nodes hold replicas", display.ShortID(x.Id), left, voters, fit),
 				Doing: "join another node",
 			})
 		case x.Lost:
 			all = append(all, &wire.Problem{
+				Code: "node-lost", Subject: display.ShortID(x.Id),
 				What: fmt.Sprintf("node %s is lost: %d of its replicas are not replaced yet",
 					display.ShortID(x.Id), left),
 				Doing: "others are made voters instead, a few groups at a time",
 			})
 		case x.Draining && fit < voters:
 			all = append(all, &wire.Problem{
+				Code: "drain-stuck", Subject: display.ShortID(x.Id),
 				What: fmt.Sprintf("node %s can't drain: a group has %d voters and only %d other nodes hold replicas",
 					display.ShortID(x.Id), voters, fit),
 				Doing: "join another node, or take the drain back with 'eggs node drain --undo'",

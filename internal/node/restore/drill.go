@@ -31,6 +31,7 @@ func prepareDrill(cfg *config.Config) error {
 // DrillProblem explains why a drill is never healthy.
 func DrillProblem() *wire.Problem {
 	return &wire.Problem{
+		Code:        "restore-drill",
 		Unavailable: true,
 		What:        "this is a restore drill: it has names, attributes and small files, and no disks",
 		Doing:       "missing disks and unreadable files are expected; when done, stop the node and delete its folder",

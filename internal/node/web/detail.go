@@ -139,6 +139,7 @@ func (l *model) disk(id uint64) *detail {
 	d.Facts = append(d.Facts, fact{"Node", row.Node, row.NodeLink})
 	d.add("Host", row.Host)
 	d.add("Path", row.Path)
+	d.add("Drive", row.Drive)
 	d.add("Class", display.Class(max(f.GetClass(), s.GetClass())))
 	d.add("Blocks", row.Blocks)
 	d.add("Oldest check", row.Checked)

@@ -8,15 +8,12 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
 const (
 	hourMinutes = 60
 	stepMinutes = 5 // of a row of the metrics table
-	// leastKnown is how many minutes must be known before a rate is computed: a shorter time is too noisy.
-	leastKnown = 10
 )
 
 // minute is what some nodes did in one minute.
@@ -117,38 +114,6 @@ func (h *hour) table() (rows []metricsRow) {
 		})
 	}
 	return rows
-}
-
-// fullIn says when the disks are full if writing goes on as in the last hour. It is "" when too little is known: a node
-// with disks does not report what it wrote, or has just started.
-func fullIn(nodes []*wire.NodeStatus, now time.Time) string {
-	free, rate := 0.0, 0.0 // bytes, and bytes a minute
-	for _, n := range nodes {
-		if len(n.Disks) == 0 {
-			continue
-		}
-		known := knownMinutes(n, now)
-		if len(n.Minutes) == 0 || known < leastKnown {
-			return ""
-		}
-		h := hourOf([]*wire.NodeStatus{n}, now)
-		for _, m := range h.minutes[hourMinutes-known:] {
-			rate += float64(m.written) / float64(known)
-		}
-		for _, d := range n.Disks {
-			free += float64(d.Free)
-		}
-	}
-	if free == 0 {
-		return ""
-	}
-	const years = 5 // a longer time says nothing
-	minutes := free / rate
-	if rate == 0 || minutes > years*365*24*60 {
-		return "At the last hour's rate, the free space lasts for years."
-	}
-	return fmt.Sprintf("At the last hour's rate it is full in %s, if nothing is removed.",
-		display.Age(time.Duration(minutes)*time.Minute))
 }
 
 // perSecond is a rate in words.

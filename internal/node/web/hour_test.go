@@ -58,29 +58,6 @@ func TestHour(t *testing.T) {
 	}
 }
 
-// TestFullIn: there is an estimate only if all nodes with disks have reported long enough.
-func TestFullIn(t *testing.T) {
-	node := func(up int, written uint64) *wire.NodeStatus {
-		n := reported(up, map[int64]*wire.Minute{1: {Written: written}})
-		n.Disks = []*wire.DiskStatus{{Free: 12 * 24 * 60 << 20}}
-		return n
-	}
-	silent := node(60, 0)
-	silent.Minutes = nil
-	for want, nodes := range map[string][]*wire.NodeStatus{
-		"At the last hour's rate it is full in 12 days, if nothing is removed.": {node(60, 60<<20), node(20, 20<<20)},
-		"At the last hour's rate, the free space lasts for years.":              {node(60, 0)},
-		"": {node(60, 60<<20), node(9, 1<<20)},
-	} {
-		if got := fullIn(nodes, noon); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-	if got := fullIn([]*wire.NodeStatus{node(60, 60<<20), silent}, noon); got != "" {
-		t.Errorf("with a node that does not tell: %q", got)
-	}
-}
-
 // TestUntil: the end is estimated from earlier samples, and forgotten with the task.
 func TestUntil(t *testing.T) {
 	var p estimator

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
@@ -151,13 +153,13 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 	for _, d := range s.Disks {
 		row.Free, row.capacity = row.Free+d.Free, row.capacity+d.Capacity
 	}
-	row.Fill, row.HasSpace = fill(row.Free, row.capacity), row.capacity > 0
+	row.Fill, row.HasSpace = health.Fill(row.Free, row.capacity), row.capacity > 0
 	return row
 }
 
 // diskRow is a disk in a table.
 type diskRow struct {
-	ID, Short, Link, Path, Node, NodeLink, Host string
+	ID, Short, Link, Path, Drive, Node, NodeLink, Host string
 
 	State   string // "ok" when there is nothing to say
 	Why     string // and since when
@@ -202,11 +204,12 @@ func (m *members) disksAt(top string, id uint64) (rows []diskRow, retired int) {
 func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) diskRow {
 	f := m.disks[id]
 	row := diskRow{
-		State: "ok", Path: d.GetPath(), Node: display.ShortID(node), Host: m.hosts[eggs.NodeID(node)],
+		Path: cmp.Or(d.GetPath(), f.GetPath()), Drive: cmp.Or(d.GetDrive(), f.GetDrive()),
+		State: "ok", Node: display.ShortID(node), Host: m.hosts[eggs.NodeID(node)],
 		NodeLink: top + "node/" + eggs.NodeID(node).String(), Serves: d != nil && d.Error == "",
-		Fill: fill(d.GetFree(), d.GetCapacity()), Space: spaceText(d.GetFree(), d.GetCapacity()),
+		Fill: health.Fill(d.GetFree(), d.GetCapacity()), Space: spaceText(d.GetFree(), d.GetCapacity()),
 	}
-	if d != nil {
+	if row.Serves {
 		row.Blocks = humanize.Comma(int64(d.Blocks))
 	}
 	if s := d.GetScrub(); s != nil {
@@ -253,14 +256,6 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 		row.State, row.Why, row.Bad, row.rank = "scrub overdue", d.Scrub.Error, true, rankLeaving
 	}
 	return row
-}
-
-// fill is how full something is, in per cent.
-func fill(free, capacity uint64) int {
-	if capacity == 0 {
-		return 0
-	}
-	return int(100 * float64(capacity-min(free, capacity)) / float64(capacity))
 }
 
 func spaceText(free, capacity uint64) string {

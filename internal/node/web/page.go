@@ -31,7 +31,6 @@ const (
 	maxAlike    = 4  // problems with the same remedy that are shown
 
 	maxFoldedDisks = 60 // more are only counted: they are on the pages of their nodes
-	lowSpace       = 90 // per cent: so full that an operator should know
 )
 
 // view is what every page has.
@@ -85,10 +84,13 @@ type page struct {
 	Tasks    []taskRow
 	Repair   string // what this node has repaired
 
+	Warnings []*wire.Problem
+	Backup   template.HTML // the last automatic one
+
 	Safety  safetyPanel
 	Charts  []chart
 	Metrics []metricsRow
-	Space   space
+	Space   spacePanel
 
 	Volumes   *volumesPanel
 	Snapshots *snapshotsPanel
@@ -114,16 +116,6 @@ type problem struct {
 
 type taskRow struct{ What, Until template.HTML }
 
-// space is how full the cluster is.
-type space struct {
-	Known        bool
-	Fill         int // per cent
-	Low          bool
-	Text         string
-	Files, Bytes string
-	Full         string // when
-}
-
 // events are what happened lately, the latest first.
 type events struct{ Recent, Older []eventRow }
 
@@ -137,6 +129,8 @@ func (l *model) page() page {
 	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety()}
 	p.Volumes, p.Snapshots, p.Mirrors = l.volumes(), l.snapshots(), l.mirrors()
 	l.problems(&p)
+	p.Warnings = l.st.Warnings
+	p.Backup = l.linked(health.LastBackup(l.st.Nodes, l.now))
 	h := hourOf(l.st.Nodes, l.now)
 	p.Charts, p.Metrics = h.charts(), h.table()
 	l.nodes(&p)
@@ -175,7 +169,8 @@ func (l *model) problems(p *page) {
 		p.Main = &problem{Doing: "the nodes rebuild them on other disks"}
 	default:
 		led := l.led()
-		p.Reason = template.HTML(fmt.Sprintf("%d of %d groups have a leader, and nothing is missing", led, eggs.Groups))
+		p.Reason = template.HTML(fmt.Sprintf("%d of %d groups have a leader, and no node or disk is missing",
+			led, eggs.Groups))
 	}
 	p.Problems = all[:min(len(all), maxProblems-1)]
 	all = all[len(p.Problems):]
@@ -238,14 +233,11 @@ func (l *model) nodes(p *page) {
 		return 3
 	}
 	var all []nodeRow
-	free, capacity := uint64(0), uint64(0)
 	for _, n := range l.st.Routes.GetNodes() {
 		if l.m.nodes[n.Id].GetRemoved() {
 			continue // the node that gave the routes does not know it yet
 		}
-		row := l.m.node(l.Top, n.Id, n.Address, n.Domain, l.now)
-		free, capacity = free+row.Free, capacity+row.capacity
-		all = append(all, row)
+		all = append(all, l.m.node(l.Top, n.Id, n.Address, n.Domain, l.now))
 	}
 	slices.SortStableFunc(all, func(a, b nodeRow) int { return cmp.Compare(rank(a), rank(b)) })
 	shown := len(all)
@@ -258,15 +250,6 @@ func (l *model) nodes(p *page) {
 		states[r.State]++
 	}
 	p.OthersAre = counts(states)
-	p.Space = space{
-		Known: capacity > 0, Fill: fill(free, capacity), Text: spaceText(free, capacity),
-		Full: fullIn(l.st.Nodes, l.now),
-	}
-	p.Space.Low = p.Space.Fill >= lowSpace
-	if u := l.known.usage; u != nil {
-		p.Space.Files = display.Count(u.Files, "file")
-		p.Space.Bytes = humanize.IBytes(uint64(max(0, u.Bytes)))
-	}
 }
 
 // counts says how many there are of each state, most first.
@@ -329,13 +312,10 @@ func sumOfDisks(all []diskRow) string {
 			least, most = min(least, d.Fill), max(most, d.Fill)
 		}
 	}
-	switch {
-	case least > most: // none serves
+	if least > most { // none serves
 		return counts(states)
-	case least == most:
-		return fmt.Sprintf("%s; %d %% full", counts(states), most)
 	}
-	return fmt.Sprintf("%s; %d to %d %% full", counts(states), least, most)
+	return counts(states) + "; " + fillRange(least, most)
 }
 
 // events lists what happened lately on some nodes.

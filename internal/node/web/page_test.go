@@ -89,7 +89,7 @@ func TestLargePage(t *testing.T) {
 		"restart it, or run 'eggs node remove --lost "+display.ShortID(madeUpID(40)),
 		"node "+display.ShortID(madeUpID(41)), "disk /mnt/d09",
 		"does not serve: input/output error", "more like these", "repair the disk",
-		"Operations", "queries", "12 failed, the last at", "Throughput", "Latency", "Space used", "free of", "full in",
+		"Operations", "queries", "12 failed, the last at", "Throughput", "Latency", "Space used", "free of", "59 to 68 % full",
 		"node "+display.ShortID(madeUpID(70))+" is draining", "no estimate yet",
 		"Nodes", "! down", "! down", "! 19 of 20", "88 more: 87 ready, 1 draining",
 		"Disks", "! failed input/output error", "1,927 ok, 40 silent, 20 draining; 59 to 68 % full. Each node's page",
@@ -204,7 +204,7 @@ func TestHealthy(t *testing.T) {
 		st.Routes.Leaders[g] = 1
 	}
 	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
-	inOrder(t, page, "The cluster is healthy: 257 of 257 groups have a leader, and nothing is missing",
+	inOrder(t, page, "The cluster is healthy: 257 of 257 groups have a leader, and no node or disk is missing",
 		"nodes report metrics at the end of each minute")
 }
 

@@ -1,9 +1,12 @@
 package web
 
 import (
+	"slices"
+
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
@@ -22,7 +25,10 @@ type safetyPanel struct {
 
 func (l *model) safety() safetyPanel {
 	s := l.st.Safety
-	p := safetyPanel{Notes: l.st.Notes}
+	p := safetyPanel{Notes: slices.DeleteFunc(slices.Clone(l.st.Notes), func(note string) bool {
+		// Warnings are at the top of the page.
+		return slices.ContainsFunc(l.st.Warnings, func(w *wire.Problem) bool { return health.NoteOf(w) == note })
+	})}
 	if s == nil {
 		p.Notes = append([]string{"files are counted once all nodes are upgraded to protocol 7"}, p.Notes...)
 		return p

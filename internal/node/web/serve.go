@@ -70,6 +70,7 @@ func (s *Server) firstPage(name string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		if l := s.model(w, "notice "+name, "./"); l != nil {
 			p := l.page()
+			p.Space = l.space(&s.space)
 			p.Repair = repairOf(s.report)
 			s.render(w, http.StatusOK, name, p)
 		}

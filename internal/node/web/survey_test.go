@@ -43,7 +43,7 @@ func TestSurvey(t *testing.T) {
 	s := serverOf(surveys{shows{st: leaving()}, &asked})
 	ask(s, "/", t.Context())
 	<-s.shards.done // the first page does not wait for long
-	inOrder(t, ask(s, "/", t.Context()).Body.String(), "Space", "1,234 files", "File contents: 5.0 GiB",
+	inOrder(t, ask(s, "/", t.Context()).Body.String(), "Space", "1,234 files", "with 5.0 GiB",
 		"disk 000000000000001e is leaving and still has 12 blocks of 3 files")
 	if !slices.Equal(asked, []eggs.DiskID{13, 30}) {
 		t.Errorf("the shards were asked about the disks %v", asked)

@@ -62,6 +62,7 @@ type Server struct {
 
 	shards    survey
 	estimator estimator
+	space     spaceHistory
 }
 
 // Listen answers on ln until Close. Until Open, /healthz succeeds and all other requests fail with 503.

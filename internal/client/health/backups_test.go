@@ -1,15 +1,14 @@
-package main
+package health
 
 import (
 	"strings"
 	"testing"
 	"time"
 
-	"eggsfs/client"
 	"eggsfs/wire"
 )
 
-func TestStatusShowsNewestBackup(t *testing.T) {
+func TestLastBackup(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	made := func(dir string, ago time.Duration) *wire.NodeStatus {
 		return &wire.NodeStatus{Backup: &wire.BackupStatus{Dir: dir, Last: now.Add(-ago).UnixNano()}}
@@ -19,10 +18,8 @@ func TestStatusShowsNewestBackup(t *testing.T) {
 		"none yet":            {{Backup: &wire.BackupStatus{}}},
 		"5m0s ago, in /newer": {{}, made("/older", time.Hour), made("/newer", 5*time.Minute)},
 	} {
-		var out strings.Builder
-		printLastBackup(&out, statusBackups(&client.ClusterStatus{Nodes: nodes}), now)
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%q lacks %q", out.String(), want)
+		if got := LastBackup(nodes, now); !strings.Contains(got, want) {
+			t.Errorf("%q lacks %q", got, want)
 		}
 	}
 }

@@ -1,0 +1,96 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/wire"
+)
+
+// LowSpacePercent is how full disks are when the status warns. It leaves time to free space or to buy disks.
+const LowSpacePercent = 85
+
+// Fill returns how full something is, in per cent.
+func Fill(free, capacity uint64) int {
+	if capacity == 0 {
+		return 0
+	}
+	return int(100 * float64(capacity-min(free, capacity)) / float64(capacity))
+}
+
+// ClassSpace is the space on the served disks of one storage class.
+type ClassSpace struct {
+	Class          uint32
+	Name           string // "disks", or "hdd disks" if there are several classes
+	Free, Capacity uint64
+	Fills          []int // of each disk, in per cent, ascending
+}
+
+// SpaceByClass sums the disks that the nodes serve. Retired disks report no capacity.
+func SpaceByClass(nodes []*wire.NodeStatus) (all []ClassSpace) {
+	classes := map[uint32]ClassSpace{}
+	for _, n := range nodes {
+		for _, d := range n.Disks {
+			if d.Error != "" || d.Capacity == 0 {
+				continue
+			}
+			c := classes[d.Class]
+			c.Free += d.Free
+			c.Capacity += d.Capacity
+			c.Fills = append(c.Fills, Fill(d.Free, d.Capacity))
+			classes[d.Class] = c
+		}
+	}
+	for _, class := range slices.Sorted(maps.Keys(classes)) {
+		c := classes[class]
+		c.Class = class
+		switch {
+		case len(classes) == 1:
+			c.Name = "disks"
+		case uint8(class) == eggs.ClassAny:
+			c.Name = "disks without a class"
+		default:
+			c.Name = display.Class(class) + " disks"
+		}
+		slices.Sort(c.Fills)
+		all = append(all, c)
+	}
+	return all
+}
+
+// lowSpace warns of storage classes that are nearly full.
+func (e *diagnosis) lowSpace() {
+	const action = "'eggs du --retained /' shows what can be freed"
+	classes := SpaceByClass(e.Nodes)
+	for _, c := range classes {
+		key := problemKey{CodeLowSpace, display.Class(c.Class)}
+		roomy, _ := slices.BinarySearch(c.Fills, LowSpacePercent)
+		if fill := Fill(c.Free, c.Capacity); fill >= LowSpacePercent {
+			e.warn(key, action, fmt.Sprintf("the %s are %d %% full", c.Name, fill))
+		} else if parity, short := e.soonTooFewDisks(c.Class, classes); short && roomy < len(c.Fills) {
+			e.warn(key, action, fmt.Sprintf("%d of the %d %s are at least %d %% full, and %s needs %d with free space",
+				len(c.Fills)-roomy, len(c.Fills), c.Name, LowSpacePercent, parity, parity.Blocks()))
+		}
+	}
+}
+
+// soonTooFewDisks returns a layout that may use a class, and needs disks that are nearly full. With disks of different
+// sizes, that happens long before their sum is full.
+func (e *diagnosis) soonTooFewDisks(class uint32, classes []ClassSpace) (_ eggs.Parity, found bool) {
+	for _, k := range slices.Backward(e.spanPolicy()) {
+		uses := func(class uint32) bool { return k.Class == eggs.ClassAny || k.Class == uint8(class) }
+		roomy := 0
+		for _, c := range classes {
+			if n, _ := slices.BinarySearch(c.Fills, LowSpacePercent); uses(c.Class) {
+				roomy += n
+			}
+		}
+		if uses(class) && roomy < k.Parity.Blocks() {
+			return k.Parity, true
+		}
+	}
+	return eggs.Parity{}, false
+}

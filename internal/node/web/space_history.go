@@ -1,0 +1,85 @@
+package web
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"eggsfs/wire"
+)
+
+// spaceKept is how long the samples of space are kept: a week shows the weekly pattern, in 500 KiB for each class.
+const spaceKept = 7 * 24 * time.Hour
+
+// spaceSample is the state of a storage class at one time.
+type spaceSample struct {
+	at             time.Time
+	free, capacity uint64
+	grown          int64 // bytes since the first sample; disks that come, go or are resized add nothing
+}
+
+// spaceHistory is how full the cluster's disks were since this node started. It is safe for concurrent use.
+type spaceHistory struct {
+	mu      sync.Mutex
+	disks   map[uint64]*wire.RouteDisk // of the last sample
+	classes map[uint32][]spaceSample   // the latest last
+}
+
+// RecordSpace adds the disks of a cluster map to the history of space. The node calls it once a minute.
+func (s *Server) RecordSpace(now time.Time, routes *wire.Routes) { s.space.record(now, routes) }
+
+func (h *spaceHistory) record(now time.Time, routes *wire.Routes) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	alive := map[uint64]bool{}
+	for _, n := range routes.GetNodes() {
+		alive[n.Id] = n.Alive
+	}
+	disks, sums := map[uint64]*wire.RouteDisk{}, map[uint32]spaceSample{}
+	for _, d := range routes.GetDisks() {
+		if !alive[d.Node] || d.Capacity == 0 {
+			continue
+		}
+		sum := sums[d.Class]
+		sum.free += d.Free
+		sum.capacity += d.Capacity
+		sum.grown += growth(h.disks[d.Id], d)
+		sums[d.Class] = sum
+		disks[d.Id] = d
+	}
+	h.disks = disks
+	if h.classes == nil {
+		h.classes = map[uint32][]spaceSample{}
+	}
+	for class, sum := range sums {
+		sum.at = now
+		all := since(h.classes[class], now.Add(-spaceKept))
+		if len(all) > 0 {
+			sum.grown += all[len(all)-1].grown
+		}
+		h.classes[class] = append(all, sum)
+	}
+}
+
+// growth returns how many bytes of free space a disk has lost, or 0 if it is new or resized.
+func growth(was, is *wire.RouteDisk) int64 {
+	const jitter = 0.01 // ZFS and btrfs estimate their capacity
+	if math.Abs(float64(was.GetCapacity())/float64(is.Capacity)-1) > jitter {
+		return 0
+	}
+	return int64(was.Free) - int64(is.Free)
+}
+
+// of returns the samples of a class. They are read-only.
+func (h *spaceHistory) of(class uint32) []spaceSample {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Clip(h.classes[class])
+}
+
+// since returns the samples from a time on.
+func since(all []spaceSample, from time.Time) []spaceSample {
+	i, _ := slices.BinarySearchFunc(all, from, func(s spaceSample, t time.Time) int { return s.at.Compare(t) })
+	return all[i:]
+}
