@@ -25,7 +25,7 @@ func (n *Node) watchMinutes(ctx context.Context) {
 	for {
 		now := n.clock.Now().Std()
 		n.stats.lastMinutes(now, n.blocks)
-		if n.web != nil {
+		if n.web != nil && n.enrolment.done.Load() { // before that, the routes lack the other nodes
 			n.web.RecordSpace(time.Now(), n.router.Routes())
 		}
 		select {
