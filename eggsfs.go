@@ -55,6 +55,9 @@ type Config struct {
 	Timeout time.Duration
 	// Logger gets messages about lost connections, damaged blocks and the like. By default they are discarded.
 	Logger *slog.Logger
+	// NoAtime keeps reads from advancing access times. By default opening a file advances one that is a day old, within
+	// 10 s or at [FS.Close].
+	NoAtime bool
 }
 
 // Open connects to a cluster by the address of any of its nodes, HOST:PORT, or of several, separated by commas. The
@@ -70,7 +73,7 @@ func (c Config) Open(ctx context.Context, address string) (*FS, error) {
 		}
 	}
 	cl, err := client.Open(ctx, client.Config{
-		Addrs: addrs, KeyFile: c.KeyFile, Timeout: c.Timeout, Logger: c.Logger,
+		Addrs: addrs, KeyFile: c.KeyFile, Timeout: c.Timeout, Logger: c.Logger, NoAtime: c.NoAtime,
 	})
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", ctx.Err(), err)

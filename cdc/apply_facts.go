@@ -60,7 +60,7 @@ func (a *applier) newFacts() *wire.Facts {
 	old := a.m.Facts()
 	a.facts = &wire.Facts{
 		Cluster: old.Cluster, Replicas: old.Replicas, RetireAfterNs: old.RetireAfterNs, Version: a.state.Facts,
-		Protocol: old.Protocol, Policies: old.Policies, NoRebalance: old.NoRebalance,
+		Protocol: old.Protocol, Policies: old.Policies, NoRebalance: old.NoRebalance, ReadsSince: old.ReadsSince,
 		Nodes:  slices.Clone(old.Nodes),
 		Disks:  slices.Clone(old.Disks),
 		Groups: slices.Clone(old.Groups),
@@ -79,6 +79,10 @@ func (a *applier) raiseProtocol() {
 	}
 	if lowest != math.MaxUint32 && lowest > a.state.Protocol {
 		a.state.Protocol, a.facts.Protocol = lowest, lowest
+		// The entry is of the previous version, but every member has announced that it knows this field.
+		if lowest >= wire.ReadTimesVersion && a.state.ReadsSince == 0 {
+			a.state.ReadsSince, a.facts.ReadsSince = int64(a.now), int64(a.now)
+		}
 	}
 }
 
@@ -377,7 +381,7 @@ func insert[M message](list []M, m M) []M {
 // readFacts reads all facts from the keys.
 func readFacts(r statestore.Reader) *wire.Facts {
 	state := loadState(r)
-	f := &wire.Facts{Version: state.Facts, Protocol: state.Protocol}
+	f := &wire.Facts{Version: state.Facts, Protocol: state.Protocol, ReadsSince: state.ReadsSince}
 	cluster := &wire.PutCluster{}
 	if load(r, keyCluster, cluster) {
 		setCluster(f, cluster)

@@ -29,6 +29,10 @@ type Config struct {
 	// Lease. If the content of a closed file is lost, no file is removed or replaced until Sync has reported that.
 	WriteBehind bool
 
+	// NoAtime keeps reads from advancing access times, as a backup program may want. Otherwise Open and CreateCopy
+	// advance those that are a day old, within 10 s or at Client.Close.
+	NoAtime bool
+
 	// MountPoint is where the program has mounted the file system, if it has. It is shown in the list of clients.
 	MountPoint string
 

@@ -140,6 +140,9 @@ func (c *Client) SetAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (a Att
 	} else {
 		err = c.onVersion(ctx, id, func(id eggs.InodeID) (err error) {
 			a, err = c.meta.setAttr(ctx, id, s)
+			if err == nil && s.Atime != nil {
+				c.readQueue.Forget(id)
+			}
 			return err
 		})
 	}

@@ -21,6 +21,7 @@ import (
 	"eggsfs/internal/client/fileread"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/quota"
+	"eggsfs/internal/client/readqueue"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/internal/client/streams"
@@ -66,6 +67,7 @@ type Options struct {
 	Lease   bool         // as Config.Lease
 
 	WriteBehind  bool  // as Config.WriteBehind
+	NoAtime      bool  // as Config.NoAtime
 	StreamMemory int64 // as Config.StreamMemory
 
 	// Random generates the client's id and the jitter of retries. Default: the system's random numbers. Simulations
@@ -104,6 +106,7 @@ type Client struct {
 
 	registrations *registration.Table
 	blockLeases   *blocklease.Pool
+	readQueue     *readqueue.Queue // nil with NoAtime
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
 	shortages blockio.Shortages
@@ -137,10 +140,12 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, &eggs.Error{Op: "client.Open", Err: err}
 	}
 	w := rpc.NewWatcher(cfg.Addrs)
+	process := thisProcess(cfg.MountPoint)
+	process.Noatime = cfg.NoAtime
 	c, err := New(Options{
 		Router: w, Key: file.Key, Logger: cfg.Logger, Timeout: cfg.Timeout, BlockTLS: cfg.BlockTLS,
 		Network: cfg.Network, Dial: file.Dial, Lease: cfg.Lease, WriteBehind: cfg.WriteBehind,
-		Software: eggs.BuildVersion, StreamMemory: cfg.StreamMemory, process: thisProcess(cfg.MountPoint),
+		Software: eggs.BuildVersion, StreamMemory: cfg.StreamMemory, NoAtime: cfg.NoAtime, process: process,
 	})
 	if err != nil {
 		return nil, err
@@ -229,6 +234,7 @@ func New(o Options) (*Client, error) {
 	c.reads = c.newReads()
 	c.stackLayers()
 	c.registrations, c.blockLeases = newRegistrations(c), c.newBlockLeases()
+	c.readQueue = c.newReadQueue()
 	c.spawn(c.tick)
 	return c, nil
 }
@@ -265,6 +271,7 @@ func (c *Client) Close() (err error) {
 		c.blockLeases.Close()
 		err = c.meta.close()
 		c.registrations.Close()
+		c.readQueue.Close()
 		c.reads.FlushReports()
 		c.rpc.Close()
 		c.blocks.Close()

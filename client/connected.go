@@ -23,6 +23,7 @@ type ConnectedClient struct {
 	Version    string
 	Protocol   uint32 // the newest that it supports; 0 if the node is older than protocol 15
 	MountPoint string
+	NoAtime    bool // as in Config
 
 	KeyID, KeyName string // empty for the cluster key
 	Role           string
@@ -117,7 +118,7 @@ func clientOf(conn *wire.ClientConnection) ConnectedClient {
 	p := conn.Process
 	x := ConnectedClient{
 		Address: conn.Address, Host: p.GetHost(), Program: p.GetProgram(), PID: int(p.GetPid()), Version: conn.Software,
-		Protocol:   conn.Protocol,
+		Protocol: conn.Protocol, NoAtime: p.GetNoatime(),
 		MountPoint: string(p.GetMountPoint()), KeyName: conn.KeyName, Role: conn.Role,
 		Since: eggs.Time(conn.Since), LastRequest: eggs.Time(conn.LastRequest),
 	}

@@ -52,6 +52,7 @@ func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID,
 		w.Abort()
 		return nil, failIn("Copy", dir, name, err)
 	}
+	c.readQueueFor(ctx).Note(source.ID, source.Atime)
 	return w, nil
 }
 

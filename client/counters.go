@@ -12,6 +12,7 @@ type Counters struct {
 	BytesGot  uint64 // of blocks
 
 	LostChanges uint64 // that write-behind has acknowledged and could not commit, reported by Sync or not
+	LostReads   uint64 // that could not be recorded as access times
 }
 
 // Counters returns the totals since the client was created.
@@ -24,6 +25,6 @@ func (c *Client) Counters() Counters {
 	return Counters{
 		Retries: c.rpc.Retries(), Replaced: c.replaced.Load(), Rebuilt: s.Reconstructed, Hedged: s.Hedged,
 		BadBlocks: s.BadBlocks, BlocksPut: s.BlocksPut, BytesPut: s.BytesPut, BytesGot: s.BytesGot,
-		LostChanges: lost,
+		LostChanges: lost, LostReads: c.readQueue.Lost(),
 	}
 }

@@ -145,6 +145,10 @@ func (n *leaseNode) watch() {
 // applyRecall invalidates the cache, before pending changes are flushed. A new leader's first recall names no inodes.
 func (h *holder) applyRecall(r *wire.Recall) {
 	h.cache.Seal(r.Group, r.Term)
+	if r.Read != 0 {
+		h.cache.RecallChanged(r.Inodes, func(a *Attr) { a.Atime = max(a.Atime, eggs.Time(r.Read)) })
+		return
+	}
 	h.cache.Recall(r.Inodes)
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
@@ -108,7 +109,7 @@ func (c *Client) restoreCopy(ctx context.Context, dir eggs.InodeID, a *Attr, as 
 	if a == nil {
 		return errCollected
 	}
-	w, err := c.CreateCopy(ctx, a, dir, as, CreateOptions{
+	w, err := c.CreateCopy(private.WithNoAtime(ctx), a, dir, as, CreateOptions{
 		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Special: a.Special,
 		IfAbsent: !replace, Unregistered: true, NoInherit: true,
 	})

@@ -6,6 +6,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/attribution"
 	"eggsfs/internal/client/fileread"
+	"eggsfs/internal/client/readqueue"
 	"eggsfs/wire"
 )
 
@@ -49,6 +50,7 @@ func (c *Client) cachedListing(dir eggs.InodeID, limit int) []fileread.Listed {
 type reader struct {
 	*fileread.Reader
 	load *attribution.File
+	use  *readqueue.Use // may be nil
 }
 
 func (r reader) ReadAt(p []byte, off int64) (int, error) {
@@ -57,7 +59,14 @@ func (r reader) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Open opens a finished file for reading. For the Target of a hard link it opens the current version.
+// Close implements Reader.
+func (r reader) Close() error {
+	r.use.End()
+	return r.Reader.Close()
+}
+
+// Open opens a finished file for reading. For the Target of a hard link it opens the current version. The file
+// counts as read until the reader is closed: see Config.NoAtime.
 func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	if id.Kind() != eggs.KindFile {
 		kind := eggs.Invalid
@@ -77,7 +86,9 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return reader{r, c.load.Open(ctx, id)}, nil
+	queue := c.readQueueFor(ctx)
+	queue.Note(r.File(), r.Atime())
+	return reader{r, c.load.Open(ctx, id), queue.Begin(r.File)}, nil
 }
 
 // Anticipate announces that Open will probably follow for a finished file. If the client's recent files had up to 4 MiB

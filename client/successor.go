@@ -67,7 +67,7 @@ func (w *writer) Succeed(s Succession) {
 	w.lease, w.attrs.base = nil, nil
 	if link := s.Private; link != nil {
 		w.lease = link.Lease
-		link.Inherits = w.inherit(link.Base)
+		link.Inherits = w.inherit(link.Base, link.KeepsReads)
 	}
 	if !w.attrs.HardLink.Shared {
 		w.attrs.HardLink.Number = s.Number

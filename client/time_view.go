@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -22,7 +23,7 @@ func (c *Client) At(t eggs.Time) API { return &timeView{readOnlyView{c}, t} }
 
 // Open opens a file for reading.
 func (p *timeView) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
-	return p.c.Open(ctx, id)
+	return p.c.Open(private.WithNoAtime(ctx), id)
 }
 
 // Lookup finds an entry of the snapshot.

@@ -19,7 +19,7 @@ func (a *Attr) heritable() inherit.Heritable {
 }
 
 // inherit has the link take over what has changed of the replaced version's attributes since base. mu is held.
-func (w *writer) inherit(base Attr) bool {
+func (w *writer) inherit(base Attr, keepsReads bool) bool {
 	s := &w.succession
 	if base.ID == 0 || s.New || w.c.rpc.Map().Protocol < wire.InheritVersion {
 		return false
@@ -29,6 +29,7 @@ func (w *writer) inherit(base Attr) bool {
 		return false
 	}
 	w.attrs.base = base.heritable().Stored()
+	w.attrs.base.AtimeSet = !keepsReads && w.c.protocol() >= wire.ReadTimesVersion
 	return true
 }
 

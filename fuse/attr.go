@@ -160,5 +160,8 @@ func (f *fileSystem) Readlink(cancel <-chan struct{}, in *gofuse.InHeader) ([]by
 	if a.ID.Kind() != eggs.KindSymlink {
 		return nil, gofuse.EINVAL
 	}
+	if f.snapshots.get(in.NodeId) == nil {
+		f.vfs.NoteReadlink(f.inode(in.NodeId), a.Atime)
+	}
 	return []byte(a.Symlink), gofuse.OK
 }

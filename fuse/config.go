@@ -78,6 +78,7 @@ type PastView struct {
 
 // Semantics are the departures from the default behaviour of a mount.
 type Semantics struct {
+	NoAtime bool // reads leave access times alone; always set for a PastView
 	NoLinks bool // link(2) fails with EPERM
 	NoACL   bool // the kernel checks only modes, and ACLs can be neither read nor set
 
@@ -121,6 +122,7 @@ func (c *Config) setDefaults() {
 		c.Root, c.ReadOnly = cmp.Or(c.Root, c.Snapshot.Root), true
 	}
 	c.ReadOnly = c.ReadOnly || c.At != 0
+	c.NoAtime = c.NoAtime || c.PastView != PastView{}
 	if c.Root == 0 {
 		c.Root = client.RootOf(c.Client)
 	}

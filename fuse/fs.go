@@ -131,7 +131,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 		Limits: &f.limits, NoLinks: c.NoLinks, CrossVolumes: c.CrossVolumes, Cache: f.cache,
 		RootPath: c.RootPath, Mountpoint: c.Mountpoint,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,
-		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly,
+		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly, NoAtime: c.NoAtime,
 		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,
 	})
 	f.startSnapshots(untraced)

@@ -76,6 +76,10 @@ func Mount(c Config) (*Mounted, error) {
 	}
 	c.Mountpoint = path
 	f := newFileSystem(c, backend, querier)
+	if !c.NoAtime && !f.vfs.RecordsReads() {
+		c.NoAtime = true // only for the kernel's list of mounts
+		c.Logger.Warn("mounting with noatime: reads are not recorded until all nodes are upgraded")
+	}
 	server, err := serve(f, path, &c)
 	if err != nil {
 		f.closeCache()

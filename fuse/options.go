@@ -27,6 +27,8 @@ func (c *Config) Word(word string) bool {
 		c.NoSymFollow = word == "nosymfollow"
 	case "sync", "async":
 		c.Sync = word == "sync"
+	case "atime", "relatime", "noatime":
+		c.NoAtime = word == "noatime"
 	case "dirsync":
 		c.DirSync = true
 	default:
@@ -35,13 +37,13 @@ func (c *Config) Word(word string) bool {
 	return true
 }
 
-// directFlags are what mount(2) gets. MS_RELATIME, the kernel's default, keeps them from being 0, which go-fuse takes
-// for nosuid and nodev.
+// directFlags are what mount(2) gets. They are never 0, which go-fuse takes for nosuid and nodev.
 func directFlags(c *Config) uintptr {
-	flags := uintptr(unix.MS_RELATIME)
+	var flags uintptr
 	for bit, on := range map[uintptr]bool{
 		unix.MS_RDONLY: c.ReadOnly, unix.MS_NOEXEC: c.NoExec, unix.MS_NOSUID: !c.Suid, unix.MS_NODEV: !c.Dev,
 		unix.MS_NOSYMFOLLOW: c.NoSymFollow, unix.MS_SYNCHRONOUS: c.Sync, unix.MS_DIRSYNC: c.DirSync,
+		unix.MS_NOATIME: c.NoAtime, unix.MS_RELATIME: !c.NoAtime,
 	} {
 		if on {
 			flags |= bit
@@ -65,6 +67,7 @@ func fusermountOptions(c *Config, root bool) ([]string, error) {
 	var o []string
 	for word, on := range map[string]bool{
 		"ro": c.ReadOnly, "noexec": c.NoExec, "suid": c.Suid, "dev": c.Dev, "sync": c.Sync, "dirsync": c.DirSync,
+		"noatime": c.NoAtime,
 	} {
 		if on {
 			o = append(o, word)

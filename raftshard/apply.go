@@ -299,7 +299,7 @@ func (a *apply) known() (*wire.ShardReply, func(*wire.ShardReply)) {
 	case r.Fence != nil:
 		return a.knownStep(r.Fence)
 	case r.Session == 0:
-		return nil, nil // verbs allows OpenSession only
+		return nil, nil // verbs allows only OpenSession and NoteReads
 	}
 	answer, st := sessions.Of(a.confinedTo()).Begin(a.tx, r.Session, r.Sequence, r.Lowest, a.first)
 	switch st {

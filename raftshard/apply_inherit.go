@@ -32,7 +32,7 @@ func (s *SuccessionRecord) history() *wire.AttrHistory {
 }
 
 func (f *FileRecord) fileAttrs(id eggs.InodeID) *wire.FileAttrs {
-	out := &wire.FileAttrs{Mode: f.Mode, Uid: f.Uid, Gid: f.Gid, History: f.Succession.history()}
+	out := &wire.FileAttrs{Mode: f.Mode, Uid: f.Uid, Gid: f.Gid, History: f.Succession.history(), Read: f.Read}
 	out.History.Origin = cmp.Or(out.History.Origin, uint64(id))
 	for _, x := range f.Xattrs {
 		out.Xattrs = append(out.Xattrs, &wire.NamedValue{Name: x.Name, Value: x.Value})
@@ -68,6 +68,9 @@ func (f *FileRecord) inherit(id eggs.InodeID, v *wire.Inheritance) error {
 	if xattrBytes(f.Xattrs) > eggs.MaxXattrBytes { // the writer decides which hidden attributes to omit
 		f.setFileAttrs(own)
 		return fail(eggs.Conflict, id, "", "the replaced version has got extended attributes that do not fit")
+	}
+	if !v.Base.GetAtimeSet() { // no version has a read before wire.ReadTimesVersion
+		f.Read = max(f.Read, v.Replaced.GetRead())
 	}
 	return nil
 }

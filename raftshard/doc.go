@@ -143,6 +143,12 @@
 // refuses changes of names and attributes without the mirror's token, and grants neither write-behind nor delegations.
 // Files under construction, locks, the collector, repair, usage reports and all policies but files are not affected.
 //
+// # Access times
+//
+// NoteReads sets FileRecord.Read, and live queries return the later of that and Atime. The leader logs only the files
+// that are due, with a time that it has sent to the lease holders. Setting Atime clears Read, and a new version
+// inherits it. No record is saved for it, and no list of changes has it.
+//
 // # Names in order
 //
 // Names are kept by their hash, which spreads them and is what listings page by. Whoever needs them in byte order, page

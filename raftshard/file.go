@@ -379,6 +379,11 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 	if id == 0 {
 		id = a.constructed
 	}
+	if v.Set&(setAtime|setAtimeNow) != 0 && !id.IsDir() {
+		if f := a.files.get(a.tx, id); f != nil {
+			f.Read = 0
+		}
+	}
 	if v.Set&(setMtime|setMtimeNow) != 0 && !id.IsDir() {
 		if t := a.transient.get(a.tx, id); t != nil {
 			t.MtimeGiven = true

@@ -65,13 +65,17 @@ func (s *Shard) leaseTable(ctx context.Context) (*leaseTable, error) {
 	behind := *s.machine.behind.Load()
 	t = &leaseTable{term: term, inherited: behind}
 	t.Table = lease.NewTable(ready, behind, func(holder uint64, r lease.Recall) {
-		s.holders.Recall(holder, &wire.Recall{Group: uint32(s.id), Term: term, Number: r.Number, Inodes: r.Inodes})
+		s.holders.Recall(holder, s.wireRecall(term, r))
 	})
 	s.leases.Store(t)
 	if len(behind) > 0 {
 		go s.dropSilent(t)
 	}
 	return t, nil
+}
+
+func (s *Shard) wireRecall(term uint64, r lease.Recall) *wire.Recall {
+	return &wire.Recall{Group: uint32(s.id), Term: term, Number: r.Number, Inodes: r.Inodes, Read: r.Read}
 }
 
 // leaseChange is a change for which the leases of others are recalled.
@@ -280,7 +284,7 @@ func (s *Shard) keep(ctx context.Context, holder uint64) (*wire.KeptLease, []*wi
 	}
 	var recalls []*wire.Recall
 	for _, r := range unanswered {
-		recalls = append(recalls, &wire.Recall{Group: uint32(s.id), Term: t.term, Number: r.Number, Inodes: r.Inodes})
+		recalls = append(recalls, s.wireRecall(t.term, r))
 	}
 	if len(recalls) > 0 {
 		return nil, recalls

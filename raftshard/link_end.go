@@ -89,7 +89,7 @@ func (a *apply) freeze(id eggs.InodeID, f *FileRecord, current *EdgeRecord) erro
 		f.Stub.Source, f.Stub.Rewritten = from.Stub.Source, from.Stub.Rewritten
 	}
 	f.Mode, f.Uid, f.Gid, f.Mtime, f.Atime, f.Ctime = from.Mode, from.Uid, from.Gid, from.Mtime, from.Atime, from.Ctime
-	f.AccessChanged = from.AccessChanged
+	f.AccessChanged, f.Read = from.AccessChanged, from.Read
 	for _, x := range from.Xattrs {
 		if value, ok := fileattr.Rebind(x.Name, x.Value, version, id); ok {
 			f.Xattrs = append(f.Xattrs, &Xattr{Name: x.Name, Value: value})

@@ -127,7 +127,9 @@ func fileAttr(r statestore.Reader, at *wire.Attr, id eggs.InodeID, v []byte) *wi
 	if f.isStub() {
 		return versionAttr(r, eggs.InodeID(f.Stub.Anchor), 0)
 	}
-	if fillFile(at, id, &f); f.Anchor != 0 {
+	fillFile(at, id, &f)
+	at.Atime = f.accessTime()
+	if f.Anchor != 0 {
 		fillLinks(r, at, f.Anchor)
 	}
 	return at

@@ -39,7 +39,7 @@ func (a *query) getSpans(v *wire.GetSpans) error {
 	if v.GetLength() == 0 || end < from || end > size {
 		end = size
 	}
-	out := &wire.Spans{Size: size}
+	out := &wire.Spans{Size: size, Atime: f.accessTime()}
 	switch {
 	case len(f.Symlink) > 0:
 	case len(v.GetDisks()) > 0 || v.GetOwn():

@@ -3,6 +3,7 @@ package raftshard
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -117,6 +118,8 @@ type Shard struct {
 	holders   Holders
 	leases    atomic.Pointer[leaseTable] // of the last leadership
 	newLeases sync.Mutex
+
+	notingReads chan struct{} // full while a NoteReads runs
 }
 
 // New returns a shard that answers from its group.
@@ -125,7 +128,7 @@ func New(c Config) *Shard {
 		id: c.Shard, group: c.Group, machine: c.Machine, key: c.Key, blocks: c.Blocks,
 		clock: c.Clock, logger: c.Logger, holders: c.Holders, topology: c.Topology, writable: c.Writable,
 		evicted: c.Evicted,
-		peers:   c.Peers,
+		peers:   c.Peers, notingReads: make(chan struct{}, 1),
 	}
 	if s.peers == nil {
 		s.peers = noPeers
@@ -218,6 +221,9 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 	}
 	if len(req.Steps) > 0 {
 		return s.doSteps(ctx, leases, req)
+	}
+	if slices.ContainsFunc(req.Verbs, isNoteReads) {
+		return s.doNoteReads(ctx, leases, req)
 	}
 	if err := s.clearWay(ctx, leases, req); err != nil {
 		return nil, err

@@ -34,6 +34,8 @@ func (a *apply) admit(v *wire.Verb) error {
 	switch {
 	case a.req.Fence != nil:
 		return a.checkGuardOfRemoved(v)
+	case isNoteReads(v) && a.version() >= wire.ReadTimesVersion: // it needs no session, and no volume refuses it
+		return nil
 	case a.req.Session == 0 && v.GetOpenSession() == nil:
 		return fail(eggs.BadSession, 0, "", "only OpenSession needs none")
 	}
@@ -67,6 +69,7 @@ var sessionHandlers = map[string]handler{
 	"Release":            handle((*wire.Verb).GetRelease, (*apply).release),
 	"Scrap":              handle((*wire.Verb).GetScrap, (*apply).scrap),
 	"SetAttr":            handle((*wire.Verb).GetSetAttr, (*apply).setAttr),
+	"NoteReads":          handle((*wire.Verb).GetNoteReads, (*apply).noteReads),
 	"Symlink":            handle((*wire.Verb).GetSymlink, (*apply).symlink),
 	"Unlink":             handle((*wire.Verb).GetUnlink, (*apply).unlink),
 	"Rename":             handle((*wire.Verb).GetRename, (*apply).rename),

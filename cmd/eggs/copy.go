@@ -86,7 +86,7 @@ func (o *options) copyOptions(ctx context.Context, f copyFlags, sources []string
 		c.Close()
 		return opts, nil, err
 	}
-	return opts, func() { c.Close() }, nil
+	return opts, func() { closeClient(c) }, nil
 }
 
 // putAll copies local sources to p: into it if it is a directory, else as it.

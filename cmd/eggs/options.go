@@ -130,7 +130,7 @@ func (run clientCommand) connectedBy(
 		if err != nil {
 			return err
 		}
-		defer c.Close()
+		defer closeClient(c)
 		return run(cmd.Context(), c, a)
 	}
 }

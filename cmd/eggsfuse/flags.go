@@ -50,6 +50,9 @@ As mount.eggs, or through "mount -t fuse.eggsfs", it accepts the options of moun
 remount. Each flag below can also be passed with -o, such as -o key-file=PATH,dir-timeout=5s.
 An option that cannot take effect is rejected, as is a remount that changes a flag.
 
+Access times: opening a file for reading updates its access time, at most once a day, also
+on a read-only mount. With -o noatime it does not, so that a backup leaves cold data cold.
+
 Past times: the hidden directory DIR/.snapshot/TIME shows DIR as it was at that time, and
 --snapshot TIME mounts the whole tree as it was. TIME is 2026-12-17T18:30:00Z,
 "2026-12-17 18:30", 18:30, or an age such as 90m or 3d.
@@ -65,6 +68,7 @@ unmounting or, at any time, by write-behind; 2 usage. When started by mount(8): 
 const example = `  eggsfuse 10.0.0.1:3447,10.0.0.2:3447 /mnt/eggs
   eggsfuse --key-file cluster.key 10.0.0.1/home/me ~/eggs
   eggsfuse --foreground --debug /mnt/eggs
+  eggsfuse -o ro,noatime /mnt/for-backup
   eggsfuse --snapshot 3h /mnt/before
   eggsfuse --snapshot before-run7 10.0.0.1/data /mnt/run7
   10.0.0.1:3447  /mnt/eggs  fuse.eggsfs  _netdev,nofail,allow_other  0 0      in /etc/fstab`
@@ -87,6 +91,7 @@ type settings struct {
 	owner                             []string // user_id= and group_id=, which must name the mount's owner
 	fsName                            string   // replaces the source in /proc/mounts
 	snapshot                          string
+	dirAtime                          bool      // -o diratime
 	at                                eggs.Time // of snapshot, if that is a past time
 
 	addrs  []string
@@ -176,6 +181,7 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 		return err
 	}
 	s.mount.Settings = fixedFlags(f.VisitAll)
+	s.mount.Settings[noAtimeSetting] = strconv.FormatBool(s.mount.NoAtime)
 	if !f.Changed("read-ahead") {
 		s.mount.ReadAhead = 0 // the same default, but no error where it cannot be set
 	}

@@ -101,6 +101,11 @@ func run(args []string) int {
 
 // start mounts: in the background, in the foreground, or as the process in the background.
 func (s *settings) start(f *pflag.FlagSet, args []string) error {
+	if report == nil { // otherwise the parent has printed them
+		for _, warning := range s.atimeWarnings() {
+			fmt.Fprintln(display.Stderr, "eggsfuse:", warning)
+		}
+	}
 	switch {
 	case s.remount:
 		return s.remountWith(f)

@@ -70,6 +70,7 @@ func measureClient(to metrics.Sink, c client.API) {
 		to.Value(metrics.MountHedged, float64(n.Hedged))
 		to.Value(metrics.MountRebuilt, float64(n.Rebuilt))
 		to.Value(metrics.MountRetries, float64(n.Retries))
+		to.Value(metrics.MountLostReads, float64(n.LostReads))
 		to.Value(metrics.MountBad, float64(n.BadBlocks))
 		to.Value(metrics.MountSent, float64(n.BytesPut))
 		to.Value(metrics.MountReceived, float64(n.BytesGot))

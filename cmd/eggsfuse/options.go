@@ -20,8 +20,8 @@ import (
 var accepted = []string{
 	// mount(8) and systemd act on these themselves.
 	"", "defaults", "auto", "noauto", "user", "nouser", "users", "nousers", "owner", "group", "_netdev", "nofail",
-	// Reading never updates access times. The last five only select the kernel's default, which allows that.
-	"noatime", "nodiratime", "atime", "diratime", "relatime", "norelatime", "nostrictatime",
+	// On Linux these leave the default, relatime.
+	"norelatime", "nostrictatime",
 	// These describe every mount.
 	"lazytime", "nolazytime", "silent", "loud", "nomand", "noiversion", "user_xattr",
 	"default_permissions", "nonempty", "big_writes",
@@ -35,7 +35,7 @@ var acceptedNames = []string{"comment", "uhelper", "helper"}
 // unsupported are well-known options that cannot have their effect, with the reason.
 var unsupported = map[string]string{
 	"nouser_xattr": "user.* attributes cannot be turned off",
-	"strictatime":  "reading never updates access times",
+	"strictatime":  "reading updates an access time at most once a day",
 	"iversion":     "files have no change counter",
 	"mand":         "locks are advisory",
 	"uid":          "files keep their own owners",
@@ -58,6 +58,8 @@ func (s *settings) option(f *pflag.FlagSet, word string) error {
 		return fmt.Errorf("-o %s: not supported: %s", word, unsupported[name])
 	case word == "acl", word == "noacl":
 		return f.Set("no-acl", strconv.FormatBool(word == "noacl"))
+	case word == "diratime", word == "nodiratime":
+		s.dirAtime = word == "diratime"
 	case word == "remount":
 		s.remount = true
 	case word == "hard", word == "soft":

@@ -61,7 +61,7 @@ func (s *settings) try(ctx context.Context) (client.API, error) {
 	c, err := connect(ctx, client.Config{
 		Addrs: s.addrs, KeyFile: s.keyFile, Logger: s.log, Timeout: cmp.Or(s.timeout, client.NoTimeout),
 		BlockTLS: s.blockTLS, Lease: true, WriteBehind: s.writeBehind, MountPoint: s.mount.Mountpoint,
-		StreamMemory: streamHeadroom + s.mount.TotalMemory,
+		StreamMemory: streamHeadroom + s.mount.TotalMemory, NoAtime: s.mount.NoAtime,
 	})
 	if err != nil {
 		return nil, err

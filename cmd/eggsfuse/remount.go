@@ -37,8 +37,14 @@ func (s *settings) remountWith(f *pflag.FlagSet) error {
 		return err
 	}
 	c := &r.Config
+	wasNoAtime := c.NoAtime
 	for _, word := range s.words {
 		c.Word(word)
+	}
+	if c.NoAtime != wasNoAtime {
+		if err := checkAtimeChange(r); err != nil {
+			return err
+		}
 	}
 	if f.Changed("read-only") {
 		c.ReadOnly = s.mount.ReadOnly

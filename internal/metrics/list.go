@@ -213,7 +213,8 @@ var (
 	MountBad     = ofMount.counter("mount_bad_blocks_total", "blocks found missing or with a wrong checksum")
 	MountSent    = ofMount.counter("mount_sent_bytes_total",
 		"bytes of blocks sent to disks, parity included")
-	MountReceived = ofMount.counter("mount_received_bytes_total", "bytes of blocks received from disks")
+	MountReceived  = ofMount.counter("mount_received_bytes_total", "bytes of blocks received from disks")
+	MountLostReads = ofMount.counter("mount_unrecorded_reads_total", "reads that were not recorded as access times")
 )
 
 // A gateway of S3.

@@ -49,6 +49,7 @@ var confinedRequests = map[wire.Method][]string{
 		"verbs{add_link{dir:$dir name:'x$n' anchor:$anchor}}", "verbs{drop_link{stub:$ended anchor:$anchor}}",
 		"verbs{drop_link{stub:$dropped anchor:$anchor}}", "verbs{forget_link{stub:$dropped}}",
 		"verbs{resize_link{dir:$dir name:'link$n' anchor:$anchor}}",
+		"verbs{note_reads{files:$file}}",
 		"verbs{place_link{link{stub:$stub anchor:$anchor dir:$dir name:'link$n'}}}",
 	},
 	wire.MethodShardQuery: {
@@ -94,7 +95,7 @@ var idKinds = map[string]string{
 const otherNumbers = "sequence lowest if_version offset offsets size sizes source_offset length after number start end " +
 	"max_size max_bytes max_files mtime atime ctime life_ns free_since origin dir_time time until newest at before " +
 	"since keep_for_ns epoch removals expire_after_ns unless_version from to moves stamp mode uid gid " +
-	"registration limit begun update ended_leases lease waiting"
+	"registration limit begun update ended_leases lease waiting read"
 
 // foreignFixtures returns the names of the fixtures for a field, and fails for a new one.
 func foreignFixtures(t *testing.T, f protoreflect.FieldDescriptor) []string {

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 )
 
 // span is a range of an object.
@@ -101,6 +102,7 @@ type content struct {
 // open returns the bytes of a span. Nothing beyond its end is fetched.
 func (g *Gateway) open(ctx context.Context, s span) (io.ReadCloser, error) {
 	if s.size == 0 {
+		private.Of(g.c).ReadQueue().Note(s.InodeID, 0) // as Open does
 		return http.NoBody, nil
 	}
 	r, err := g.c.Open(ctx, s.InodeID)

@@ -33,6 +33,7 @@ type Reader struct {
 	id     eggs.InodeID
 	cookie []byte
 	size   int64
+	atime  eggs.Time
 	user   any // see flow.WithUser
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -86,10 +87,16 @@ func (r *Reader) load(ctx context.Context) error {
 	if len(got.GetRead()) > 0 {
 		r.c.spans.put(r.id, got, false)
 	}
-	r.size = int64(got.GetSize())
+	r.size, r.atime = int64(got.GetSize()), eggs.Time(got.GetAtime())
 	r.cacheSpans(spans)
 	return nil
 }
+
+// File returns the id of the file.
+func (r *Reader) File() eggs.InodeID { return r.id }
+
+// Atime returns the access time that the file had when it was opened, or 0 if its shard was not asked.
+func (r *Reader) Atime() eggs.Time { return r.atime }
 
 // NewReader makes a reader of size bytes; cookie is needed while the file is being made.
 func (c *Client) NewReader(id eggs.InodeID, cookie []byte, size int64) *Reader {

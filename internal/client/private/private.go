@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/readqueue"
 	"eggsfs/internal/client/registration"
 	"eggsfs/wire"
 )
@@ -15,6 +16,8 @@ import (
 type Methods interface {
 	// AnticipateOpen is Client.Anticipate with the context that Open will get. Canceling it does not end the fetch.
 	AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func())
+	// ReadQueue returns the queue that records the client's reads. It is nil if there is none.
+	ReadQueue() *readqueue.Queue
 	// Successor returns the version that has inherited a file's attributes, or 0. sealed: the coordinator is linking
 	// the file or its next version. It bypasses the cache.
 	Successor(ctx context.Context, id eggs.InodeID) (next eggs.InodeID, sealed bool, err error)
@@ -69,6 +72,8 @@ type Link[Attr any] struct {
 	// Base is the replaced version as last seen. The link takes over later changes of its mode, owner and extended
 	// attributes.
 	Base Attr
+	// KeepsReads makes the link take over the last recorded read of Base, too.
+	KeepsReads bool
 	// Inherits is set by Succeed, unless the cluster cannot do that, or another file than Base is replaced.
 	Inherits bool
 }

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
@@ -47,7 +48,7 @@ type SharedSpans struct{ Client *client.Client }
 
 // Create implements Content.
 func (s SharedSpans) Create(ctx context.Context, f *File, o client.CreateOptions) (client.Writer, error) {
-	return s.Client.CreateCopy(ctx, f.Source, f.Dir, f.Name, o)
+	return s.Client.CreateCopy(private.WithNoAtime(ctx), f.Source, f.Dir, f.Name, o)
 }
 
 // Checksum returns the CRC-32C of a file's content. It combines those of the spans, and reads no block.
@@ -167,12 +168,12 @@ func (a *applier) hasBytes(ctx context.Context, have, want *client.Attr) (bool, 
 		return false, err
 	}
 	defer a.copying.Release(2 * size)
-	source, err := a.changes.source.View.Open(ctx, want.ID)
+	source, err := a.changes.source.View.Open(private.WithNoAtime(ctx), want.ID)
 	if err != nil {
 		return false, err
 	}
 	defer source.Close()
-	destination, err := a.Client.Open(ctx, have.ID)
+	destination, err := a.Client.Open(private.WithNoAtime(ctx), have.ID)
 	if err != nil {
 		return false, ignoreNotExist(err)
 	}

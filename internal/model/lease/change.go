@@ -22,7 +22,12 @@ type Change struct {
 
 // Change begins a change of inodes by a holder, or by a client without leases (0), and recalls the leases of others.
 // The caller must Wait before it proposes the change.
-func (t *Table) Change(holder uint64, ids []uint64) *Change {
+func (t *Table) Change(holder uint64, ids []uint64) *Change { return t.change(holder, ids, 0) }
+
+// ChangeReadTimes begins a change that only advances the access times of files, and tells all holders the new time.
+func (t *Table) ChangeReadTimes(files []uint64, read int64) *Change { return t.change(0, files, read) }
+
+func (t *Table) change(holder uint64, ids []uint64, read int64) *Change {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -42,8 +47,8 @@ func (t *Table) Change(holder uint64, ids []uint64) *Change {
 		return c
 	}
 	before := t.last
-	c.waits = t.recall(holder, ids, now)
-	if t.last > before {
+	c.waits = t.recall(holder, ids, read, now)
+	if t.last > before && read == 0 {
 		for _, id := range ids {
 			t.inodes[id].countRecall(now)
 		}

@@ -12,6 +12,7 @@
 //   - Each change first recalls the other holders' leases on what it touches, and waits for their acknowledgements. The
 //     client keeps its own lease. So before it sends a change it invalidates the affected names, and they stay invalid
 //     until it has processed the reply.
+//   - The recall for a recorded read has the new access time. The holder updates the attributes and keeps them.
 //   - A holder trusts its leases for Trust from when it sent the last request that renewed them. The leader waits for
 //     an acknowledgement until Lapse after it received that request. Then the change proceeds, and the holder's leases
 //     are invalid until it has acknowledged the recall.
@@ -63,4 +64,5 @@ const (
 type Recall struct {
 	Number uint64   // identifies it in the acknowledgement
 	Inodes []uint64 // a directory stands for its names and attributes, a file for its attributes
+	Read   int64    // if not 0, the only change is that the files' access times advance to this
 }

@@ -41,7 +41,7 @@ func (t *Table) Read(holder uint64, dirs []uint64) *Reading {
 			continue
 		}
 		if x.exclusive != nil && x.exclusive.id != holder {
-			t.recall(holder, []uint64{id}, now)
+			t.recall(holder, []uint64{id}, 0, now)
 		}
 		for _, r := range x.recalls {
 			if r.exclusive && r.holder.id != holder && !r.over(now) {

@@ -228,6 +228,22 @@ func (c *Cache[A]) Recall(inodes []uint64) {
 	}
 }
 
+// RecallChanged handles a recall that says how the attributes of files change. They stay cached.
+func (c *Cache[A]) RecallChanged(files []uint64, change func(*A)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.events++
+	for _, id := range files {
+		if c.pending > 0 {
+			c.mark(recalled(id)).event = c.events
+		}
+		if n := c.files[id]; n != nil && n.Attr != nil {
+			n.Attr = new(*n.Attr) // callers may still read the old one
+			change(n.Attr)
+		}
+	}
+}
+
 func (c *Cache[A]) mark(t Touch) *mark {
 	m := c.marks[t]
 	if m == nil {

@@ -20,6 +20,8 @@ const (
 	MaxLeases       = 1 << 18
 	// maxPending is how many recalls a holder may leave unacknowledged. One with more gets a new generation.
 	maxPending = 256
+	// maxPendingReads replaces maxPending at a recall for access times, which takes up to 8 KiB.
+	maxPendingReads = 8
 	// holderExpiry is how long a silent holder is remembered. A laptop may be suspended overnight.
 	holderExpiry = 12 * time.Hour
 
@@ -221,7 +223,7 @@ func (t *Table) evict(keep uint64, now time.Time) {
 		if id == keep || x.changing > 0 {
 			continue
 		}
-		t.recall(0, []uint64{id}, now)
+		t.recall(0, []uint64{id}, 0, now)
 		t.drop(id, now)
 		if n++; n >= minLeases/64 {
 			return
@@ -259,9 +261,9 @@ func (t *Table) dropLater(id uint64, now time.Time) {
 	}
 }
 
-// recall recalls inodes from all holders but one, and returns the recalls to wait for, including earlier ones. mu is
-// held.
-func (t *Table) recall(except uint64, ids []uint64, now time.Time) (waits []*recall) {
+// recall recalls inodes from all holders but one, and returns the recalls to wait for, including earlier ones. read is
+// as in Recall. mu is held.
+func (t *Table) recall(except uint64, ids []uint64, read int64, now time.Time) (waits []*recall) {
 	from, exclusives := map[*holder][]uint64{}, map[*holder]bool{}
 	for _, id := range ids {
 		x := t.inodes[id]
@@ -297,14 +299,18 @@ func (t *Table) recall(except uint64, ids []uint64, now time.Time) (waits []*rec
 		}
 		x.holders = left
 	}
+	limit := maxPending
+	if read != 0 {
+		limit = maxPendingReads
+	}
 	for _, h := range slices.SortedFunc(maps.Keys(from), byID) { // sorted, to keep simulations deterministic
 		ids := from[h]
-		if len(h.pending) >= maxPending && h.silent(now) { // until then it may trust leases that were not recalled
+		if len(h.pending) >= limit && h.silent(now) { // until then it may trust leases that were not recalled
 			t.forget(h)
 		}
 		t.last++
 		r := &recall{
-			Recall: Recall{t.last, ids}, holder: h, exclusive: exclusives[h], done: make(chan struct{}),
+			Recall: Recall{t.last, ids, read}, holder: h, exclusive: exclusives[h], done: make(chan struct{}),
 			begun: now, lapse: h.lastSeen.Add(Lapse),
 		}
 		if r.exclusive && h.lastRenew.After(h.lastSeen) { // it is alive, and flushing for an earlier recall

@@ -95,6 +95,13 @@ func lateHeir(v verb, t touches) touches {
 	return t
 }
 
+func readFiles(v verb, t touches) touches {
+	for _, id := range v.GetNoteReads().GetFiles() {
+		t = t.inode(id)
+	}
+	return t
+}
+
 // linkCount touches the entry of an anchor, whose attributes have the count.
 func linkCount[M interface{ GetAnchor() uint64 }](get func(verb) M) func(verb, touches) touches {
 	return func(v verb, t touches) touches { return t.name(get(v).GetAnchor(), eggs.AnchorName) }

@@ -39,7 +39,7 @@ var shardRows = []Verb{
 	{&wire.Verb_SetAttr{}, always, never, attrFields, inode(verb.GetSetAttr), noSpace, exempt, refused},
 	{&wire.Verb_SetXattr{}, always, never, xattrFields, inode(verb.GetSetXattr), grows, unlessRemoval, refused},
 	{&wire.Verb_SetPolicy{}, always, never, policyFields, dir(verb.GetSetPolicy), noSpace, exempt, ownPolicies},
-	{&wire.Verb_NoteReads{}, never, never, noFields, nothing, noSpace, exempt, allowed},
+	{&wire.Verb_NoteReads{}, since(wire.ReadTimesVersion), never, noFields, readFiles, noSpace, exempt, allowed},
 
 	// Registrations.
 	{&wire.Verb_Register{}, since(wire.RegistrationVersion), never, noFields, nothing, noSpace, exempt, locksOnly},

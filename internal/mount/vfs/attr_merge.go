@@ -94,7 +94,11 @@ func (f *file) shownAttr() client.Attr {
 	if f.observed == nil {
 		return f.snapshot()
 	}
-	return f.merged(f.observed)
+	a := f.merged(f.observed)
+	if f.isChangeable() { // its next version inherits the reads
+		a.Atime = max(a.Atime, f.observed.Atime)
+	}
+	return a
 }
 
 // catchUpAttr precedes a change of attributes by this mount, which other mounts' earlier changes must not override. io

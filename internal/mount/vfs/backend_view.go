@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/readqueue"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/share"
 )
@@ -100,3 +101,5 @@ func (noTransfers) WritesToHardDisks(context.Context, eggs.InodeID) (bool, error
 func (noTransfers) WriteLeases() *registration.Table { return nil }
 
 func (noTransfers) OthersMayWrite(eggs.InodeID) bool { return false }
+
+func (noTransfers) ReadQueue() *readqueue.Queue { return nil }

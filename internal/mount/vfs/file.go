@@ -448,6 +448,9 @@ func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	if err := f.setVisibleAttr(visible, thread); err != nil {
 		return client.Attr{}, err
 	}
+	if s.Atime != nil { // a queued read of the replaced file would pass on to this one
+		f.fs.reads.queue.Forget(f.base.ID)
+	}
 	f.setOwnAttr(s)
 	return f.shownAttr(), nil
 }

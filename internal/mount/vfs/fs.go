@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/filecache"
@@ -62,6 +63,7 @@ type Config struct {
 	CrossVolumes         bool   // show what is in the volumes below Root
 	RootPath, Mountpoint string // of Root in the cluster and on this machine, for the log; default "/" and none
 
+	NoAtime    bool        // reads leave access times alone
 	NoLinks    bool        // link(2) fails
 	LocalLocks bool        // locks exclude only the processes of this mount; default: those of all mounts
 	ReadOnly   func() bool // the mount is read-only now, and so has local locks; default: it is not
@@ -113,6 +115,7 @@ type FS struct {
 	refusals  refusals
 
 	leaseWaits leaseWaits
+	reads      readTimes
 
 	closedVolumes sync.Map // the roots that CheckEnter refuses, each with an *atomic.Bool: that has been logged
 
@@ -135,6 +138,9 @@ func New(c Config) *FS {
 	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
 	fs.refusals.fs, fs.refusals.byName = fs, map[refusalKey]*refusal{}
 	fs.locks.init(fs)
+	if !c.NoAtime {
+		fs.startReadTimes(private.Of(c.Backend).ReadQueue())
+	}
 	go fs.pollLoop()
 	return fs
 }

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/readqueue"
 	"eggsfs/internal/mount/filecache"
 )
 
@@ -44,6 +45,7 @@ type Handle struct {
 	reader  *lazyReader          // of a finished file
 	version eggs.InodeID         // what its node was when the reader was opened; 0: it bypasses the node's pages
 	joined  atomic.Pointer[file] // read instead of reader, since the file has changed
+	use     *readqueue.Use       // may be nil
 }
 
 // Mutates reports whether open(2) with these flags may change the file.
@@ -229,6 +231,7 @@ func (h *Handle) BeginRelease() { h.closed.Store(releasing) }
 // Release ends the handle, after its last descriptor and mapping. It may wait for the kernel to read and write pages.
 func (h *Handle) Release() {
 	h.BeginRelease()
+	h.use.End()
 	h.fs.unsettled.settleFile(h.file)
 	if f := cmp.Or(h.file, h.joined.Load()); f != nil {
 		f.release(h)

@@ -23,6 +23,7 @@ func (fs *FS) Create(
 	if err := fs.createFile(ctx, origin{c, h}, dentry{dir, name}, mode); err != nil {
 		return Entry{}, nil, fs.paths.staleIfRemoved(ctx, c.PID, dir, err)
 	}
+	fs.reads.opened(h)
 	return fs.openEntry(h.file), h, nil
 }
 
@@ -149,6 +150,7 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 		if err := f.openPlaceholder(origin{c, h}); err != nil {
 			return nil, err
 		}
+		fs.reads.opened(h)
 		return h, nil
 	}
 	lookedUp := fs.names.followsLookup(node, fs.config.FileTimeout, true)
@@ -169,6 +171,7 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 			return nil, err
 		}
 	}
+	fs.reads.opened(h)
 	return h, nil
 }
 

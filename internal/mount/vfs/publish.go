@@ -112,6 +112,7 @@ func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err 
 	next = cmp.Or(next, &client.Succession{})
 	f.nameLease(next)
 	next.Private.Base = f.base
+	next.Private.KeepsReads = f.isChangeable() && f.id != 0 // setVisibleAttr clears them if a program sets the time
 	if !f.isChangeable() {
 		f.noteSending(f.writer.ID())
 	}

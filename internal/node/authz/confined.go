@@ -21,7 +21,8 @@ var confinedPermissions = map[wire.Method]*rule{
 			"open_session lease_ids construct add_inline initiate_span certify_span adopt_span join_file link_file "+
 				"order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename undelete "+
 				"register unregister set_locks lease_blocks add_leased_span end_block_lease add_delete_marker actor "+
-				"share_spans complete_file anchor_file add_link drop_link forget_link resize_link place_link")})},
+				"share_spans complete_file anchor_file add_link drop_link forget_link resize_link place_link "+
+				"note_reads")})},
 	wire.MethodShardQuery: {fields: only(&wire.ShardQuery{},
 		"shard holder lookup stat read_dir get_spans list_snapshots browse report_bad test_lock list_registrations "+
 			"get_extents list_changes list_links client")},

@@ -65,8 +65,9 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodReplaceBlocks: {minRole: auth.Operator},
 }
 
-// shardVerbs are the rules for the mutations of a shard. Readers may use none, and cannot even open a session.
+// shardVerbs are the rules for the mutations of a shard. Readers may only record reads, which needs no session.
 var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
+	auth.Reader: "note_reads",
 	auth.Client: "open_session lease_ids construct add_inline initiate_span certify_span adopt_span " +
 		"join_file link_file order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename " +
 		"undelete register unregister set_locks lease_blocks add_leased_span end_block_lease add_delete_marker " +
@@ -76,7 +77,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
 		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub " +
-		"report_stored move_charge guard_volume count_link recheck_link scan_links note_reads",
+		"report_stored move_charge guard_volume count_link recheck_link scan_links",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.

@@ -129,3 +129,12 @@ func TestRulesAreEnforced(t *testing.T) {
 		checkFields(&wire.BlockRequest{}, blockRules, func(b []byte) error { return CheckBlockRequest(who, b) })
 	}
 }
+
+// Data sets are read with reader keys, so even a confined one records its reads.
+func TestReaderRecordsReads(t *testing.T) {
+	verb := &wire.Verb{Verb: &wire.Verb_NoteReads{NoteReads: &wire.NoteReads{Files: []uint64{1}}}}
+	body, err := proto.Marshal(&wire.ShardRequest{Shard: 1, Verbs: []*wire.Verb{verb}})
+	require.NoError(t, err)
+	who := auth.Identity{Role: auth.Reader, Volume: eggs.MakeInodeID(eggs.KindDirectory, 9)}
+	require.NoError(t, CheckRequest(who, wire.MethodShard, body))
+}

@@ -164,7 +164,8 @@ func (j *journal) inode(id eggs.InodeID, t time.Duration) shown {
 		return shown{}
 	}
 	return shown{
-		id: id, mode: f.Mode, uid: f.Uid, gid: f.Gid, size: f.Size, mtime: f.Mtime, atime: f.Atime, ctime: f.Ctime,
+		id: id, mode: f.Mode, uid: f.Uid, gid: f.Gid, size: f.Size, mtime: f.Mtime, ctime: f.Ctime,
+		atime: max(f.Atime, cmp.Or(f.Read, f.Atime)),
 		links: j.dirs[eggs.InodeID(f.Anchor)].at(t).GetNames(), symlink: string(f.Symlink),
 		xattr: testXattrIn(f.Xattrs),
 	}

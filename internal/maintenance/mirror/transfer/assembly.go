@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
@@ -210,7 +211,7 @@ func (a *assembly) writeFromSource(ctx context.Context, end int64) error {
 func (a *assembly) copyFrom(ctx context.Context, view client.API, id eggs.InodeID, end int64,
 	onRead func(int, error) error,
 ) error {
-	r, err := view.Open(ctx, id)
+	r, err := view.Open(private.WithNoAtime(ctx), id)
 	if err != nil {
 		return onRead(0, err)
 	}

@@ -88,7 +88,7 @@ func (c *Content) copyWhole(ctx context.Context, f *job, base *client.Attr) (cli
 		rewritten -= sizeOf(extents)
 	}
 	w, err := c.withMemory(ctx, rewritten, func() (client.Writer, error) {
-		return c.cfg.Replica.CreateCopy(ctx, base, f.Dir, f.Name, f.options)
+		return c.cfg.Replica.CreateCopy(private.WithNoAtime(ctx), base, f.Dir, f.Name, f.options)
 	})
 	if err == nil {
 		c.shared.Add(f.Source.Room())

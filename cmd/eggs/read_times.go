@@ -1,0 +1,78 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/wire"
+)
+
+// maxNamedReaders is how many clients the warning about unrecorded reads names.
+const maxNamedReaders = 5
+
+// explainReadTimes is for commands that select the files that nobody has read since cutoff. It says on standard error
+// since when reads are recorded, returns that time, and warns if some may be missing. It fails with Kind Version if the
+// cluster records none.
+func (o *options) explainReadTimes(ctx context.Context, c *client.Client, cutoff time.Time) (time.Time, error) {
+	facts, err := clusterfacts.Fetch(ctx, c)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("find out since when reads are recorded: %w", err)
+	}
+	if facts.GetProtocol() < wire.ReadTimesVersion {
+		return time.Time{}, eggs.E("", eggs.Version, fmt.Sprintf("access times need protocol %d, and the cluster "+
+			"speaks %d, so it records no reads: upgrade all nodes", wire.ReadTimesVersion, facts.GetProtocol()))
+	}
+	since := eggs.Time(facts.ReadsSince).Std()
+	day := since.Local().Format(time.DateOnly)
+	o.say("reads are recorded since %s", day)
+	if cutoff.Before(since) {
+		o.warn("warning: the period begins before reads were recorded (%s): files that are in use may look unread", day)
+	}
+	clients, unanswered, err := c.ConnectedClients(ctx)
+	switch {
+	case err != nil:
+		o.say("only the cluster key can check whether all mounts record their reads")
+	case len(unanswered) > 0:
+		o.warn("warning: %s did not answer: mounts that record no reads may be connected",
+			display.Count(len(unanswered), "node"))
+	}
+	if silent := unrecordedReaders(clients); silent != "" {
+		o.warn("warning: files that are in use may look unread, because these clients record no reads: %s", silent)
+	}
+	return since, nil
+}
+
+// unrecordedReaders describes the clients that record no reads, or returns "".
+func unrecordedReaders(clients []client.ConnectedClient) string {
+	var all []string
+	for _, x := range clients {
+		reason := "noatime"
+		if x.Protocol < wire.ReadTimesVersion {
+			reason = "older version"
+		} else if !x.NoAtime {
+			continue
+		}
+		what := cmp.Or(x.MountPoint, x.Program, "a program")
+		all = append(all, display.Line(fmt.Sprintf("%s on %s (%s)", what, cmp.Or(x.Host, x.Address), reason)))
+	}
+	if more := len(all) - maxNamedReaders; more > 0 {
+		all = append(all[:maxNamedReaders], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(all, ", ")
+}
+
+// closeClient closes the client of a command, which records its reads, and warns if that fails.
+func closeClient(c *client.Client) {
+	c.Close()
+	if lost := c.Counters().LostReads; lost > 0 {
+		fmt.Fprintf(display.Stderr, "eggs: warning: the cluster did not update the access time of %s\n",
+			display.Count(lost, "file"))
+	}
+}
