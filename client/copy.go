@@ -13,8 +13,9 @@ import (
 )
 
 // CreateCopy is Create of a file that begins with the content of a published one. It shares the source's blocks, except
-// for those with less parity or more data blocks than dir asks for, or in another storage class. Kind NotExist, also
-// from Close, if the garbage collector removes the source first.
+// for those with less parity or more data blocks than dir asks for, or in another storage class. A copy out of a
+// volume with the limit stored shares none. Kind NotExist, also from Close, if the garbage collector removes the source
+// first.
 func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID, name string, o CreateOptions) (
 	Writer, error,
 ) {
@@ -44,7 +45,13 @@ func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID,
 	}
 	defer context.AfterFunc(ctx, w.cancel)()
 	var r Reader
-	job.To, job.Open = w, func() (_ io.ReaderAt, err error) { r, err = c.Open(ctx, source.ID); return r, err }
+	job.To = w
+	job.Open = func() (_ io.ReaderAt, err error) {
+		if err = private.AdmitCopy(ctx, w.ctx, source.Size); err == nil {
+			r, err = c.Open(ctx, source.ID)
+		}
+		return r, err
+	}
 	if err = job.Run(); r != nil {
 		r.Close()
 	}
@@ -67,7 +74,17 @@ func (c *Client) FindExtents(ctx context.Context, src *share.Source, r share.Ran
 	if err != nil {
 		return nil, false, err
 	}
-	return share.Find(ctx, c.Query, src, []share.Range{r}, func(n int64) eggs.SpanClass { return spanClass(f.p, n) })
+	want := func(n int64) eggs.SpanClass { return spanClass(f.p, n) }
+	extents, more, err = share.Find(ctx, c.Query, src, []share.Range{r}, want)
+	if err != nil || src.Volume == 0 || src.Volume == f.volume || private.IsClone(ctx) {
+		return extents, more, err
+	}
+	// Shared spans would count against the limit of the source's volume for as long as the copy exists.
+	root, err := c.ownTags(ctx, src.Volume, time.Now())
+	if ignoreNotExist(err) != nil || root.tags.GetStored().GetMaxBytes() > 0 {
+		return nil, false, err
+	}
+	return extents, more, nil
 }
 
 // Retain keeps the content of a published file from the garbage collector, until the result is aborted. That is a file

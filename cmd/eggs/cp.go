@@ -17,8 +17,8 @@ func cpCommand(o *options) *cobra.Command {
 		Use: "cp FROM… TO", Short: "copy files within the file system", Args: args(cobra.MinimumNArgs(2)),
 		Long: `cp copies FROM to TO, or into it if TO is a directory. A copy shares the blocks of its
 original, so no content is sent, unless its directory asks for more parity or another storage
-class. Each file appears atomically; a file that it replaces becomes an old version. With --at
-it reads FROM as it was then.
+class, or it leaves a volume that has the limit stored. Each file appears atomically; a file
+that it replaces becomes an old version. With --at it reads FROM as it was then.
 
 Copies keep permissions, modification times and extended attributes, and belong to you. With -r
 it copies directories, symlinks and special files, but no policies or quotas. DIR/. means the

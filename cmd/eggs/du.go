@@ -32,8 +32,9 @@ type duLine struct {
 
 func duCommand(o *options) *cobra.Command {
 	depth, sum := 1, false
+	var walk duWalk
 	cmd := &cobra.Command{
-		Use: "du [PATH…]", Short: "show the size and file count of directory trees", Args: args(cobra.ArbitraryArgs),
+		Use: "du [PATH…]", Short: "show what takes space, by directory, owner or age", Args: args(cobra.ArbitraryArgs),
 		Long: `du shows the bytes, files and directories below each PATH and below its subdirectories.
 It reads counters that the directories maintain and visits no files, so its run time does
 not depend on the number of files.
@@ -43,8 +44,13 @@ Each name of a file with hard links counts, at the size last linked or written t
 A change shows in its own directory immediately, and propagates upwards at about one second
 per level, or up to five under continuous writes.
 
-` + exitCodes,
-		Example: "  eggs du /home\n  eggs du -s /home /scratch\n  eggs du -d 3 -o json / | jq 'sort_by(.bytes)'",
+` + duWalkHelp + "\n\n" + exitCodes,
+		Example: `  eggs du /home
+  eggs du -s /home /scratch
+  eggs du -d 3 -o json / | jq 'sort_by(.bytes)'
+  eggs du --retained /
+  eggs du --by owner /projects
+  eggs du --unread 180d /projects`,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.checkHumanFlag(cmd); err != nil {
 				return err
@@ -55,37 +61,46 @@ per level, or up to five under continuous writes.
 			if sum && depth > 0 {
 				return refuseFlags(cmd, "with --summary", "depth")
 			}
-			return nil
+			return walk.check(cmd)
 		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			if sum {
 				depth = 0
 			}
-			lines := []duLine{}
-			for _, p := range orRoot(paths) {
-				p, a, err := walkTo(ctx, c, p)
-				if err != nil {
-					return err
-				}
-				if lines, err = du(ctx, c, p, &a, depth, lines); err != nil {
-					return err
-				}
+			if walk != (duWalk{}) {
+				return walk.run(ctx, o, c, orRoot(paths), depth)
 			}
-			if o.json() {
-				return printJSON(lines)
-			}
-			w := newTable(stdout, "SIZE\tFILES\tDIRECTORIES\tPATH")
-			for _, l := range lines {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(l.Bytes)), humanize.Comma(l.Files),
-					humanize.Comma(l.Directories), printed(l.Path))
-			}
-			return w.Flush()
+			return o.printUsage(ctx, c, orRoot(paths), depth)
 		}),
 	}
 	cmd.Flags().IntVarP(&depth, "depth", "d", 1, "number of directory levels to show below each path")
 	cmd.Flags().BoolVarP(&sum, "summary", "s", false, "show only a total for each path, like --depth 0")
+	walk.addFlags(cmd.Flags())
 	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
 	return cmd
+}
+
+// printUsage prints the counters of directories.
+func (o *options) printUsage(ctx context.Context, c *client.Client, paths []string, depth int) error {
+	lines := []duLine{}
+	for _, p := range paths {
+		p, a, err := walkTo(ctx, c, p)
+		if err != nil {
+			return err
+		}
+		if lines, err = du(ctx, c, p, &a, depth, lines); err != nil {
+			return err
+		}
+	}
+	if o.json() {
+		return printJSON(lines)
+	}
+	w := newTable(stdout, "SIZE\tFILES\tDIRECTORIES\tPATH")
+	for _, l := range lines {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(l.Bytes)), humanize.Comma(l.Files),
+			humanize.Comma(l.Directories), printed(l.Path))
+	}
+	return w.Flush()
 }
 
 // du appends a line for each directory below p, up to a depth, and then one for p, as du(1) does.

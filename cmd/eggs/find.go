@@ -18,21 +18,25 @@ func findCommand(o *options) *cobra.Command {
 	var tests findTests
 	var print0, help bool
 	cmd := &cobra.Command{
-		Use: "find [PATH…]", Short: "find files by name, type, size and time", Args: args(cobra.ArbitraryArgs),
+		Use: "find [PATH…]", Short: "find files by name, type, size, owner and time", Args: args(cobra.ArbitraryArgs),
 		Long: `find searches each PATH recursively like find(1), and prints matches in no particular order. Flags
 may also be written with one dash: -name. An entry must meet all conditions; if --name or --iname
 is repeated, one of the patterns must match.
 
-For --size, --mtime and --mmin, N means exactly N, +N more and -N less, after rounding as in
-find(1): sizes round up to whole units, so -size -1M finds only empty files; days round down,
-so -mtime +1 finds entries at least two days old. A SIZE is in units of 512 bytes, or has a
-suffix: c (bytes), k, M, G or T.
+For --size, --atime, --mtime and --mmin, N means exactly N, +N more and -N less, after rounding
+as in find(1): sizes round up to whole units, so -size -1M finds only empty files; days round
+down, so -mtime +1 finds entries at least two days old. A SIZE is in units of 512 bytes, or has
+a suffix: c (bytes), k, M, G or T.
+
+Access times are right to a day, and only those of files: use -atime with -type f. It warns if
+reads may have gone unrecorded.
 
 On a terminal, names with control characters are shell-quoted: $'a\nb'.
 With -o json each line except the first and last is one object of the array.
 
 ` + atHelp + "\n\n" + exitCodes,
 		Example: `  eggs find /data -name '*.csv' -size +1G -mtime -7
+  eggs find /projects -user anna -type f -atime +180
   eggs find /tmp -type f -mmin +600 -print0 | xargs -0 eggs rm`,
 		DisableFlagParsing: true, // it would take -name for -n -a -m -e
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -50,6 +54,9 @@ With -o json each line except the first and last is one object of the array.
 			if print0 && o.json() {
 				return usageError{errors.New("find: --print0 is not supported with -o json")}
 			}
+			if tests.readDays.set && at != (atFlag{}) {
+				return usageError{errors.New("find: --atime is not supported with --at: the past records no reads")}
+			}
 			if i := slices.IndexFunc(cmd.Flags().Args(), isOperator); i >= 0 {
 				return usageError{fmt.Errorf("find: there is no %q here: what is printed meets all conditions",
 					cmd.Flags().Arg(i))}
@@ -58,6 +65,9 @@ With -o json each line except the first and last is one object of the array.
 				return err
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+				if err := tests.explainReadTimes(ctx, o, c); err != nil {
+					return err
+				}
 				f := &finder{c: c, at: at, tests: &tests, out: findOutput{json: o.json(), zero: print0}}
 				return f.find(ctx, orRoot(paths))
 			})(cmd, cmd.Flags().Args())

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -23,6 +24,8 @@ type findTests struct {
 	sizes          sizesFlag
 	days           ageFlag
 	minutes        ageFlag
+	readDays       ageFlag
+	owner          ownerFlag
 	newer          string // a path; find sets after to its time
 	after          eggs.Time
 	empty          bool
@@ -31,11 +34,14 @@ type findTests struct {
 
 func (t *findTests) addFlags(f *pflag.FlagSet) {
 	t.days = ageFlag{unit: 24 * time.Hour, from: math.MinInt64, less: math.MaxInt64}
+	t.readDays = t.days
 	t.minutes = ageFlag{unit: time.Minute, up: true, from: math.MinInt64, less: math.MaxInt64}
 	f.Var(&t.names, "name", "names that match this pattern of *, ? and [a-z]")
 	f.Var(&t.anyCase, "iname", "like --name, but case-insensitive")
 	f.Var(&t.kinds, "type", "f for files, d for directories, l for symlinks, or several: f,l")
 	f.Var(&t.sizes, "size", "files of this size")
+	f.Var(&t.owner, "user", "entries that this user owns, by name or number")
+	f.Var(&t.readDays, "atime", "entries last read this many days ago")
 	f.Var(&t.days, "mtime", "entries modified this many days ago")
 	f.Var(&t.minutes, "mmin", "entries modified this many minutes ago")
 	f.Var((*targetFlag)(&t.newer), "newer", "entries modified more recently than this `PATH` in the file system")
@@ -45,9 +51,22 @@ func (t *findTests) addFlags(f *pflag.FlagSet) {
 	f.Lookup("maxdepth").DefValue = ""
 }
 
+// explainReadTimes says how far the access times can be trusted, if a condition needs them.
+func (t *findTests) explainReadTimes(ctx context.Context, o *options, c *client.Client) error {
+	if !t.readDays.set {
+		return nil
+	}
+	period := t.readDays.less
+	if period == math.MaxInt64 {
+		period = t.readDays.from
+	}
+	_, err := o.explainReadTimes(ctx, c, time.Now().Add(-period))
+	return err
+}
+
 // attrs reports whether attributes are needed.
 func (t *findTests) attrs() bool {
-	return len(t.sizes) > 0 || t.days.set || t.minutes.set || t.after != 0 || t.empty
+	return len(t.sizes) > 0 || t.days.set || t.minutes.set || t.after != 0 || t.empty || t.readDays.set || t.owner.set
 }
 
 // match reports whether an entry meets all conditions but that a directory is empty.
@@ -59,8 +78,12 @@ func (t *findTests) match(name string, a *client.Attr, now time.Time) bool {
 	if !t.attrs() {
 		return true
 	}
+	if t.owner.set && a.UID != t.owner.uid || !t.readDays.match(now.Sub(a.Atime.Std())) {
+		return false
+	}
 	age := now.Sub(a.Mtime.Std())
-	return t.sizes.match(a.Size) && t.days.match(age) && t.minutes.match(age) && a.Mtime > t.after &&
+	newer := t.newer == "" || a.Mtime > t.after
+	return t.sizes.match(a.Size) && t.days.match(age) && t.minutes.match(age) && newer &&
 		(!t.empty || a.Size == 0 && a.ID.Kind() != eggs.KindSymlink)
 }
 
@@ -120,6 +143,30 @@ func (k kindsFlag) match(kind eggs.InodeKind) bool {
 		}
 	}
 	return len(k) == 0
+}
+
+// ownerFlag is a user. A number need not have an account, which a user who has left no longer has.
+type ownerFlag struct {
+	set bool
+	uid uint32
+}
+
+func (o *ownerFlag) Type() string   { return "USER" }
+func (o *ownerFlag) String() string { return "" }
+
+func (o *ownerFlag) Set(text string) error {
+	if o.set {
+		return errors.New("the flag may be given only once")
+	}
+	if uid, _, found := lookupUser(text); found {
+		text = uid
+	}
+	uid, err := strconv.ParseUint(text, 10, 32)
+	if err != nil {
+		return errors.New("there is no such user on this machine: give the number")
+	}
+	*o = ownerFlag{true, uint32(uid)}
+	return nil
 }
 
 // depthFlag is a number of levels of directories.

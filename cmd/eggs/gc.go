@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
@@ -20,7 +19,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/gc"
-	"eggsfs/internal/maintenance/treewalk"
+	"eggsfs/internal/maintenance/space"
 )
 
 func gcCommand(o *options) *cobra.Command {
@@ -45,6 +44,7 @@ frees a file that is still under construction, such as one left by a killed prog
 program that is still writing the file fails.
 
 What a named snapshot retains stays: gc frees the rest, names the snapshots, and exits with 5.
+'eggs du --retained' shows both amounts by directory, and changes nothing.
 
 The old versions of a file with hard links belong to all of its names. --now frees them only
 if none of its names, current or retained, is outside the given paths.
@@ -132,23 +132,11 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 		}
 		names = append(names, n)
 	}
-	l := purgeLoss{linked: map[eggs.InodeID]*linkedLoss{}}
-	for _, n := range names {
-		if err := l.add(ctx, c, n); err != nil {
-			return sum, errorAt(n.path, err)
-		}
+	defer o.sayStranded(ctx, c, names)
+	loss, err := o.countSpace(ctx, &space.Counter{Client: c, Past: true}, names...)
+	if err != nil || !o.announcePurge(loss) {
+		return sum, err
 	}
-	kept := l.addLinked()
-	if kept > 0 {
-		o.say("the old versions of %s stay, for hard links outside these paths", display.Count(kept, "file"))
-	}
-	if l.files == 0 && l.dirs == 0 {
-		if kept == 0 {
-			o.say("nothing that was deleted there is kept")
-		}
-		return sum, nil
-	}
-	o.say("%s can't be restored after this", l)
 	if !yes {
 		if err := confirm(ctx); err != nil {
 			return sum, err
@@ -197,78 +185,4 @@ func confirm(ctx context.Context) error {
 		return errors.New("nothing was freed")
 	}
 	return nil
-}
-
-// purgeLoss counts what can't be restored after 'gc --now'.
-type purgeLoss struct {
-	files, dirs int
-	bytes       int64
-	linked      map[eggs.InodeID]*linkedLoss // by anchor; only those with old versions
-}
-
-// linkedLoss is the old versions of a file with hard links.
-type linkedLoss struct {
-	sizes map[eggs.InodeID]int64 // by version
-	found map[eggs.InodeID]bool  // the stubs of its names at the paths
-	names int
-}
-
-// noteLinked takes an old version of a file with hard links, which may come once for each name.
-func (l *purgeLoss) noteLinked(e treewalk.Entry) {
-	f := l.linked[e.Anchor]
-	if f == nil {
-		f = &linkedLoss{sizes: map[eggs.InodeID]int64{}, found: map[eggs.InodeID]bool{}}
-		l.linked[e.Anchor] = f
-	}
-	f.sizes[e.ID], f.found[e.Stub], f.names = e.Attr.Size, true, int(e.Attr.Links)
-}
-
-// addLinked counts the old versions of the files whose names were all found, and returns the number of the other files.
-func (l *purgeLoss) addLinked() (kept int) {
-	for _, f := range l.linked {
-		if len(f.found) < f.names {
-			kept++
-			continue
-		}
-		for _, size := range f.sizes {
-			l.files++
-			l.bytes += size
-		}
-	}
-	return kept
-}
-
-func (l purgeLoss) String() string {
-	s := fmt.Sprintf("%s, %s", display.Count(l.files, "deleted or replaced file"), humanize.IBytes(uint64(l.bytes)))
-	if l.dirs > 0 {
-		s += fmt.Sprintf(" and %s", display.Count(l.dirs, "directory"))
-	}
-	return s
-}
-
-// add counts the old versions of a name, and of all names below it.
-func (l *purgeLoss) add(ctx context.Context, c *client.Client, n purgeTarget) error {
-	w := treewalk.Walker{Client: c, Snapshots: true, Visit: func(e treewalk.Entry) error {
-		switch {
-		case e.Snapshot && e.ID.IsDir():
-			l.dirs++
-		case e.Snapshot && e.Anchor != 0 && !e.Ended:
-			l.noteLinked(e)
-		case e.Snapshot:
-			l.files++
-			l.bytes += e.Attr.Size
-		}
-		return nil
-	}}
-	if n.dir == 0 {
-		if err := w.Below(ctx, eggs.Root, n.path); err != nil {
-			return err
-		}
-		return w.Unnamed(ctx)
-	}
-	versions, err := c.Versions(ctx, n.dir, n.name)
-	if err != nil {
-		return err
-	}
-	return w.Versions(ctx, n.dir, n.path, versions)
 }

@@ -22,12 +22,8 @@ intended name and its deadline. The garbage collector destroys a file after its 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			files := []transientItem{}
-			for s := range eggs.Shards {
-				more, err := transients(ctx, c, eggs.ShardID(s))
-				if err != nil {
-					return err
-				}
-				files = append(files, more...)
+			if err := eachTransient(ctx, c, func(f transientItem) { files = append(files, f) }); err != nil {
+				return err
 			}
 			if o.json() {
 				return printJSON(files)
@@ -53,25 +49,25 @@ type transientItem struct {
 	Expired  bool      `json:"expired"`
 }
 
-func transients(ctx context.Context, c *client.Client, s eggs.ShardID) ([]transientItem, error) {
-	var items []transientItem
-	for after := eggs.InodeID(0); ; {
-		files, _, end, err := c.ListTransient(ctx, s, after, 1000, false)
+// eachTransient calls visit with each transient file of the cluster.
+func eachTransient(ctx context.Context, c *client.Client, visit func(transientItem)) error {
+	for s, after := 0, eggs.InodeID(0); s < eggs.Shards; {
+		files, _, end, err := c.ListTransient(ctx, eggs.ShardID(s), after, 1000, false)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, f := range files {
 			after = f.ID
-			items = append(items, transientItem{
-				ID: f.ID.String(), Shard: int(s), Dir: f.Dir.String(), Name: f.Name,
+			visit(transientItem{
+				ID: f.ID.String(), Shard: s, Dir: f.Dir.String(), Name: f.Name,
 				Bytes: unlessUTF8(f.Name), Size: f.Size, Deadline: f.Deadline.Std().UTC(), Expired: f.Expired,
 			})
 		}
 		if end {
-			return items, nil
-		}
-		if len(files) == 0 {
-			return nil, errors.New("a shard answered an empty page that is not the last")
+			s, after = s+1, 0
+		} else if len(files) == 0 {
+			return errors.New("a shard answered an empty page that is not the last")
 		}
 	}
+	return nil
 }

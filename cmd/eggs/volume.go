@@ -28,7 +28,7 @@ cannot be moved or hard-linked between volumes. These commands need the cluster 
 
 ` + exitCodes,
 	}
-	cmd.AddCommand(volumeMakeCommand(o), volumeListCommand(o), volumeRemoveCommand(o))
+	cmd.AddCommand(volumeMakeCommand(o), volumeListCommand(o), volumeSeparateCommand(o), volumeRemoveCommand(o))
 	return cmd
 }
 
@@ -137,6 +137,7 @@ func volumeListCommand(o *options) *cobra.Command {
 		Use: "list", Short: "list volumes with their usage, limits and keys", Args: args(cobra.NoArgs),
 		Long: `list shows what each volume uses, followed by the limit if it has one. FILES includes symlinks
 and directories. STORED also counts deleted and unfinished files, and is updated every 10 s.
+'eggs du --retained PATH' shows what it consists of.
 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {

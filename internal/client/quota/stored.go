@@ -32,8 +32,8 @@ func (c *Cache) checkStored(bytes int64) error {
 	if limit == 0 || max(bytes, 1) <= limit-used {
 		return nil
 	}
-	return c.exceeded(fmt.Sprintf(
-		"the volume stores %d of %d bytes; its limit stored counts deleted and unfinished files too", used, limit))
+	return c.exceeded(fmt.Sprintf("the volume stores %d of %d bytes; its limit stored counts deleted and unfinished "+
+		"files too: see 'eggs du --retained'", used, limit))
 }
 
 // CheckStored fails with Kind Quota if a volume cannot store so many further bytes. Replacing a file frees none, since

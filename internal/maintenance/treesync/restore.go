@@ -39,7 +39,7 @@ func (a *applier) prepare(ctx context.Context) (_ context.Context, err error) {
 		}
 	}
 	if !a.isRestore() {
-		return ctx, nil
+		return private.WithClone(ctx), nil
 	}
 	if err := a.findKeptDirs(ctx); err != nil {
 		return nil, err

@@ -20,6 +20,8 @@ type Source struct {
 	ID     eggs.InodeID
 	Cookie []byte  // if it is under construction
 	Holes  []Range // of such a file; Find sets those of a linked one
+
+	Volume eggs.InodeID // set by Find
 }
 
 // Extent is a range of a Source that consists of whole spans of one holder.
@@ -78,6 +80,7 @@ func Find(ctx context.Context, query Query, src *Source, ranges []Range, want fu
 		return nil, false, err
 	}
 	got := ans.GetGetExtents()
+	src.Volume = eggs.InodeID(got.GetAttr().GetVolume())
 	if src.Cookie == nil {
 		src.Holes = fileattr.HolesOf[Range](got.GetAttr())
 	}

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
+)
+
+// TestDuRetained: 'gc --now' announced the files of snapshots as lost, and no command showed where they were.
+func TestDuRetained(t *testing.T) {
+	s := newCommandScript(t)
+	home, data := memcluster.Mkdir(t, s.c, eggs.Root, "home"), memcluster.Mkdir(t, s.c, eggs.Root, "data")
+	for range 3 {
+		memcluster.Put(t, s.c, home, "checkpoint", 100)
+	}
+	memcluster.Put(t, s.c, memcluster.Mkdir(t, s.c, data, "old"), "f", 50)
+	for _, line := range []string{"snapshot make /data one", "snapshot make /data two", "rm -r /data/old"} {
+		s.run(exitOK, line)
+	}
+	s.run(exitOK, "du --retained", "IN SNAPSHOTS PATH 0 B 0 B 50 B /data 100 B 200 B 0 B /home 100 B 200 B 50 B /")
+	s.run(exitOK, "du --retained /data/old /home/checkpoint", "PATH 0 B 0 B 50 B /data/old 100 B 200 B 0 B /home/ch")
+	s.run(exitOK, "du --retained -s -o json", `"bytes": 100, "deleted": { "files": 2, "bytes": 200 }`, `"nameless"`)
+	s.run(exitOK, "snapshot list --size", "50 B 1 2 (total)")
+	s.run(exitNotFound, "du --retained /never")
+	s.run(exitNotFound, "du --by owner /data/old")
+	s.run(exitPermission, "gc --now --yes / /home", "keep 50 B in 1 file 2 deleted or replaced files, 200 B can't be")
+	s.run(exitPermission, "gc --now --yes /data", "the snapshot two retains")
+	s.run(exitOK, "du --retained -s", "PATH 100 B 0 B 50 B /")
+}
+
+func TestOwnersAndAccessTimes(t *testing.T) {
+	s := newCommandScript(t)
+	dir := memcluster.Mkdir(t, s.c, eggs.Root, "d")
+	put := func(name string, size int, uid uint32, days int) {
+		read := eggs.Time(time.Now().AddDate(0, 0, -days).UnixNano())
+		change := client.SetAttr{UID: &uid, Atime: &read, Mtime: new(eggs.Time(-1))}
+		_, err := s.c.SetAttr(t.Context(), memcluster.Put(t, s.c, dir, name, size), change)
+		require.NoError(t, err)
+	}
+	put("cold", 100, 71201, 200)
+	put("warm", 20, 71201, 100)
+	put("other", 300, 71202, 300)
+	s.run(exitOK, "mkdir /e")
+	s.run(exitOK, "ln /d/other /e/link")
+	s.run(exitOK, "du --by owner /d /e /d", "SIZE FILES OWNER 300 B 1 71202 120 B 2 71201")
+	s.run(exitOK, "du --by owner --unread 6mo", "300 B 300 B 1 71202 120 B 100 B 2 71201")
+	s.run(exitOK, "du --unread 180d", "SIZE UNREAD PATH 420 B 400 B /d 300 B 300 B /e 420 B 400 B /")
+	for line, want := range map[string]string{
+		"-user 71202": "/d/other", "-user 71201 -atime +180": "/d/cold", "-type f -atime -180": "/d/warm",
+	} {
+		_, out := runCommand(t, append(strings.Fields("find /d "+line), s.flags...))
+		if !strings.Contains(out, want) || strings.Count(out, "/d") != 1 {
+			t.Errorf("find %s printed %q, want only %s", line, out, want)
+		}
+	}
+	for _, line := range []string{
+		"du --unread 6m", "du --unread 0", "du --by size", "du --by owner -d 2", "du --retained --by owner",
+		"find -user no-such-user", "find -user=", "find -user 1 -user 2", "find -atime +1 --at 1h",
+	} {
+		s.run(exitUsage, line)
+	}
+}
+
+func TestVolumeSeparate(t *testing.T) {
+	s := newCommandScript(t)
+	memcluster.Put(t, s.c, memcluster.MakeVolume(t, s.c, eggs.Root, "team", nil), "f", 2<<20)
+	s.run(exitOK, "cp /team/f /moved")
+	s.run(exitOK, "rm /team/f")
+	s.run(exitOK, "gc --now --yes /team", "/team still stores 2.0 MiB", "eggs volume separate /team")
+	s.run(exitOK, "du --retained / /team", "2.0 MiB in 1 collected file /team still stores 2.0 MiB")
+	s.run(exitOK, "volume separate -n /team", "/moved", "would count in no volume")
+	s.run(exitOK, "volume separate /team -o json", `"path": "/", "files": 1, "bytes": 2097152`)
+	s.run(exitOK, "volume separate /team", "stores no collected file")
+	s.run(exitFailure, "volume separate /", "not the root of a volume")
+}
+
+func TestSpaceOfOlderCluster(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{Protocol: wire.MirrorsVersion})
+	s := commandScript{t, w.Client(), []string{"--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)}}
+	volume := memcluster.MakeVolume(t, s.c, eggs.Root, "team", nil)
+	memcluster.Put(t, s.c, eggs.Root, "outside", 1)
+	memcluster.Put(t, s.c, volume, "f", 10)
+	memcluster.Put(t, s.c, volume, "f", 20)
+	s.run(exitOK, "du --retained", "20 B 10 B 0 B /team", "until all nodes are upgraded")
+	s.run(exitPermission, "volume separate /team", "upgrade all nodes first")
+	s.run(exitPermission, "du --unread 180d", "records no reads")
+	s.run(exitPermission, "find -atime +180", "records no reads")
+	s.flags[3] = w.ConfinedKeyFile(volume)
+	s.run(exitOK, "du --retained", "PATH 20 B 10 B 0 B /", "no snapshots above its volume")
+}

@@ -1,0 +1,193 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os/user"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/space"
+	"eggsfs/internal/settings/unitflag"
+)
+
+const duWalkHelp = `--retained, --by and --unread visit every file instead, and count one with hard links once.
+
+--retained shows why the disks hold more than the current files. DELETED is what
+'eggs gc --now' would remove at that path. IN SNAPSHOTS is what it would leave for named
+snapshots and object locks. Both are upper bounds of the space, since versions, copies and
+removed hard links share blocks. With the cluster key, last lines give the files without a
+name: for / those of the cluster, for a volume those that it stores for copies elsewhere.
+
+--by owner sums all PATHs by user. --unread adds the size of the files whose access time is
+older, and warns if reads may have gone unrecorded. 'eggs find' lists the files.`
+
+// duWalk has the flags with which du visits every file.
+type duWalk struct {
+	retained bool
+	by       string
+	unread   time.Duration
+}
+
+func (d *duWalk) addFlags(f *pflag.FlagSet) {
+	f.BoolVar(&d.retained, "retained", false, "also show deleted files, and those that snapshots retain")
+	f.Var((*targetFlag)(&d.by), "by", "sum by `owner` instead of by directory")
+	unitflag.Duration(f, &d.unread, "unread", 0, "also show what nobody has read for this long, such as 180d")
+}
+
+func (d *duWalk) check(cmd *cobra.Command) error {
+	switch {
+	case d.retained:
+		return refuseFlags(cmd, "with --retained", "by", "unread")
+	case cmd.Flags().Changed("unread") && d.unread < 24*time.Hour:
+		return usageError{errors.New("du: --unread must be at least 1d, as access times are right to a day; " +
+			"six months are 6mo")}
+	case d.by == "owner":
+		return refuseFlags(cmd, "with --by", "depth", "summary")
+	case d.by != "":
+		return usageError{fmt.Errorf("du: --by %s: must be owner", quoted(d.by))}
+	}
+	return nil
+}
+
+func (d *duWalk) run(ctx context.Context, o *options, c *client.Client, paths []string, depth int) error {
+	targets := make([]purgeTarget, len(paths))
+	for i, p := range paths {
+		var err error
+		if !d.retained { // otherwise it may have been removed
+			_, _, err = walkTo(ctx, c, p)
+		}
+		if err == nil {
+			targets[i], err = purgeTargetOf(ctx, c, p)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	counter := &space.Counter{Client: c, Depth: depth, Current: true, Past: d.retained}
+	if d.unread > 0 {
+		cutoff := time.Now().Add(-d.unread)
+		if _, err := o.explainReadTimes(ctx, c, cutoff); err != nil {
+			return err
+		}
+		counter.ReadBefore = eggs.Time(cutoff.UnixNano())
+	}
+	switch {
+	case d.retained:
+		return o.printRetained(ctx, counter, targets)
+	case d.by != "":
+		counter.Depth = 0
+		return o.printOwners(ctx, counter, targets)
+	}
+	return o.printUnread(ctx, counter, targets)
+}
+
+// countSpace sums some targets together, and shows its progress.
+func (o *options) countSpace(ctx context.Context, c *space.Counter, targets ...purgeTarget) (*space.Report, error) {
+	defer logProgress(ctx, o, func(time.Duration) string {
+		return humanize.Comma(c.Examined()) + " entries examined"
+	})()
+	var names []space.Target
+	var paths []string
+	for _, t := range targets {
+		names = append(names, space.Target{Dir: t.dir, Name: t.name})
+		paths = append(paths, t.path)
+	}
+	r, err := c.Count(ctx, names...)
+	return r, errorAt(strings.Join(paths, ", "), err)
+}
+
+func tallySize(t space.Tally) string { return humanize.IBytes(uint64(t.Bytes)) }
+
+// tallyText is like "3.0 MiB in 2 files".
+func tallyText(t space.Tally, noun string) string {
+	return tallySize(t) + " in " + display.Count(t.Files, noun)
+}
+
+// unreadLine is a line of `eggs du --unread`.
+type unreadLine struct {
+	pathField
+	space.Tally
+	Unread space.Tally `json:"unread"`
+}
+
+func (o *options) printUnread(ctx context.Context, counter *space.Counter, targets []purgeTarget) error {
+	var lines []unreadLine
+	for _, t := range targets {
+		r, err := o.countSpace(ctx, counter, t)
+		if err != nil {
+			return err
+		}
+		for _, d := range r.Directories {
+			lines = append(lines, unreadLine{t.pathOf(d), d.Current, d.Unread})
+		}
+	}
+	if o.json() {
+		return printJSON(lines)
+	}
+	w := newTable(stdout, "SIZE\tUNREAD\tPATH")
+	for _, l := range lines {
+		fmt.Fprintf(w, "%s\t%s\t%s\n", tallySize(l.Tally), tallySize(l.Unread), printed(l.Path))
+	}
+	return w.Flush()
+}
+
+// ownerLine is a line of `eggs du --by owner`.
+type ownerLine struct {
+	UID  uint32 `json:"uid"`
+	User string `json:"user,omitempty"` // on this machine
+	space.Tally
+	Unread *space.Tally `json:"unread,omitempty"`
+}
+
+// printOwners begins with the largest.
+func (o *options) printOwners(ctx context.Context, counter *space.Counter, targets []purgeTarget) error {
+	r, err := o.countSpace(ctx, counter, targets...)
+	if err != nil {
+		return err
+	}
+	lines, header := []ownerLine{}, "SIZE\tFILES\tOWNER"
+	for uid, sums := range r.Owners {
+		l := ownerLine{UID: uid, Tally: sums.Current}
+		if u, err := user.LookupId(fmt.Sprint(uid)); err == nil {
+			l.User = u.Username
+		}
+		if counter.ReadBefore != 0 {
+			l.Unread, header = &sums.Unread, "SIZE\tUNREAD\tFILES\tOWNER"
+		}
+		lines = append(lines, l)
+	}
+	slices.SortFunc(lines, func(a, b ownerLine) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.UID, b.UID))
+	})
+	if o.json() {
+		return printJSON(lines)
+	}
+	w := newTable(stdout, header)
+	for _, l := range lines {
+		sizes, owner := tallySize(l.Tally), fmt.Sprint(l.UID)
+		if l.Unread != nil {
+			sizes += "\t" + tallySize(*l.Unread)
+		}
+		if l.User != "" {
+			owner += " (" + quoted(l.User) + ")"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", sizes, humanize.Comma(l.Files), owner)
+	}
+	return w.Flush()
+}
+
+// pathOf returns the path of a directory in the target's report.
+func (t purgeTarget) pathOf(d space.Directory) pathField {
+	return fieldOf(cmp.Or(strings.TrimSuffix(t.path, "/")+d.Path, "/"))
+}

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"eggsfs/client"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/space"
+)
+
+// announcePurge says what 'gc --now' will remove and leave, and reports whether it has found any work.
+func (o *options) announcePurge(r *space.Report) (found bool) {
+	if r.LinkedOutside.Files > 0 {
+		o.say("the old versions of %s stay, for hard links outside these paths",
+			display.Count(r.LinkedOutside.Files, "file"))
+	}
+	if r.Retained.Files > 0 {
+		o.say("named snapshots or object locks keep %s", tallyText(r.Retained, "file"))
+	}
+	if r.Deleted.Files+r.DeletedDirs+r.Retained.Files+r.RetainedDirs == 0 {
+		if r.LinkedOutside.Files == 0 {
+			o.say("nothing that was deleted there is kept")
+		}
+		return false
+	}
+	loss := fmt.Sprintf("%s, %s", display.Count(r.Deleted.Files, "deleted or replaced file"), tallySize(r.Deleted))
+	if r.DeletedDirs > 0 {
+		loss += " and " + display.Count(r.DeletedDirs, "directory")
+	}
+	o.say("%s can't be restored after this", loss)
+	return true
+}
+
+// sayStranded names what the volumes among some targets still store for copies elsewhere. That is only advice, so it
+// ignores errors.
+func (o *options) sayStranded(ctx context.Context, c *client.Client, targets []purgeTarget) {
+	if o.quiet || o.json() {
+		return
+	}
+	for _, t := range targets {
+		if stranded, _ := strandedAt(ctx, c, t.path); stranded != nil && stranded.Files > 0 {
+			o.say("%s", strandedText(t.path, *stranded))
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/cmd/eggs/internal/fspath"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/space"
+	"eggsfs/internal/maintenance/treewalk"
+)
+
+func volumeSeparateCommand(o *options) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use: "separate PATH", Short: "free a volume of the data that has moved out", Args: args(cobra.ExactArgs(1)),
+		Long: `A copy outside a volume may share the blocks of a file in it. These still count in the
+volume's STORED after the file is deleted and collected. That happens with clones of claims,
+and with copies that were made without the limit stored, or by release 0.3.
+
+separate counts such blocks where their copies are from now on. That can take another volume
+over its limit. It changes no file, and neither needs nor frees disk space. Blocks that a file
+of the volume uses stay with it, even if that file is deleted: run 'eggs gc --now PATH' first.
+
+--dry-run also lists the copies, for which it reads all directories of the cluster.
+
+` + exitCodes,
+		Example: "  eggs volume separate --dry-run /team\n  eggs volume separate /team",
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			volume, err := volumeAt(ctx, c, a[0])
+			if err != nil {
+				return err
+			}
+			r, err := separate(ctx, c, volume, dryRun)
+			if err != nil {
+				return errorAt(a[0], err)
+			}
+			if o.json() {
+				return printJSON(r)
+			}
+			r.print(o, a[0])
+			return nil
+		}),
+	}
+	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "list the copies and the amounts, and change nothing")
+	return cmd
+}
+
+// separation is the result of `eggs volume separate`.
+type separation struct {
+	DryRun bool `json:"dry_run"`
+	space.Tally
+	To     []movedCharge `json:"to"`
+	Copies []sharingCopy `json:"copies,omitempty"` // of a dry run
+}
+
+// movedCharge is what another volume takes over. The path is "/" for what is in no volume.
+type movedCharge struct {
+	pathField
+	space.Tally
+}
+
+type sharingCopy struct {
+	pathField
+	Past bool `json:"past"` // a deleted file or an old version
+}
+
+func separate(ctx context.Context, c *client.Client, volume eggs.InodeID, dryRun bool) (*separation, error) {
+	volumes, err := c.Volumes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	paths := map[eggs.InodeID]string{0: "/"}
+	for _, v := range volumes {
+		paths[v.ID] = v.Path
+	}
+	run := space.Separate
+	if dryRun {
+		run = space.FindStranded
+	}
+	found, err := run(ctx, c, volume)
+	if err != nil {
+		return nil, err
+	}
+	r := &separation{DryRun: dryRun, Tally: found.Tally, To: []movedCharge{}}
+	for _, heir := range slices.Sorted(maps.Keys(found.ByHeir)) {
+		r.To = append(r.To, movedCharge{fieldOf(cmp.Or(paths[heir], heir.String())), found.ByHeir[heir]})
+	}
+	if !dryRun || found.Files == 0 {
+		return r, nil
+	}
+	w := treewalk.Walker{Client: c, Snapshots: true, Visit: func(e treewalk.Entry) error {
+		if _, shares := slices.BinarySearch(found.Users, e.ID); shares {
+			r.Copies = append(r.Copies, sharingCopy{fieldOf(e.Path), e.Snapshot})
+		}
+		return nil
+	}}
+	return r, w.Below(ctx, eggs.Root, "/")
+}
+
+func (r *separation) print(o *options, volume string) {
+	for _, x := range r.Copies {
+		if x.Past {
+			fmt.Fprintln(stdout, printed(x.Path), "(old version)")
+		} else {
+			fmt.Fprintln(stdout, printed(x.Path))
+		}
+	}
+	if r.Files == 0 {
+		o.say("%s stores no collected file that only copies outside it use", quoted(volume))
+	}
+	verb := "now count"
+	if r.DryRun {
+		verb = "would count"
+	}
+	for _, to := range r.To {
+		place := "volume " + quoted(to.Path)
+		if to.Path == "/" {
+			place = "no volume"
+		}
+		o.say("%s %s in %s, instead of %s", tallyText(to.Tally, "collected file"), verb, place, quoted(volume))
+	}
+}
+
+// strandedAt sums what a volume stores only for copies outside it. It returns nil if p is not the root of a volume.
+func strandedAt(ctx context.Context, c *client.Client, p string) (*space.Tally, error) {
+	a, err := c.Walk(ctx, p)
+	if err != nil || !a.IsVolume() {
+		return nil, fspath.UnlessGone(err)
+	}
+	found, err := space.FindStranded(ctx, c, a.ID)
+	if err != nil {
+		return nil, err
+	}
+	return &found.Tally, nil
+}
+
+func strandedText(volume string, t space.Tally) string {
+	return fmt.Sprintf("%s still stores %s that only copies outside it share; to end that: eggs volume separate %s",
+		quoted(volume), tallySize(t), display.ShellWord(volume))
+}
