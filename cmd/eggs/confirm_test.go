@@ -31,6 +31,7 @@ func (s commandScript) typed(line, input string) (int, string) {
 func TestRemovedProtection(t *testing.T) {
 	s := newCommandScript(t)
 	s.run(exitOK, "mkdir /d /d/sub /d/own /e")
+	s.run(exitOK, "volume make /v snapshot=6m", "its retention is 6 minutes")
 	write(t, s.c, s.attr("/d").ID, "f", "text")
 	for _, x := range []struct {
 		line, want   string // without want, nothing is lost
@@ -64,6 +65,7 @@ func TestRemovedProtection(t *testing.T) {
 		{line: "snapshot schedule /d monthly=24", want: "daily=30 is dropped"},
 		{line: "snapshot schedule /d monthly=6", want: "keeps 6 monthly snapshots, was 24"},
 		{line: "snapshot schedule /d none", want: "monthly=6 is dropped"},
+		{line: "volume remove /v", want: "neither the volume nor its deleted files can be undeleted"},
 	} {
 		if x.want == "" {
 			if code, shown := s.typed(x.line, "n\n"); code != exitOK {

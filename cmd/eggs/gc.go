@@ -1,14 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -176,13 +174,9 @@ func confirm(ctx context.Context) error {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return usageError{errors.New("gc --now: cannot ask for confirmation here: give --yes")}
 	}
-	fmt.Fprint(os.Stderr, "Free it permanently? [y/N] ")
-	answer, err := orInterrupted(ctx, func() (string, error) { return bufio.NewReader(os.Stdin).ReadString('\n') })
-	if err != nil {
-		return err
-	}
-	if a := strings.ToLower(strings.TrimSpace(answer)); a != "y" && a != "yes" {
+	agreed, err := askYesNo(ctx, "Free it permanently?")
+	if err == nil && !agreed {
 		return errors.New("nothing was freed")
 	}
-	return nil
+	return err
 }

@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/policytags"
+	"eggsfs/internal/model/retention"
 )
 
 func volumeCommand(o *options) *cobra.Command {
@@ -28,7 +29,8 @@ cannot be moved or hard-linked between volumes. These commands need the cluster 
 
 ` + exitCodes,
 	}
-	cmd.AddCommand(volumeMakeCommand(o), volumeListCommand(o), volumeSeparateCommand(o), volumeRemoveCommand(o))
+	cmd.AddCommand(volumeMakeCommand(o), volumeListCommand(o), volumeSeparateCommand(o),
+		o.withYesFlag(volumeRemoveCommand(o)))
 	return cmd
 }
 
@@ -70,6 +72,9 @@ deleted and unfinished files.
 				}
 				o.say("volume %s is created; 'eggs key make --role client --volume %[1]s NAME' makes a key for it",
 					quoted(a[0]))
+				if policies.Snapshot != nil {
+					o.say("its retention is %s", retentionInWords(retention.PolicyOf(policies.Snapshot)))
+				}
 				return nil
 			})(cmd, a)
 		},
@@ -193,6 +198,7 @@ func volumeRemoveCommand(o *options) *cobra.Command {
 		Use: "remove PATH", Short: "remove an empty volume", Args: args(cobra.ExactArgs(1)),
 		Long: `remove removes a volume that is empty, and whose keys are all revoked. A removed volume
 cannot be undeleted, so it is refused while an object lock protects a deleted file in it.
+On a terminal it asks first.
 
 ` + exitCodes,
 		Example: "  eggs key revoke ann\n  eggs volume remove /tenants/ann",
@@ -202,14 +208,17 @@ cannot be undeleted, so it is refused while an object lock protects a deleted fi
 				return err
 			}
 			e, err := c.Lookup(ctx, dir, name)
+			var losses []string
 			if err == nil && e.Attr.IsVolume() {
+				losses = []string{quoted(a[0]) + ": neither the volume nor its deleted files can be undeleted"}
 				err = treewalk.CheckObjectLocks(ctx, c, e.Target)
-			}
-			if err == nil {
-				err = c.RemoveVolume(ctx, dir, name)
 			}
 			if err != nil {
 				return errorAt(a[0], err)
+			}
+			remove := func() error { return errorAt(a[0], c.RemoveVolume(ctx, dir, name)) }
+			if err := o.unprotect(ctx, losses, remove); err != nil {
+				return err
 			}
 			o.say("volume %s is removed", quoted(a[0]))
 			return nil
