@@ -318,6 +318,7 @@ func TestModelWriteBehind(t *testing.T) {
 
 func testModel(t *testing.T, o client.Options) {
 	w := memcluster.New(t, memcluster.Config{Disks: 4})
+	o.NoAtime = true // reads are recorded in the background, at a time that the model cannot know
 	users := [2]fileSystem{w.ClientWith(o), w.ClientWith(o)}
 	must(t, users[0].SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0))
 	run, count := 0, &tally{}
