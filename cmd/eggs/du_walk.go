@@ -77,7 +77,7 @@ func (d *duWalk) run(ctx context.Context, o *options, c *client.Client, paths []
 	counter := &space.Counter{Client: c, Depth: depth, Current: true, Past: d.retained}
 	if d.unread > 0 {
 		cutoff := time.Now().Add(-d.unread)
-		if _, err := o.explainReadTimes(ctx, c, cutoff); err != nil {
+		if err := o.explainReadTimes(ctx, c, cutoff); err != nil {
 			return err
 		}
 		counter.ReadBefore = eggs.Time(cutoff.UnixNano())

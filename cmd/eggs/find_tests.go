@@ -60,8 +60,7 @@ func (t *findTests) explainReadTimes(ctx context.Context, o *options, c *client.
 	if period == math.MaxInt64 {
 		period = t.readDays.from
 	}
-	_, err := o.explainReadTimes(ctx, c, time.Now().Add(-period))
-	return err
+	return o.explainReadTimes(ctx, c, time.Now().Add(-period))
 }
 
 // attrs reports whether attributes are needed.

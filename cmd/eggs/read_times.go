@@ -18,15 +18,15 @@ import (
 const maxNamedReaders = 5
 
 // explainReadTimes is for commands that select the files that nobody has read since cutoff. It says on standard error
-// since when reads are recorded, returns that time, and warns if some may be missing. It fails with Kind Version if the
+// since when reads are recorded, and warns if some may be missing. It fails with Kind Version if the
 // cluster records none.
-func (o *options) explainReadTimes(ctx context.Context, c *client.Client, cutoff time.Time) (time.Time, error) {
+func (o *options) explainReadTimes(ctx context.Context, c *client.Client, cutoff time.Time) error {
 	facts, err := clusterfacts.Fetch(ctx, c)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("find out since when reads are recorded: %w", err)
+		return fmt.Errorf("find out since when reads are recorded: %w", err)
 	}
 	if facts.GetProtocol() < wire.ReadTimesVersion {
-		return time.Time{}, eggs.E("", eggs.Version, fmt.Sprintf("access times need protocol %d, and the cluster "+
+		return eggs.E("", eggs.Version, fmt.Sprintf("access times need protocol %d, and the cluster "+
 			"speaks %d, so it records no reads: upgrade all nodes", wire.ReadTimesVersion, facts.GetProtocol()))
 	}
 	since := eggs.Time(facts.ReadsSince).Std()
@@ -46,7 +46,7 @@ func (o *options) explainReadTimes(ctx context.Context, c *client.Client, cutoff
 	if silent := unrecordedReaders(clients); silent != "" {
 		o.warn("warning: files that are in use may look unread, because these clients record no reads: %s", silent)
 	}
-	return since, nil
+	return nil
 }
 
 // unrecordedReaders describes the clients that record no reads, or returns "".
