@@ -20,9 +20,10 @@ func meterOf(c client.API) *load.Meter {
 	return load.NewMeter() // such a client sends no reports
 }
 
-// loadKey says for whom a request counts. The kernel's writeback has no caller, and counts for the handle's opener.
+// loadKey says for whom a request counts. Writeback names no user, and counts for the handle's opener.
 func (f *fileSystem) loadKey(in *gofuse.InHeader, o order) load.Key {
-	if s := o.scopes[0]; in.Pid == 0 && s.kind == handleOf {
+	anonymous := in.Pid == 0 || o.writesBack != 0
+	if s := o.scopes[0]; anonymous && s.kind == handleOf {
 		if opener := f.handles.get(s.id).opener; opener != nil {
 			return *opener
 		}
