@@ -11,7 +11,7 @@ import (
 // snapshots and mirrors see that those stay as they are.
 func init() {
 	features = append(features, feature{
-		operations: []operation{{name: "read-old", notIn: modelSeeds, do: (*model).readOldFile}},
+		operations: []operation{{name: "read-old", notIn: focusedSeeds, do: (*model).readOldFile}},
 		last:       (*model).readOldFile,
 	})
 }

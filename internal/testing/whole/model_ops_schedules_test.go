@@ -12,7 +12,7 @@ import (
 
 // Schedules. A monthly one creates a snapshot at once, and prunes only its own.
 func init() {
-	op := operation{name: "monthly-schedule", by: operator, notIn: modelSeeds, do: (*model).scheduleMonthly}
+	op := operation{name: "monthly-schedule", by: operator, notIn: focusedSeeds, do: (*model).scheduleMonthly}
 	features = append(features, feature{operations: []operation{op}})
 }
 

@@ -11,8 +11,8 @@ import (
 // `eggs du --retained` and `eggs volume separate`. The seeds of `make check` were chosen for other operations.
 func init() {
 	features = append(features, feature{operations: []operation{
-		{name: "du-retained", by: operator, weight: 2, notIn: modelSeeds, do: (*model).countAndPurge},
-		{name: "separate", by: operator, notIn: modelSeeds, do: (*model).separateVolumes},
+		{name: "du-retained", by: operator, weight: 2, notIn: focusedSeeds, do: (*model).countAndPurge},
+		{name: "separate", by: operator, notIn: focusedSeeds, do: (*model).separateVolumes},
 	}})
 }
 

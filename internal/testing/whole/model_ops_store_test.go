@@ -18,7 +18,7 @@ import (
 // The copy in an object store. After a finished or a killed run it restores to the snapshot that its record names.
 func init() {
 	features = append(features, feature{operations: []operation{
-		{name: "store-copy", by: operator, cost: 1, notIn: modelSeeds, do: (*model).copyToStore},
+		{name: "store-copy", by: operator, cost: 1, notIn: focusedSeeds, do: (*model).copyToStore},
 	}})
 }
 

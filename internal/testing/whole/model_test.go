@@ -27,15 +27,17 @@ const (
 
 // modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
 // a limited link would displace. linkSeed has full and slow links, only hardDiskSeed has hard disks, and hangSeed has
-// a disk that hangs. Only recoverySeed has the operations of model_ops_recovery_test.go.
+// a disk that hangs. Only recoverySeed has the operations of model_ops_recovery_test.go. adminSeed has those that
+// would displace the subjects of focusedSeeds.
 var (
 	fastLinkSeeds = []uint64{51, 154, 93, 138}
 	flashSeeds    = append(fastLinkSeeds, linkSeed)
 	otherSeeds    = append(flashSeeds, hardDiskSeed, hangSeed)
-	modelSeeds    = append(otherSeeds, recoverySeed)
+	focusedSeeds  = append(otherSeeds, recoverySeed)
+	modelSeeds    = append(focusedSeeds, adminSeed)
 )
 
-const linkSeed, hardDiskSeed, hangSeed, recoverySeed = 19, 110, 16, 202
+const linkSeed, hardDiskSeed, hangSeed, recoverySeed, adminSeed = 19, 110, 16, 202, 251
 
 const (
 	modelSteps = 30 // of one run
@@ -122,6 +124,24 @@ func TestModel(t *testing.T) {
 			t.Parallel()
 			startProcess(t, "TestModel", seed, ownMounts())
 		})
+	}
+}
+
+// TestModelSeedsEnableEveryOperation: an operation that no fixed seed enables never runs in `make check`.
+func TestModelSeedsEnableEveryOperation(t *testing.T) {
+	t.Setenv(modelOpsEnv, "")
+	enabled := map[string]bool{}
+	for _, seed := range modelSeeds {
+		for _, op := range enabledBy(seed) {
+			enabled[op.name] = true
+		}
+	}
+	for _, f := range features {
+		for _, op := range f.operations {
+			if !enabled[op.name] {
+				t.Errorf("no seed of modelSeeds enables %s", op.name)
+			}
+		}
 	}
 }
 
