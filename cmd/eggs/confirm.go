@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,7 +67,21 @@ func (o *options) asks() bool {
 		return false
 	}
 	foreground, err := unix.IoctlGetUint32(in, unix.TIOCGPGRP) // fails unless it is the controlling terminal
-	return err != nil || int(foreground) == unix.Getpgrp()
+	if err != nil {
+		return true
+	}
+	return int(foreground) == unix.Getpgrp() && wasTyped()
+}
+
+// wasTyped tells a command that a user has typed from one of a script, which must not stop for a question. An
+// interactive shell makes each command the leader of a process group.
+func wasTyped() bool {
+	leader := unix.Getpgrp()
+	if leader != os.Getppid() {
+		return leader == os.Getpid()
+	}
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", leader)) // an unknown parent counts as a script
+	return slices.Contains([]string{"sudo", "doas", "runuser"}, strings.TrimSpace(string(name)))
 }
 
 // askYesNo reports whether the user answers a question with yes.
