@@ -70,6 +70,9 @@ func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRo
 	if s.GetReadOnly() != "" && !f.Retired {
 		r.Why = client.PlainCause(s.ReadOnly)
 	}
+	if s == nil && m.NodeStatus(f.Node) == nil && !f.Retired {
+		r.Why = cmp.Or(r.Why, "its node does not answer")
+	}
 	since := int64(0)
 	switch {
 	case f.Retired:
@@ -93,7 +96,8 @@ served) and the blocks on it. A "-" stands for what is unknown. --all includes r
 
 DRIVE and PATH are where the disk was last served, so they remain when it or its node fails.
 DRIVE has the kernel's name, and the name in /dev/disk/by-id with model and serial number. Pull a
-drive by its serial number: the kernel's name can change at a reboot.
+drive by its serial number: the kernel's name can change at a reboot. The cause of a failure
+follows PATH. If the node does not answer, its drives may well be intact.
 
 ` + exitCodes,
 		Example: "  eggs disk list --all | grep -v ' ok '     which drive to pull",

@@ -30,7 +30,8 @@ last 100 events since it started. With --follow it keeps printing new ones.
 
 It also shows who changed policies, keys, volumes, snapshots, schedules, mirrors, nodes and
 disks, evicted a client, or ran 'eggs gc --now'. Each node keeps the last 1,000 of these
-events, and writes them to its log. A restricted key sees only its own.
+events until it stops, and writes them to its log. A restricted key sees only its own; one
+that is confined to a volume is refused.
 
 ` + exitCodes,
 		Example: "  eggs events -n 1000 | grep policy",
@@ -55,6 +56,7 @@ func watchEvents(
 	ctx context.Context, o *options, status func(context.Context) (*client.ClusterStatus, error), last int, follow bool,
 ) error {
 	newest := map[eventSource]int64{}
+	var warned []eggs.NodeID
 	for {
 		st, err := status(ctx)
 		if err != nil {
@@ -64,6 +66,12 @@ func watchEvents(
 		if err := showEvents(o, all[max(len(all)-last, 0):], follow); err != nil {
 			return err
 		}
+		for _, node := range st.Silent {
+			if !slices.Contains(warned, node) {
+				o.warn("the events of node %.8s are missing, since it does not answer; see its log", node)
+			}
+		}
+		warned = st.Silent
 		if !follow || !backoff.Sleep(ctx, time.Second) {
 			return nil
 		}

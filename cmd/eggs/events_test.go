@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
@@ -32,4 +33,28 @@ func TestFollowNewEventsOnly(t *testing.T) {
 	if strings.Contains(out, "earlier") || !strings.Contains(out, "later") {
 		t.Errorf("it printed %q", out)
 	}
+}
+
+// TestEventsOfSilentNode: only one node has the event of a change, so without a warning nobody seems to have made it.
+// With --follow there is one warning for each outage.
+func TestEventsOfSilentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		silent := [][]eggs.NodeID{{2 << 60}, {2 << 60}, nil, {2 << 60}}
+		status := func(context.Context) (*client.ClusterStatus, error) {
+			st := &client.ClusterStatus{Silent: silent[0]}
+			silent = silent[1:]
+			if len(silent) == 0 {
+				cancel()
+			}
+			return st, nil
+		}
+		var err error
+		out := captureOutput(t, func() { err = watchEvents(ctx, &options{quiet: true}, status, 100, true) })
+		const warning = "eggs: the events of node 20000000 are missing, since it does not answer; see its log\n"
+		if err != nil || out != warning+warning {
+			t.Errorf("printed %q, error %v; want twice %q", out, err, warning)
+		}
+	})
 }

@@ -56,7 +56,7 @@ func TestNotifyCountsWarnings(t *testing.T) {
 	}
 }
 
-// TestDisksOfDownNode: they were listed without a path, and as empty.
+// TestDisksOfDownNode: they were listed without a path, as empty, and like failed drives.
 func TestDisksOfDownNode(t *testing.T) {
 	f := &wire.DiskFact{Id: 7, Node: 2, Path: "/mnt/d2", Drive: "sdc, ata-X\n"}
 	st := &client.ClusterStatus{
@@ -66,7 +66,9 @@ func TestDisksOfDownNode(t *testing.T) {
 	var out strings.Builder
 	require.NoError(t, printDisks(&out, []diskRow{diskRowOf(t.Context(), membership.FromStatus(nil, st), f)}))
 	require.NoError(t, printStatus(&out, st, nil))
-	for _, want := range []string{`not served - - - - sdc, ata-X\n /mnt/d2`, "down 0 - - - -"} {
+	for _, want := range []string{
+		`not served - - - - sdc, ata-X\n /mnt/d2 its node does not answer`, "down 0 - - - -",
+	} {
 		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
 			t.Errorf("%q is not in\n%s", want, &out)
 		}
