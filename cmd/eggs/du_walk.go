@@ -22,6 +22,7 @@ import (
 )
 
 const duWalkHelp = `--retained, --by and --unread visit every file instead, and count one with hard links once.
+A sparse file counts with its holes.
 
 --retained shows why the disks hold more than the current files. DELETED is what
 'eggs gc --now' would remove at that path. IN SNAPSHOTS is what it would leave for named
@@ -30,7 +31,8 @@ removed hard links share blocks. With the cluster key, last lines give the files
 name: for / those of the cluster, for a volume those that it stores for copies elsewhere.
 
 --by owner sums all PATHs by user. --unread adds the size of the files whose access time is
-older, and warns if reads may have gone unrecorded. 'eggs find' lists the files.`
+older, and warns if reads may have gone unrecorded. Writing is not reading, so that includes
+files that are still written. 'eggs find -type f -atime +N -mtime +N' lists the unused ones.`
 
 // duWalk has the flags with which du visits every file.
 type duWalk struct {

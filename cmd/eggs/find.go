@@ -29,14 +29,14 @@ down, so -mtime +1 finds entries at least two days old. A SIZE is in units of 51
 a suffix: c (bytes), k, M, G or T.
 
 Access times are right to a day, and only those of files: use -atime with -type f. It warns if
-reads may have gone unrecorded.
+reads may have gone unrecorded. Writing is not reading: add -mtime to find unused files.
 
 On a terminal, names with control characters are shell-quoted: $'a\nb'.
 With -o json each line except the first and last is one object of the array.
 
 ` + atHelp + "\n\n" + exitCodes,
 		Example: `  eggs find /data -name '*.csv' -size +1G -mtime -7
-  eggs find /projects -user anna -type f -atime +180
+  eggs find /projects -user anna -type f -atime +180 -mtime +180
   eggs find /tmp -type f -mmin +600 -print0 | xargs -0 eggs rm`,
 		DisableFlagParsing: true, // it would take -name for -n -a -m -e
 		RunE: func(cmd *cobra.Command, a []string) error {

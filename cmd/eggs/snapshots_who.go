@@ -74,7 +74,7 @@ func showActors(ctx context.Context, o *options, c *client.Client, paths []strin
 	if o.json() || len(items) == 0 {
 		return printVersions(o, items)
 	}
-	w := newTable(stdout, "STATE\tUNTIL\tKEY\tHOST\tUSER\tPROGRAM\tJOB\tPATH")
+	w := newTable(stdout, "STATE\tWHEN\tKEY\tHOST\tUSER\tPROGRAM\tJOB\tPATH")
 	for _, i := range items {
 		p := printed(i.Path)
 		if i.Kind == eggs.KindDirectory.String() {

@@ -18,7 +18,7 @@ func TestSnapshotsWho(t *testing.T) {
 	p, run := s.attr("/p").ID, s.attr("/p/run").ID
 	write(t, s.c, run, "f", "1")
 	require.NoError(t, s.c.Rename(as(1, "mv"), p, "run", p, "old", false))
-	s.run(exitOK, "snapshots --who /p/run/f", "PATH elsewhere", " 1 mv 47 /p/run/")
+	s.run(exitOK, "snapshots --who /p/run/f", "STATE WHEN KEY", "PATH elsewhere", " 1 mv 47 /p/run/")
 
 	require.NoError(t, s.c.Unlink(as(2, "r\tm\n"), run, "f", 0))
 	require.NoError(t, s.c.Rmdir(as(3, "rmdir"), p, "old"))
