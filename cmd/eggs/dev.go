@@ -224,8 +224,7 @@ func (d *devCluster) waitReady(ctx context.Context) error {
 
 // open connects to this cluster, whichever one the user's settings name.
 func (d *devCluster) open(ctx context.Context) (*client.Client, error) {
-	o := *d.o
-	o.cluster, o.keyFile = d.addr(0), d.key()
+	o := options{cluster: d.addr(0), keyFile: d.key(), timeout: d.o.timeout, quiet: d.o.quiet}
 	return o.open(ctx)
 }
 

@@ -29,7 +29,7 @@ func TestNarrowSpansAreNoFailure(t *testing.T) {
 
 // TestStartIsNotMeasured: what a starting node asks its own groups is not counted, so it cannot count as a failure.
 func TestStartIsNotMeasured(t *testing.T) {
-	n := &Node{}
+	n := &Node{events: &events{}}
 	query := &wire.ShardQuery{Shard: eggs.Shards, Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{}}}
 	for want, ready := range []bool{false, true} {
 		n.isReady.Store(ready)

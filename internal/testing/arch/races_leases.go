@@ -52,8 +52,8 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"holder with more recalls than are remembered", "internal/model/lease", "TestManyRecalls",
 		"recall forgets no holder that may trust other leases",
-		cut("internal/model/lease/table.go", "len(h.pending) >= maxPending && h.silent(now)",
-			"len(h.pending) >= maxPending && (h.silent(now) || OFF)"),
+		cut("internal/model/lease/table.go", "len(h.pending) >= limit && h.silent(now)",
+			"len(h.pending) >= limit && (h.silent(now) || OFF)"),
 	},
 	{
 		"holder whose answer to a recall was lost", "internal/model/lease", "TestLostAcknowledgement",

@@ -5,7 +5,7 @@ var volumeRaces = []Race{
 	{
 		"a confined request names an id whose inode another volume creates next", "raftshard", "TestGuessedID",
 		"records.get hides the inodes of other volumes from apply",
-		cut("raftshard/apply_records.go", "r.only == 0 || chargeOf", "r.only == 0 || OFF || chargeOf"),
+		cut("raftshard/apply_records.go", "r.only == 0 || volumeOfRecord", "r.only == 0 || OFF || volumeOfRecord"),
 	},
 	{
 		"a volume fills up between a request and its retry", "raftshard", "TestRetryInFullVolume",

@@ -13,6 +13,8 @@ import (
 type clientReader interface {
 	client.Reader
 	client.Viewer
+	Atime() eggs.Time
+	File() eggs.InodeID
 	Expect(from, to int64)
 	OpenedAs(dir eggs.InodeID, name string)
 }
