@@ -81,9 +81,15 @@ func (a *applier) raiseProtocol() {
 		a.state.Protocol, a.facts.Protocol = lowest, lowest
 		// The entry is of the previous version, but every member has announced that it knows this field.
 		if lowest >= wire.ReadTimesVersion && a.state.ReadsSince == 0 {
-			a.state.ReadsSince, a.facts.ReadsSince = int64(a.now), int64(a.now)
+			a.resetReadsSince()
 		}
 	}
+}
+
+// resetReadsSince records that access times may lack the reads before now.
+func (a *applier) resetReadsSince() {
+	a.state.ReadsSince = int64(a.now)
+	a.newFacts().ReadsSince = a.state.ReadsSince
 }
 
 // The bits of PutNode.mask and PutDisk.mask.

@@ -77,6 +77,9 @@ func (a *applier) putMirror(op *wire.PutMirror) *wire.CdcReply {
 	a.state.NextTransaction++
 	if op.Change == wire.PutMirror_REMOVE {
 		a.tx.Delete(keyMirror(m.Volume))
+		if a.version >= wire.ReadTimesVersion { // the promoted volume lacks the reads of its source
+			a.resetReadsSince()
+		}
 	} else {
 		store(a.tx, keyMirror(m.Volume), m)
 	}

@@ -3,6 +3,7 @@ package cdc
 import (
 	"testing"
 
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -37,5 +38,23 @@ func TestReadsSince(t *testing.T) {
 	decode(value, restored)
 	if restored.ReadsSince != restoredAt {
 		t.Errorf("after a restore, reads are recorded since %d", restored.ReadsSince)
+	}
+}
+
+// A promoted replica lacks the reads of its source, so their record begins again.
+func TestReadsSincePromotion(t *testing.T) {
+	for version, restarts := range map[uint32]bool{wire.ReadTimesVersion - 1: false, wire.ReadTimesVersion: true} {
+		c := newCatalogMachine(t)
+		v := c.must(makeVolume(root, "v")).Id
+		c.must(follow(v, 7))
+		entry := &wire.CdcEntry{Version: version, Begin: []*wire.CdcRequest{c.numbered(unfollow(v, 7))}}
+		c.m.Apply(c.state, statestore.Entry{Data: encode(entry)})
+		c.state.commit()
+		c.checkInvariants()
+		since, stored := c.m.Facts().ReadsSince, readFacts(c.state).ReadsSince
+		if mirrorOf(c.state, v) != nil || since >= c.clock != restarts || stored != since {
+			t.Errorf("protocol %d: promoted at %d; reads are recorded since %d, and after a restart since %d",
+				version, c.clock, since, stored)
+		}
 	}
 }
