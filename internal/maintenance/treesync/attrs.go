@@ -61,10 +61,20 @@ func hasAttrs(have, want *client.Attr) bool {
 		maps.EqualFunc(xattrsFor(have, have.ID), xattrsFor(want, have.ID), bytes.Equal)
 }
 
+// timesOfCopy returns the change that gives a copy of a its times. A file counts as read now: a snapshot lacks the
+// recorded reads, so with its access time a file that is in use would be purged.
+func timesOfCopy(a *client.Attr) client.SetAttr {
+	if a.ID.IsDir() {
+		return client.SetAttr{Mtime: &a.Mtime, Atime: &a.Atime}
+	}
+	return client.SetAttr{Mtime: &a.Mtime, AtimeNow: true}
+}
+
 // setAttrs gives an inode the attributes of a copy of want. No step grants more access than have or want does.
 func setAttrs(ctx context.Context, c *client.Client, have, want *client.Attr) error {
 	old, xattrs := xattrsFor(have, have.ID), xattrsFor(want, have.ID)
-	set := client.SetAttr{UID: &want.UID, GID: &want.GID, Mtime: &want.Mtime, Atime: &want.Atime}
+	set := timesOfCopy(want)
+	set.UID, set.GID = &want.UID, &want.GID
 	if !bytes.Equal(old[client.AccessACL], xattrs[client.AccessACL]) {
 		private := client.SetAttr{UID: &want.UID, GID: &want.GID, Mode: new(want.Mode & 0o700)}
 		if _, err := c.SetAttr(ctx, have.ID, private); err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -122,7 +121,7 @@ func (a *applier) write(ctx context.Context, f *File) error {
 	if len(source.Xattrs) > 0 {
 		w.SetXattrs(xattrsFor(source, w.ID()))
 	}
-	w.SetAttr(client.SetAttr{Mtime: &source.Mtime, Atime: &source.Atime})
+	w.SetAttr(timesOfCopy(source))
 	_, err = w.Close(ctx)
 	return err
 }

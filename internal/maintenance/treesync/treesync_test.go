@@ -86,8 +86,8 @@ func TestSnapshotRemovedDuringDiff(t *testing.T) {
 	})
 }
 
-// TestRestoreSharesSpans: a large file with a hole is restored without a new block, and with its access time. A file
-// whose content was changed in a way that keeps size and mtime is found without reading a block.
+// TestRestoreSharesSpans: a large file with a hole is restored without a new block. A file whose content was changed
+// in a way that keeps size and mtime is found without reading a block.
 func TestRestoreSharesSpans(t *testing.T) {
 	onSite(t, func(s *site) {
 		ctx := s.Context()
@@ -95,7 +95,6 @@ func TestRestoreSharesSpans(t *testing.T) {
 		require.NoError(s, err)
 		_, err = w.Write([]byte(strings.Repeat("x", 100_000)))
 		require.NoError(s, errors.Join(err, w.WriteZeros(4<<20)))
-		w.SetAttr(client.SetAttr{Atime: new(eggs.Time(77))})
 		_, err = w.Close(ctx)
 		require.NoError(s, err)
 		s.put(s.root, "f", strings.Repeat("a", 100_000), plain)
@@ -107,7 +106,7 @@ func TestRestoreSharesSpans(t *testing.T) {
 		s.expect("restore", slices.Concat(s.restore(old)), "create sparse", "replace f", "update ")
 		s.expect("second restore", slices.Concat(s.restore(old)))
 		a, err := s.c.Walk(ctx, "/t/sparse")
-		if s.w.Blocks() != before || err != nil || len(a.Holes) == 0 || a.Atime != 77 {
+		if s.w.Blocks() != before || err != nil || len(a.Holes) == 0 {
 			s.Errorf("%d blocks were written; %+v, %v", s.w.Blocks()-before, a, err)
 		}
 		s.expectTree("the restored tree", Tree{s.c, s.root}, want)
