@@ -14,8 +14,8 @@ import (
 	"eggsfs/wire"
 )
 
-// maxNamedReaders is how many clients the warning about unrecorded reads names.
-const maxNamedReaders = 5
+// maxNamedGaps is how many clients or replicas a warning about unrecorded reads names.
+const maxNamedGaps = 5
 
 // explainReadTimes is for commands that select the files that nobody has read since cutoff. It says on standard error
 // since when reads are recorded, and warns if some may be missing. It fails with Kind Version if the
@@ -34,6 +34,14 @@ func (o *options) explainReadTimes(ctx context.Context, c *client.Client, cutoff
 	o.say("reads are recorded since %s", day)
 	if cutoff.Before(since) {
 		o.warn("warning: the period begins before reads were recorded (%s): files that are in use may look unread", day)
+	}
+	replicas, err := visibleReplicas(ctx, c)
+	if err != nil {
+		return fmt.Errorf("find out which volumes are replicas: %w", err)
+	}
+	if len(replicas) > 0 {
+		o.warn("warning: files that are in use may look unread, because these replicas lack the reads of their "+
+			"sources: %s", listGaps(replicas))
 	}
 	clients, unanswered, err := c.ConnectedClients(ctx)
 	switch {
@@ -62,8 +70,34 @@ func unrecordedReaders(clients []client.ConnectedClient) string {
 		what := cmp.Or(x.MountPoint, x.Program, "a program")
 		all = append(all, display.Line(fmt.Sprintf("%s on %s (%s)", what, cmp.Or(x.Host, x.Address), reason)))
 	}
-	if more := len(all) - maxNamedReaders; more > 0 {
-		all = append(all[:maxNamedReaders], fmt.Sprintf("and %d more", more))
+	return listGaps(all)
+}
+
+// visibleReplicas returns the quoted paths of the mirrors' replicas. Unlike Client.Mirrors, it works with any key.
+func visibleReplicas(ctx context.Context, c *client.Client) (paths []string, err error) {
+	volumes := []client.VolumeInfo{{ID: c.Root(), Path: "/"}}
+	if c.Root() == eggs.Root {
+		if volumes, err = c.Volumes(ctx); err != nil {
+			return nil, err
+		}
+	}
+	ids := make([]eggs.InodeID, len(volumes))
+	for i, v := range volumes {
+		ids[i] = v.ID
+	}
+	roots, err := c.StatMany(ctx, ids)
+	for i, root := range roots {
+		if root.Replica {
+			paths = append(paths, quoted(volumes[i].Path))
+		}
+	}
+	return paths, err
+}
+
+// listGaps joins the first few clients or replicas, and counts the rest.
+func listGaps(all []string) string {
+	if more := len(all) - maxNamedGaps; more > 0 {
+		return fmt.Sprintf("%s, and %d more", strings.Join(all[:maxNamedGaps], ", "), more)
 	}
 	return strings.Join(all, ", ")
 }
