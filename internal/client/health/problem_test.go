@@ -32,6 +32,16 @@ func TestWarnings(t *testing.T) {
 			fill(90)(s)
 			s.disk(1, 0).Class = uint32(eggs.ClassFlash)
 		}, []string{"low-space: the flash disks are 90 % full"}},
+		{4, func(s scene) { // the free space of disks that take no blocks does not count
+			fill(0, 0, 99, 99, 99, 99, 99, 99)(s)
+			s.facts.Disks[0].Draining = true
+			s.facts.Disks[1].NoWrite = true
+		}, []string{"low-space: the writable disks are 99 % full"}},
+		{4, func(s scene) {
+			fill(0, 0, 99)(s)
+			s.facts.Disks[0].Draining = true
+			s.disk(1, 1).ReadOnly = "input/output error"
+		}, []string{"low-space: 1 of the 6 writable disks are at least 85 % full, and 4+2 needs 6 with free space"}},
 		{3, func(s scene) { s.Nodes[0].Backup = nil }, nil},
 		{3, func(s scene) {
 			for _, n := range s.Nodes {

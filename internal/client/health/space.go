@@ -61,10 +61,31 @@ func SpaceByClass(nodes []*wire.NodeStatus) (all []ClassSpace) {
 	return all
 }
 
+// writableSpace is SpaceByClass without the disks whose free space cannot be used. One that drains gains as much as the
+// others lose.
+func (e *diagnosis) writableSpace() []ClassSpace {
+	writable, partly := &wire.NodeStatus{}, map[uint32]bool{}
+	for f, state := range e.diskStates(eggs.SpanClass{Class: eggs.ClassAny}) {
+		switch d := e.served[f.Id]; {
+		case state == diskClosed || state == diskReadOnly:
+			partly[d.Class] = true
+		case d != nil:
+			writable.Disks = append(writable.Disks, d)
+		}
+	}
+	classes := SpaceByClass([]*wire.NodeStatus{writable})
+	for i, c := range classes {
+		if partly[c.Class] {
+			classes[i].Name = "writable " + c.Name
+		}
+	}
+	return classes
+}
+
 // lowSpace warns of storage classes that are nearly full.
 func (e *diagnosis) lowSpace() {
 	const action = "'eggs du --retained /' shows what can be freed"
-	classes := SpaceByClass(e.Nodes)
+	classes := e.writableSpace()
 	for _, c := range classes {
 		key := problemKey{CodeLowSpace, display.Class(c.Class)}
 		roomy, _ := slices.BinarySearch(c.Fills, LowSpacePercent)
