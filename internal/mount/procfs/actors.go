@@ -2,6 +2,7 @@ package procfs
 
 import (
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,11 +18,16 @@ const (
 	// maxActorAge is shorter than a machine needs to reuse a thread's id. Within it, the program is read again whenever
 	// the entry's age has doubled, since a shell's child opens files before its execve(2).
 	maxActorAge = 10 * time.Second
+	// cgroupWait is how long a request waits for its job. Moving a process to a cgroup takes tens of milliseconds.
+	cgroupWait = 250 * time.Millisecond
 )
 
-// Actors finds the programs and jobs of threads. It never reads their arguments or environment, and does not block.
+// Actors finds the programs and jobs of threads. It never reads their arguments or environment.
 type Actors struct {
 	threads lru.Cache[uint32, *threadActor]
+
+	readCgroups func(thread uint32) string
+	overdue     atomic.Int32 // calls of readCgroups that are still running after cgroupWait
 }
 
 // threadActor is immutable.
@@ -32,7 +38,12 @@ type threadActor struct {
 }
 
 // NewActors returns an empty cache.
-func NewActors() *Actors { return &Actors{lru.New[uint32, *threadActor](capacity.Of(maxActors))} }
+func NewActors() *Actors {
+	return &Actors{
+		threads:     lru.New[uint32, *threadActor](capacity.Of(maxActors)),
+		readCgroups: func(thread uint32) string { return readSmall(thread, "/cgroup") },
+	}
+}
 
 // Of returns the actor of a request. It is cheap enough for each one, but may name the program before an execve(2).
 func (c *Actors) Of(thread, uid uint32) actor.Actor { return c.find(thread, uid, false) }
@@ -47,7 +58,7 @@ func (c *Actors) find(thread, uid uint32, current bool) actor.Actor {
 	now := time.Now()
 	t, _ := c.threads.Get(thread)
 	if t == nil || now.Sub(t.first) > maxActorAge {
-		t = &threadActor{process: ProcessOf(thread), job: actor.JobOf(readSmall(thread, "/cgroup")), first: now}
+		t = &threadActor{process: ProcessOf(thread), job: c.jobOf(thread), first: now}
 		current = true
 	}
 	if current || now.Sub(t.read) > t.read.Sub(t.first)+time.Millisecond {
@@ -57,6 +68,29 @@ func (c *Actors) find(thread, uid uint32, current bool) actor.Actor {
 		c.threads.Add(thread, t)
 	}
 	return actor.Actor{UID: uid, HasUID: true, Program: t.program, Job: t.job}
+}
+
+// jobOf returns the job of a thread, or "" if the kernel does not answer in time.
+//
+// Older kernels take cgroup_mutex for /proc/PID/cgroup. Whoever moves a process to a cpuset holds that mutex while it
+// waits for the process's mmap_lock, whose holder may be waiting for this mount in a page fault.
+func (c *Actors) jobOf(thread uint32) string {
+	if c.overdue.Load() > 0 { // each blocked read occupies a thread
+		return ""
+	}
+	answer := make(chan string, 1)
+	go func() { answer <- c.readCgroups(thread) }()
+	select {
+	case cgroups := <-answer:
+		return actor.JobOf(cgroups)
+	case <-time.After(cgroupWait):
+	}
+	c.overdue.Add(1)
+	go func() {
+		<-answer
+		c.overdue.Add(-1)
+	}()
+	return ""
 }
 
 // readSmall returns up to 4 KiB of a file of a process, or "".

@@ -3,8 +3,11 @@ package procfs
 import (
 	"bufio"
 	"os/exec"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/require"
 )
 
@@ -27,4 +30,27 @@ func TestActorFollowsExec(t *testing.T) {
 	}
 	in.Close()
 	require.NoError(t, c.Wait())
+}
+
+// The holder of the kernel's cgroup_mutex may be waiting for the mount, so requests go on without their job.
+func TestActorsWhileCgroupsAreLocked(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		actors, unlocked := NewActors(), make(chan struct{})
+		var reads atomic.Int32
+		actors.readCgroups = func(uint32) string {
+			reads.Add(1)
+			<-unlocked
+			return "0::/system.slice/backup.service\n"
+		}
+		for thread := range uint32(3) {
+			if a := actors.Of(1+thread, 7); a.Job != "" || a.UID != 7 || reads.Load() != 1 {
+				t.Errorf("got %+v with %d blocked reads, want user 7 without a job, and one read", a, reads.Load())
+			}
+		}
+		close(unlocked)
+		time.Sleep(2 * maxActorAge)
+		if a := actors.Of(1, 7); a.Job != "backup.service" {
+			t.Errorf("afterwards, got %+v", a)
+		}
+	})
 }
