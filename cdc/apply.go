@@ -101,7 +101,7 @@ func (a *applier) keep() {
 // before.
 func (a *applier) begin(r *wire.CdcRequest) applied {
 	if e := validate(r); e != nil {
-		return applied{reply: &wire.CdcReply{Error: e}}
+		return applied{reply: &wire.CdcReply{Error: withTextOfVersion(e, a.version)}}
 	}
 	row := verbs.OperationOf(r)
 	if !row.Protocol.Known(a.version, a.state.Version) { // the leader checks all operations but PutKey

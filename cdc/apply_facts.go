@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
 )
@@ -103,7 +104,7 @@ const (
 	setRetired      = 4
 	setDiskNode     = 8
 	setSilent       = 16
-	setLabels       = 32
+	setLabels       = verbs.DiskLabelsMask
 )
 
 // putNode registers a node or changes what the mask names. The node's disks follow, see updateDisksOf.

@@ -2,6 +2,7 @@ package cdc
 
 import (
 	"fmt"
+	"strings"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/verbs"
@@ -25,4 +26,16 @@ func dropEarlyActor(r *wire.CdcRequest, current uint32) {
 	if r.Actor != nil && current < wire.ActorVersion {
 		r.Actor = nil
 	}
+}
+
+// withTextOfVersion removes from a refusal of validate what an entry's version does not have, so that old and new
+// binaries give the same reply.
+func withTextOfVersion(e *wire.Error, version uint32) *wire.Error {
+	if version < wire.MonthlyVersion {
+		e.Text = strings.Replace(e.Text, "weekly, monthly", "weekly", 1)
+	}
+	if version < wire.DriveVersion {
+		e.Text = strings.Replace(e.Text, "bits 1 to 32", "bits 1 to 16", 1)
+	}
+	return e
 }

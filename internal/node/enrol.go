@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/clusterfacts"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/wire"
 )
@@ -210,5 +211,5 @@ func diskChange(facts *wire.Facts, node eggs.NodeID, d *wire.DiskStatus) *wire.P
 // Bits of PutDisk.mask.
 const (
 	diskNodeMask   = 8
-	diskLabelsMask = 32
+	diskLabelsMask = verbs.DiskLabelsMask
 )

@@ -26,6 +26,14 @@ func moveFields(r request) protocols {
 	return needs(wire.ObjectLockVersion, r.GetRenameFile().GetObjectLock() != nil)
 }
 
+// DiskLabelsMask is the bit of PutDisk.mask that sets path and drive.
+const DiskLabelsMask = 32
+
+func diskFields(r request) protocols {
+	mask, d := r.GetPutDisk().GetMask(), r.GetPutDisk().GetDisk()
+	return needs(wire.DriveVersion, mask&DiskLabelsMask != 0 || d.GetPath() != "" || d.GetDrive() != "")
+}
+
 func keyFields(r request) protocols {
 	return needs(wire.VolumesVersion, r.GetPutKey().GetKey().GetVolume() != 0)
 }

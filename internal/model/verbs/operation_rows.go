@@ -39,7 +39,7 @@ var operationRows = []Operation{
 		newLink, opGrows, Bytes | Files | Stored, mirrorOnly,
 	},
 	{&wire.CdcRequest_PutNode{}, Fact, always, noOpFields, noNames, noOpSpace, noLimit, anyone},
-	{&wire.CdcRequest_PutDisk{}, Fact, always, noOpFields, noNames, noOpSpace, noLimit, anyone},
+	{&wire.CdcRequest_PutDisk{}, Fact, always, diskFields, noNames, noOpSpace, noLimit, anyone},
 	{&wire.CdcRequest_PutReplicas{}, Fact, always, noOpFields, noNames, noOpSpace, noLimit, anyone},
 	{&wire.CdcRequest_RemoveNode{}, Fact, always, noOpFields, noNames, noOpSpace, noLimit, anyone},
 	{&wire.CdcRequest_PutCluster{}, Fact, always, noOpFields, noNames, noOpSpace, noLimit, anyone},
