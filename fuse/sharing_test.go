@@ -3,6 +3,7 @@ package fuse
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -202,6 +203,8 @@ func TestChangeOutlivesItsBase(t *testing.T) {
 	r.holds("f", next)
 }
 
+var sharingSteps = flag.Int("sharing-steps", 1500, "steps of TestRandomSharing")
+
 // TestRandomSharing changes, copies, links, moves and deletes files on two mounts in turn, and compares them with byte
 // slices. The collector runs in between.
 func TestRandomSharing(t *testing.T) {
@@ -211,7 +214,7 @@ func TestRandomSharing(t *testing.T) {
 	for _, behind := range []bool{false, true} {
 		t.Run(fmt.Sprint("write-behind=", behind), func(t *testing.T) {
 			m := &sharingModel{newClusterMount(t, true, behind), seed.Rand(t, 0), map[string][]byte{}}
-			for step := range 1500 {
+			for step := range *sharingSteps {
 				if m.step(); step%20 == 19 {
 					m.collect()
 					for name, want := range m.files {

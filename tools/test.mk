@@ -111,7 +111,8 @@ kernel-test: $(if $(KERNEL),,$(DEBIAN_KERNEL)/vmlinuz) ## test mounts under qemu
 	@$(if $(KERNEL),tools/kernel/fetch.sh $(BIN)/kernel/given '$(KERNEL)')
 	@$(GO) build -o $(BIN)/kernel/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
 	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse ./jepsen
-	@tools/kernel/run.sh $(if $(KERNEL),$(BIN)/kernel/given,$(DEBIAN_KERNEL)) $(BIN)/kernel run/kernel '$(value PART)'
+	@tools/kernel/run.sh $(if $(KERNEL),$(BIN)/kernel/given,$(DEBIAN_KERNEL)) $(BIN)/kernel run/kernel '$(value PART)' \
+	  -sharing-steps=100
 
 lint: $(TOOLS)/staticcheck $(TOOLS)/gofumpt ## run gofumpt, vet and staticcheck on all code; part of make check
 	@files=$$(git ls-files -co --exclude-standard '*.go' ':!*.pb.go') && out=$$($(TOOLS)/gofumpt -l $$files) || exit 1; \
