@@ -125,7 +125,7 @@ func (f *notifyFlags) check(ctx context.Context, o *options) (alert.Check, error
 	}
 	var text strings.Builder
 	err = printStatus(&text, st, paths)
-	return alert.Check{Problems: f.problems(st), Status: text.String()}, err
+	return alert.Check{Problems: f.problems(st), Status: text.String(), Partial: st.NoMajority()}, err
 }
 
 // problems returns the problems and warnings that call for a notification.
