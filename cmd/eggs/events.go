@@ -29,7 +29,7 @@ func eventsCommand(o *options) *cobra.Command {
 last 100 events since it started. With --follow it keeps printing new ones.
 
 It also shows who changed policies, keys, volumes, snapshots, schedules, mirrors, nodes and
-disks, evicted a client, or ran 'eggs gc --now'. Each node keeps the last 1,000 of these
+disks, evicted a client, or ran 'eggs gc --now'. Each node keeps up to 1,000 of these
 events until it stops, and writes them to its log. A restricted key sees only its own; one
 that is confined to a volume is refused.
 

@@ -51,7 +51,7 @@ type Log struct {
 type entry struct {
 	change
 	level   slog.Level
-	by      actor.Actor // zero: the node itself
+	by      actor.Actor
 	keyName string
 }
 
@@ -104,8 +104,9 @@ func (l *Log) Served(ctx context.Context, req, reply wire.Message, err error) {
 
 // Evicted adds the event of a client that the node has evicted by itself.
 func (l *Log) Evicted(client uint64, p *wire.Process) {
-	l.add(entry{level: slog.LevelWarn, change: changef("evicted client %016x, which does not respond: pid %d on %s",
-		client, p.GetPid(), display.Cell(p.GetHost()))})
+	c := changef("evicted client %016x, which does not respond: pid %d on %s",
+		client, p.GetPid(), display.Cell(p.GetHost()))
+	l.add(entry{level: slog.LevelWarn, change: c, by: actor.Actor{Program: "eggsnode"}})
 }
 
 // List returns the events that the peer of a handler's context may see, oldest first.
@@ -212,5 +213,23 @@ func (l *Log) write(e entry, path string) {
 		text = fmt.Sprintf("%s (%s)", text, e.by.Describe(e.keyName))
 	}
 	l.log.Log(context.Background(), e.level, text)
-	l.events = append(l.events[max(0, len(l.events)+1-maxEvents):], event)
+	l.events = append(l.events, event)
+	if len(l.events) > maxEvents {
+		l.dropOne()
+	}
+}
+
+// dropOne forgets the oldest event of the actor who has the most. Otherwise the snapshots of a mirror's rounds would
+// displace all other changes within hours. mu is held.
+func (l *Log) dropOne() {
+	counts := map[actor.Actor]int{}
+	most, oldest := 0, 0
+	for i, e := range slices.Backward(l.events) {
+		by := actor.FromWire(e.Actor)
+		counts[by]++
+		if counts[by] >= most {
+			most, oldest = counts[by], i
+		}
+	}
+	l.events = slices.Delete(l.events, oldest, oldest+1)
 }

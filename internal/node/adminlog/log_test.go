@@ -66,3 +66,15 @@ func TestUnknownPath(t *testing.T) {
 		l.add(entry{change: changef("changed").at(uint64(eggs.Root), "")})
 	})
 }
+
+// TestBusyActorDisplacesNoOther: a mirror creates and removes a snapshot in each round.
+func TestBusyActorDisplacesNoOther(t *testing.T) {
+	l := New(slog.New(slog.DiscardHandler), nil)
+	l.write(entry{change: changef("set a policy"), by: actor.Actor{Host: "admin"}}, "")
+	for i := range maxEvents {
+		l.write(entry{change: changef("round %d", i), by: actor.Actor{Host: "mirror"}}, "")
+	}
+	if len(l.events) != maxEvents || l.events[0].Text != "set a policy" || l.events[1].Text != "round 1" {
+		t.Errorf("%d events, which begin with %v", len(l.events), l.events[:2])
+	}
+}
