@@ -118,11 +118,22 @@ var errExpired = errors.New("no progress")
 func newTimeout(parent context.Context, limit time.Duration, awaited *Meter) (context.Context, context.CancelFunc) {
 	t := &timeout{Context: parent, limit: limit, awaited: awaited}
 	t.observer = observer{&t.own, observersOf(parent)}
-	t.inner, t.end = context.WithCancelCause(parent)
+	t.inner, t.end = context.WithCancelCause(cancellerOf(parent))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.timer = time.AfterFunc(limit, t.check)
 	return t, t.cancel
+}
+
+type timeoutKey struct{}
+
+// cancellerOf returns a context that ends with ctx. Behind a context with a value, package context does not find the
+// AfterFunc of a timeout, and would watch it with a goroutine.
+func cancellerOf(ctx context.Context) context.Context {
+	if outer, ok := ctx.Value(timeoutKey{}).(*timeout); ok && outer.Done() == ctx.Done() {
+		return outer.inner
+	}
+	return ctx
 }
 
 func (t *timeout) check() {
@@ -157,8 +168,11 @@ func (t *timeout) Err() error {
 }
 
 func (t *timeout) Value(key any) any {
-	if key == (observersKey{}) {
+	switch key.(type) {
+	case observersKey:
 		return &t.observer
+	case timeoutKey:
+		return t
 	}
 	return t.Context.Value(key)
 }
