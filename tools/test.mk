@@ -106,7 +106,7 @@ check-kernel: $(DEBIAN_KERNEL)/vmlinuz
 	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse
 	@tools/kernel/run.sh $(DEBIAN_KERNEL) $(BIN)/kernel $(RESULTS)/kernel '$(KERNEL_SAMPLE)'
 
-kernel-test: $(if $(KERNEL),,$(DEBIAN_KERNEL)/vmlinuz) ## test mounts under qemu on Debian's kernel, or on KERNEL; PART=regexp chooses tests, RESUME=1 omits those that passed (over an hour)
+kernel-test: $(if $(KERNEL),,$(DEBIAN_KERNEL)/vmlinuz) ## test mounts under qemu on Debian's kernel, or on KERNEL; PART=regexp chooses tests, RESUME=1 omits those that passed (about an hour)
 	@tools/needs.sh qemu-system-x86_64 fusermount3 mkfs.xfs setfacl setfattr /usr/bin/python3
 	@$(if $(KERNEL),tools/kernel/fetch.sh $(BIN)/kernel/given '$(KERNEL)')
 	@$(GO) build -o $(BIN)/kernel/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
