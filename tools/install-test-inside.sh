@@ -76,6 +76,18 @@ node=$(systemctl show -P MainPID eggsnode)
 [ "$(stat -c %U /proc/$node)" = eggsfs ]
 [ "$(cat /proc/$node/timerslack_ns)" = 500000 ]
 
+say "the alert timer reports that backups are off"
+echo 'COMMAND="cat >>/tmp/alerts"' >/etc/eggsfs/alert.conf
+echo EGGS_KEY_FILE=/var/lib/eggsfs/cluster.key >>/etc/eggsfs/alert.conf
+mkdir /run/systemd/system/eggs-alert.timer.d
+printf '[Timer]\nOnCalendar=*:*:0/3\nAccuracySec=1\n' >/run/systemd/system/eggs-alert.timer.d/soon.conf
+systemctl daemon-reload
+systemctl start eggs-alert.timer
+await grep -q 'not backed up' /tmp/alerts
+systemctl stop eggs-alert.timer
+await has eggs-alert.service ActiveState=inactive Result=success
+rm /etc/eggsfs/alert.conf
+
 say "a mount by fstab: mount -a, and systemd"
 mkdir /mnt/eggs
 echo "127.0.0.1:3447 /mnt/eggs eggs _netdev,nofail,x-systemd.mount-timeout=6min 0 0" >>/etc/fstab
