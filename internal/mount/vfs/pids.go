@@ -6,7 +6,8 @@ import "slices"
 // ended, except for the first. Live ones always stay.
 func withProcess(procs Processes, list []uint32, pid uint32) []uint32 {
 	if len(list) >= max(maxWriters, cap(list)) {
-		list = slices.Concat(list[:1], slices.DeleteFunc(slices.Clone(list[1:]), procs.Gone))
+		ended := func(pid uint32) bool { return pid != 0 && procs.Gone(pid) } // 0 is any of another pid namespace
+		list = slices.Concat(list[:1], slices.DeleteFunc(slices.Clone(list[1:]), ended))
 		list = slices.Grow(list, len(list))
 	}
 	return append(list, pid)

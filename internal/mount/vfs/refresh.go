@@ -129,13 +129,9 @@ func (f *file) addMapper(thread uint32) {
 	pid := f.fs.procs.ProcessOf(thread)
 	f.io.Lock()
 	defer f.io.Unlock()
-	if slices.Contains(f.mappers, pid) {
-		return
+	if !slices.Contains(f.mappers, pid) {
+		f.mappers = withProcess(f.fs.procs, f.mappers, pid)
 	}
-	if len(f.mappers) >= max(maxWriters, cap(f.mappers)) { // live ones stay, or an unlock would miss its pages
-		f.mappers = slices.DeleteFunc(f.mappers, func(pid uint32) bool { return pid != 0 && f.fs.procs.Gone(pid) })
-	}
-	f.mappers = append(f.mappers, pid)
 }
 
 // adopt makes a published version the content. io is held.
