@@ -47,7 +47,7 @@ func (s *Store) Put(from *wire.Hello, confinedTo eggs.InodeID, body []byte) erro
 		report.Rows = rowsToWire(sumOf(rows))
 	}
 	if s.bytes+report.SizeVT() > maxStoredBytes {
-		return eggs.E("load.Put", eggs.Busy, "the node has no room for another load report")
+		return eggs.E("load.Put", eggs.Busy, "the node has reached its memory limit for load reports")
 	}
 	r := &storedReport{}
 	if r.encoded, err = report.MarshalVT(); err != nil {
