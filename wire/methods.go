@@ -39,13 +39,14 @@ const (
 	MethodReplaceBlocks Method = 23 // ReplaceBlocks, ReplaceBlocksReply
 	MethodReportLoad    Method = 24 // LoadReport, LoadReportReply
 	MethodNotice        Method = 25 // Notice, Empty
+	MethodRecordCheck   Method = 26 // CheckRecord, Empty
 )
 
 var methodNames = [...]string{
 	"none", "Shard", "ShardQuery", "Cdc", "CdcQuery", "WatchRoutes", "NodeStatus",
 	"HostGroup", "ChangeMembers", "Ping", "Quiet", "HoldViews", "SurveyGroup", "CopyGroup", "EraseLeaked",
 	"HashGroups", "WatchRecalls", "KeepLeases", "ChangeKey",
-	"RenewKey", "ListClients", "AddDisk", "Heartbeat", "ReplaceBlocks", "ReportLoad", "Notice",
+	"RenewKey", "ListClients", "AddDisk", "Heartbeat", "ReplaceBlocks", "ReportLoad", "Notice", "RecordCheck",
 }
 
 // String returns the method's name, or its number when it has none here.

@@ -73,7 +73,7 @@ func (x RebalanceStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RebalanceStatus_State.Descriptor instead.
 func (RebalanceStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type ChangeMembers_Change int32
@@ -125,7 +125,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{28, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -805,6 +805,8 @@ type NodeStatus struct {
 	Mirrors       *MirrorSummary   `protobuf:"bytes,35,opt,name=mirrors,proto3" json:"mirrors,omitempty"`                             // on the CDC's leader, if it has something to report. Since version 17
 	Notes         []string         `protobuf:"bytes,36,rep,name=notes,proto3" json:"notes,omitempty"`                                 // warnings that do not affect the health; optional
 	DataStalled   bool             `protobuf:"varint,37,opt,name=data_stalled,json=dataStalled,proto3" json:"data_stalled,omitempty"` // it is not ready since its data directory is stalled; optional
+	Warnings      []*Problem       `protobuf:"bytes,40,rep,name=warnings,proto3" json:"warnings,omitempty"`                           // they call for action, and do not affect the health; optional
+	Check         *CheckRecord     `protobuf:"bytes,41,opt,name=check,proto3" json:"check,omitempty"`                                 // the newest that it was given; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1077,6 +1079,98 @@ func (x *NodeStatus) GetDataStalled() bool {
 	return false
 }
 
+func (x *NodeStatus) GetWarnings() []*Problem {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetCheck() *CheckRecord {
+	if x != nil {
+		return x.Check
+	}
+	return nil
+}
+
+// CheckRecord is what runs of fsck have found, and no later one has seen repaired. Every node stores a copy, and the one
+// with the highest sequence counts. Since version 23.
+type CheckRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Findings      []*Problem             `protobuf:"bytes,2,rep,name=findings,proto3" json:"findings,omitempty"`
+	Completed     int64                  `protobuf:"varint,3,opt,name=completed,proto3" json:"completed,omitempty"` // when the last run began that checked everything
+	Scheduled     int64                  `protobuf:"varint,4,opt,name=scheduled,proto3" json:"scheduled,omitempty"` // when the last scheduled run began
+	Running       bool                   `protobuf:"varint,5,opt,name=running,proto3" json:"running,omitempty"`     // that run has not reported its end
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckRecord) Reset() {
+	*x = CheckRecord{}
+	mi := &file_wire_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckRecord) ProtoMessage() {}
+
+func (x *CheckRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckRecord.ProtoReflect.Descriptor instead.
+func (*CheckRecord) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CheckRecord) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *CheckRecord) GetFindings() []*Problem {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+func (x *CheckRecord) GetCompleted() int64 {
+	if x != nil {
+		return x.Completed
+	}
+	return 0
+}
+
+func (x *CheckRecord) GetScheduled() int64 {
+	if x != nil {
+		return x.Scheduled
+	}
+	return 0
+}
+
+func (x *CheckRecord) GetRunning() bool {
+	if x != nil {
+		return x.Running
+	}
+	return false
+}
+
 // MirrorSummary describes the mirrors whose replicas are in this cluster, and the abandoned ones whose source is.
 type MirrorSummary struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -1092,7 +1186,7 @@ type MirrorSummary struct {
 
 func (x *MirrorSummary) Reset() {
 	*x = MirrorSummary{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +1198,7 @@ func (x *MirrorSummary) String() string {
 func (*MirrorSummary) ProtoMessage() {}
 
 func (x *MirrorSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +1211,7 @@ func (x *MirrorSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSummary.ProtoReflect.Descriptor instead.
 func (*MirrorSummary) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MirrorSummary) GetTime() int64 {
@@ -1177,7 +1271,7 @@ type MirrorStatus struct {
 
 func (x *MirrorStatus) Reset() {
 	*x = MirrorStatus{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1189,7 +1283,7 @@ func (x *MirrorStatus) String() string {
 func (*MirrorStatus) ProtoMessage() {}
 
 func (x *MirrorStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1202,7 +1296,7 @@ func (x *MirrorStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorStatus.ProtoReflect.Descriptor instead.
 func (*MirrorStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MirrorStatus) GetVolume() uint64 {
@@ -1268,7 +1362,7 @@ type SnapshotSummary struct {
 
 func (x *SnapshotSummary) Reset() {
 	*x = SnapshotSummary{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1374,7 @@ func (x *SnapshotSummary) String() string {
 func (*SnapshotSummary) ProtoMessage() {}
 
 func (x *SnapshotSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1387,7 @@ func (x *SnapshotSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSummary.ProtoReflect.Descriptor instead.
 func (*SnapshotSummary) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SnapshotSummary) GetTime() int64 {
@@ -1393,7 +1487,7 @@ type OldClients struct {
 
 func (x *OldClients) Reset() {
 	*x = OldClients{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1499,7 @@ func (x *OldClients) String() string {
 func (*OldClients) ProtoMessage() {}
 
 func (x *OldClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1512,7 @@ func (x *OldClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldClients.ProtoReflect.Descriptor instead.
 func (*OldClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *OldClients) GetMounts() uint32 {
@@ -1456,7 +1550,7 @@ type RebalanceStatus struct {
 
 func (x *RebalanceStatus) Reset() {
 	*x = RebalanceStatus{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1562,7 @@ func (x *RebalanceStatus) String() string {
 func (*RebalanceStatus) ProtoMessage() {}
 
 func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1575,7 @@ func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceStatus.ProtoReflect.Descriptor instead.
 func (*RebalanceStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RebalanceStatus) GetState() RebalanceStatus_State {
@@ -1533,7 +1627,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1639,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1652,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BackupStatus) GetDir() string {
@@ -1613,7 +1707,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1719,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1732,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -1714,7 +1808,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1820,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1833,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Work) GetTime() int64 {
@@ -1809,7 +1903,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1915,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +1928,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -1868,7 +1962,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +1974,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +1987,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -1983,13 +2077,15 @@ type DiskStatus struct {
 	Seeks         bool   `protobuf:"varint,17,opt,name=seeks,proto3" json:"seeks,omitempty"`                 // it has no class, and its measured access times are those of a hard disk
 	HungNs        int64  `protobuf:"varint,18,opt,name=hung_ns,json=hungNs,proto3" json:"hung_ns,omitempty"` // for how long it has completed none of its calls; 0 unless that counts as hanging
 	Drive         string `protobuf:"bytes,19,opt,name=drive,proto3" json:"drive,omitempty"`                  // for display: the kernel's name and that in /dev/disk/by-id; the last known if it is not served
+	Corrupting    bool   `protobuf:"varint,25,opt,name=corrupting,proto3" json:"corrupting,omitempty"`       // it has had too many corrupt or unreadable blocks
+	CallNs        int64  `protobuf:"varint,26,opt,name=call_ns,json=callNs,proto3" json:"call_ns,omitempty"` // the mean duration of its recent reads, writes and syncs; 0 if it had too few
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2097,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2110,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -2150,6 +2246,20 @@ func (x *DiskStatus) GetDrive() string {
 	return ""
 }
 
+func (x *DiskStatus) GetCorrupting() bool {
+	if x != nil {
+		return x.Corrupting
+	}
+	return false
+}
+
+func (x *DiskStatus) GetCallNs() int64 {
+	if x != nil {
+		return x.CallNs
+	}
+	return 0
+}
+
 // ScrubStatus is how far a disk is with verifying its blocks.
 type ScrubStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2162,7 +2272,7 @@ type ScrubStatus struct {
 
 func (x *ScrubStatus) Reset() {
 	*x = ScrubStatus{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2284,7 @@ func (x *ScrubStatus) String() string {
 func (*ScrubStatus) ProtoMessage() {}
 
 func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,7 +2297,7 @@ func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubStatus.ProtoReflect.Descriptor instead.
 func (*ScrubStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ScrubStatus) GetOldestNs() int64 {
@@ -2226,7 +2336,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2348,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2361,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -2310,7 +2420,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2322,7 +2432,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2335,7 +2445,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -2394,7 +2504,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2516,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2529,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Event) GetTime() int64 {
@@ -2467,7 +2577,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2479,7 +2589,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2492,7 +2602,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Notice) GetText() string {
@@ -2516,7 +2626,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +2638,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +2651,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Problem) GetWhat() string {
@@ -2592,7 +2702,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2714,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2727,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -2650,7 +2760,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2772,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +2785,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -2697,7 +2807,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2709,7 +2819,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2722,7 +2832,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -2755,7 +2865,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2877,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2890,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -2801,7 +2911,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2813,7 +2923,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2826,7 +2936,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -2854,7 +2964,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +2976,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +2989,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -2923,7 +3033,7 @@ type ReplaceBlocks struct {
 
 func (x *ReplaceBlocks) Reset() {
 	*x = ReplaceBlocks{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2935,7 +3045,7 @@ func (x *ReplaceBlocks) String() string {
 func (*ReplaceBlocks) ProtoMessage() {}
 
 func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2948,7 +3058,7 @@ func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocks.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReplaceBlocks) GetFile() uint64 {
@@ -3018,7 +3128,7 @@ type ReplaceBlocksReply struct {
 
 func (x *ReplaceBlocksReply) Reset() {
 	*x = ReplaceBlocksReply{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3140,7 @@ func (x *ReplaceBlocksReply) String() string {
 func (*ReplaceBlocksReply) ProtoMessage() {}
 
 func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3153,7 @@ func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocksReply.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocksReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReplaceBlocksReply) GetError() *Error {
@@ -3078,7 +3188,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +3200,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +3213,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -3122,7 +3232,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3244,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3257,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -3167,7 +3277,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3289,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3302,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -3213,7 +3323,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3335,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3348,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -3272,7 +3382,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3284,7 +3394,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3297,7 +3407,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListClients) GetLoad() bool {
@@ -3317,7 +3427,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3329,7 +3439,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3342,7 +3452,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{38}
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -3380,7 +3490,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3502,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3515,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{39}
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -3504,7 +3614,7 @@ type LoadReport struct {
 
 func (x *LoadReport) Reset() {
 	*x = LoadReport{}
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +3626,7 @@ func (x *LoadReport) String() string {
 func (*LoadReport) ProtoMessage() {}
 
 func (x *LoadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +3639,7 @@ func (x *LoadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReport.ProtoReflect.Descriptor instead.
 func (*LoadReport) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{40}
+	return file_wire_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LoadReport) GetIntervalNs() int64 {
@@ -3567,7 +3677,7 @@ type LoadRow struct {
 
 func (x *LoadRow) Reset() {
 	*x = LoadRow{}
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3579,7 +3689,7 @@ func (x *LoadRow) String() string {
 func (*LoadRow) ProtoMessage() {}
 
 func (x *LoadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3592,7 +3702,7 @@ func (x *LoadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRow.ProtoReflect.Descriptor instead.
 func (*LoadRow) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{41}
+	return file_wire_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LoadRow) GetActor() *Actor {
@@ -3645,7 +3755,7 @@ type LoadReportReply struct {
 
 func (x *LoadReportReply) Reset() {
 	*x = LoadReportReply{}
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3657,7 +3767,7 @@ func (x *LoadReportReply) String() string {
 func (*LoadReportReply) ProtoMessage() {}
 
 func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3670,7 +3780,7 @@ func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReportReply.ProtoReflect.Descriptor instead.
 func (*LoadReportReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{42}
+	return file_wire_node_proto_rawDescGZIP(), []int{43}
 }
 
 type Ping struct {
@@ -3681,7 +3791,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3693,7 +3803,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3706,7 +3816,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{43}
+	return file_wire_node_proto_rawDescGZIP(), []int{44}
 }
 
 type Pong struct {
@@ -3719,7 +3829,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3731,7 +3841,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3744,7 +3854,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{44}
+	return file_wire_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -3772,7 +3882,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3784,7 +3894,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3797,7 +3907,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{45}
+	return file_wire_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -3825,7 +3935,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3837,7 +3947,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3850,7 +3960,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{46}
+	return file_wire_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -3907,7 +4017,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +4029,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +4042,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{47}
+	return file_wire_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -3968,7 +4078,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3980,7 +4090,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3993,7 +4103,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{48}
+	return file_wire_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -4021,7 +4131,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[49]
+	mi := &file_wire_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4033,7 +4143,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[49]
+	mi := &file_wire_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4046,7 +4156,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{49}
+	return file_wire_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -4135,7 +4245,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
 	"\amembers\x18\x03 \x01(\fR\amembers\x12!\n" +
-	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\x95\n" +
+	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xf3\n" +
 	"\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
@@ -4176,7 +4286,15 @@ const file_wire_node_proto_rawDesc = "" +
 	"\tsnapshots\x18\" \x01(\v2\x1a.eggs.wire.SnapshotSummaryR\tsnapshots\x122\n" +
 	"\amirrors\x18# \x01(\v2\x18.eggs.wire.MirrorSummaryR\amirrors\x12\x14\n" +
 	"\x05notes\x18$ \x03(\tR\x05notes\x12!\n" +
-	"\fdata_stalled\x18% \x01(\bR\vdataStalled\"\xe9\x01\n" +
+	"\fdata_stalled\x18% \x01(\bR\vdataStalled\x12.\n" +
+	"\bwarnings\x18( \x03(\v2\x12.eggs.wire.ProblemR\bwarnings\x12,\n" +
+	"\x05check\x18) \x01(\v2\x16.eggs.wire.CheckRecordR\x05check\"\xaf\x01\n" +
+	"\vCheckRecord\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
+	"\bfindings\x18\x02 \x03(\v2\x12.eggs.wire.ProblemR\bfindings\x12\x1c\n" +
+	"\tcompleted\x18\x03 \x01(\x03R\tcompleted\x12\x1c\n" +
+	"\tscheduled\x18\x04 \x01(\x03R\tscheduled\x12\x18\n" +
+	"\arunning\x18\x05 \x01(\bR\arunning\"\xe9\x01\n" +
 	"\rMirrorSummary\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x18\n" +
@@ -4260,7 +4378,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06voters\x18\a \x03(\x06R\x06voters\x12\x1a\n" +
 	"\blearners\x18\b \x03(\x06R\blearners\x12\x18\n" +
-	"\achanged\x18\t \x01(\x04R\achanged\"\xfb\x03\n" +
+	"\achanged\x18\t \x01(\x04R\achanged\"\xb4\x04\n" +
 	"\n" +
 	"DiskStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -4283,7 +4401,11 @@ const file_wire_node_proto_rawDesc = "" +
 	"lostBlocks\x12\x14\n" +
 	"\x05seeks\x18\x11 \x01(\bR\x05seeks\x12\x17\n" +
 	"\ahung_ns\x18\x12 \x01(\x03R\x06hungNs\x12\x14\n" +
-	"\x05drive\x18\x13 \x01(\tR\x05drive\"Z\n" +
+	"\x05drive\x18\x13 \x01(\tR\x05drive\x12\x1e\n" +
+	"\n" +
+	"corrupting\x18\x19 \x01(\bR\n" +
+	"corrupting\x12\x17\n" +
+	"\acall_ns\x18\x1a \x01(\x03R\x06callNs\"Z\n" +
 	"\vScrubStatus\x12\x1b\n" +
 	"\toldest_ns\x18\x01 \x01(\x03R\boldestNs\x12\x18\n" +
 	"\aoverdue\x18\x02 \x01(\bR\aoverdue\x12\x14\n" +
@@ -4446,7 +4568,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -4458,124 +4580,128 @@ var file_wire_node_proto_goTypes = []any{
 	(*RouteDisk)(nil),          // 7: eggs.wire.RouteDisk
 	(*GetNodeStatus)(nil),      // 8: eggs.wire.GetNodeStatus
 	(*NodeStatus)(nil),         // 9: eggs.wire.NodeStatus
-	(*MirrorSummary)(nil),      // 10: eggs.wire.MirrorSummary
-	(*MirrorStatus)(nil),       // 11: eggs.wire.MirrorStatus
-	(*SnapshotSummary)(nil),    // 12: eggs.wire.SnapshotSummary
-	(*OldClients)(nil),         // 13: eggs.wire.OldClients
-	(*RebalanceStatus)(nil),    // 14: eggs.wire.RebalanceStatus
-	(*BackupStatus)(nil),       // 15: eggs.wire.BackupStatus
-	(*Minute)(nil),             // 16: eggs.wire.Minute
-	(*Work)(nil),               // 17: eggs.wire.Work
-	(*Durations)(nil),          // 18: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 19: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 20: eggs.wire.DiskStatus
-	(*ScrubStatus)(nil),        // 21: eggs.wire.ScrubStatus
-	(*DiskWork)(nil),           // 22: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 23: eggs.wire.MemberStatus
-	(*Event)(nil),              // 24: eggs.wire.Event
-	(*Notice)(nil),             // 25: eggs.wire.Notice
-	(*Problem)(nil),            // 26: eggs.wire.Problem
-	(*HostGroup)(nil),          // 27: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 28: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 29: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 30: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 31: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 32: eggs.wire.AddDiskReply
-	(*ReplaceBlocks)(nil),      // 33: eggs.wire.ReplaceBlocks
-	(*ReplaceBlocksReply)(nil), // 34: eggs.wire.ReplaceBlocksReply
-	(*ChangeKey)(nil),          // 35: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 36: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 37: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 38: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 39: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 40: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 41: eggs.wire.ClientConnection
-	(*LoadReport)(nil),         // 42: eggs.wire.LoadReport
-	(*LoadRow)(nil),            // 43: eggs.wire.LoadRow
-	(*LoadReportReply)(nil),    // 44: eggs.wire.LoadReportReply
-	(*Ping)(nil),               // 45: eggs.wire.Ping
-	(*Pong)(nil),               // 46: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 47: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 48: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 49: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 50: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 51: eggs.wire.KeptLease
-	(*Error)(nil),              // 52: eggs.wire.Error
-	(*Process)(nil),            // 53: eggs.wire.Process
-	(*Actor)(nil),              // 54: eggs.wire.Actor
-	(*SpanPolicy)(nil),         // 55: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 56: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 57: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 58: eggs.wire.Facts
-	(*Safety)(nil),             // 59: eggs.wire.Safety
-	(*Lineage)(nil),            // 60: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 61: eggs.wire.FactsDelta
-	(*VolumeList)(nil),         // 62: eggs.wire.VolumeList
-	(*NamedSnapshot)(nil),      // 63: eggs.wire.NamedSnapshot
-	(*SnapshotSchedule)(nil),   // 64: eggs.wire.SnapshotSchedule
-	(*RegistrationState)(nil),  // 65: eggs.wire.RegistrationState
+	(*CheckRecord)(nil),        // 10: eggs.wire.CheckRecord
+	(*MirrorSummary)(nil),      // 11: eggs.wire.MirrorSummary
+	(*MirrorStatus)(nil),       // 12: eggs.wire.MirrorStatus
+	(*SnapshotSummary)(nil),    // 13: eggs.wire.SnapshotSummary
+	(*OldClients)(nil),         // 14: eggs.wire.OldClients
+	(*RebalanceStatus)(nil),    // 15: eggs.wire.RebalanceStatus
+	(*BackupStatus)(nil),       // 16: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 17: eggs.wire.Minute
+	(*Work)(nil),               // 18: eggs.wire.Work
+	(*Durations)(nil),          // 19: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 20: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 21: eggs.wire.DiskStatus
+	(*ScrubStatus)(nil),        // 22: eggs.wire.ScrubStatus
+	(*DiskWork)(nil),           // 23: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 24: eggs.wire.MemberStatus
+	(*Event)(nil),              // 25: eggs.wire.Event
+	(*Notice)(nil),             // 26: eggs.wire.Notice
+	(*Problem)(nil),            // 27: eggs.wire.Problem
+	(*HostGroup)(nil),          // 28: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 29: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 30: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 31: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 32: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 33: eggs.wire.AddDiskReply
+	(*ReplaceBlocks)(nil),      // 34: eggs.wire.ReplaceBlocks
+	(*ReplaceBlocksReply)(nil), // 35: eggs.wire.ReplaceBlocksReply
+	(*ChangeKey)(nil),          // 36: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 37: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 38: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 39: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 40: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 41: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 42: eggs.wire.ClientConnection
+	(*LoadReport)(nil),         // 43: eggs.wire.LoadReport
+	(*LoadRow)(nil),            // 44: eggs.wire.LoadRow
+	(*LoadReportReply)(nil),    // 45: eggs.wire.LoadReportReply
+	(*Ping)(nil),               // 46: eggs.wire.Ping
+	(*Pong)(nil),               // 47: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 48: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 49: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 50: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 51: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 52: eggs.wire.KeptLease
+	(*Error)(nil),              // 53: eggs.wire.Error
+	(*Process)(nil),            // 54: eggs.wire.Process
+	(*Actor)(nil),              // 55: eggs.wire.Actor
+	(*SpanPolicy)(nil),         // 56: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 57: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 58: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 59: eggs.wire.Facts
+	(*Safety)(nil),             // 60: eggs.wire.Safety
+	(*Lineage)(nil),            // 61: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 62: eggs.wire.FactsDelta
+	(*VolumeList)(nil),         // 63: eggs.wire.VolumeList
+	(*NamedSnapshot)(nil),      // 64: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 65: eggs.wire.SnapshotSchedule
+	(*RegistrationState)(nil),  // 66: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	52, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	53, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
-	54, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
+	53, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	54, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	55, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
 	6,  // 3: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 4: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	55, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	56, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 6: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	56, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
-	19, // 8: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	20, // 9: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	24, // 10: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	26, // 11: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	23, // 12: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	57, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	58, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	16, // 15: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	17, // 16: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	59, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	60, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	15, // 19: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	61, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
-	14, // 21: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
-	13, // 22: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	62, // 23: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
-	12, // 24: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
-	10, // 25: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
-	11, // 26: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
-	63, // 27: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
-	63, // 28: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
-	64, // 29: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
-	41, // 30: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
-	0,  // 31: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	18, // 32: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	18, // 33: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	18, // 34: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	22, // 35: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	21, // 36: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	54, // 37: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
-	52, // 38: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 39: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	52, // 40: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	52, // 41: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	20, // 42: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	52, // 43: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	52, // 44: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	52, // 45: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	41, // 46: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	53, // 47: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	42, // 48: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
-	43, // 49: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
-	54, // 50: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
-	65, // 51: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	48, // 52: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	51, // 53: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	48, // 54: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	57, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	20, // 8: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	21, // 9: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	25, // 10: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	27, // 11: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	24, // 12: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	58, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	59, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	17, // 15: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	18, // 16: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	60, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	61, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	16, // 19: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	62, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	15, // 21: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
+	14, // 22: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
+	63, // 23: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	13, // 24: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
+	11, // 25: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
+	27, // 26: eggs.wire.NodeStatus.warnings:type_name -> eggs.wire.Problem
+	10, // 27: eggs.wire.NodeStatus.check:type_name -> eggs.wire.CheckRecord
+	27, // 28: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
+	12, // 29: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
+	64, // 30: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
+	64, // 31: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	65, // 32: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	42, // 33: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
+	0,  // 34: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	19, // 35: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	19, // 36: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	19, // 37: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	23, // 38: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	22, // 39: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	55, // 40: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
+	53, // 41: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 42: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	53, // 43: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	53, // 44: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	21, // 45: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	53, // 46: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	53, // 47: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	53, // 48: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	42, // 49: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	54, // 50: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	43, // 51: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
+	44, // 52: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
+	55, // 53: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
+	66, // 54: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	49, // 55: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	52, // 56: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	49, // 57: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -4593,7 +4719,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

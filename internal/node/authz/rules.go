@@ -61,6 +61,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodListClients:   {minRole: auth.Operator},
 	wire.MethodChangeKey:     {minRole: auth.Operator},
 	wire.MethodNotice:        {minRole: auth.Operator},
+	wire.MethodRecordCheck:   {minRole: auth.Operator},
 	wire.MethodAddDisk:       {minRole: auth.Operator},
 	wire.MethodReplaceBlocks: {minRole: auth.Operator},
 }
