@@ -36,10 +36,11 @@ func (s *Server) admit(d *service) {
 		})
 		return
 	}
-	v := s.volumes[d.diskDir.Device()]
+	pool := d.diskDir.Backing().Pool
+	v := s.volumes[pool]
 	if v == nil {
-		v = &volume{reserve: s.config.Reserve}
-		s.volumes[d.diskDir.Device()] = v
+		v = &volume{reserve: s.config.Reserve, used: map[uint64]uint64{}}
+		s.volumes[pool] = v
 	}
 	v.join(d)
 	d.volume = v

@@ -97,6 +97,7 @@ func (s *service) probeNow(r *probeRun) {
 	}
 	busy := eggs.KindOf(err) == eggs.Busy
 	if err == nil {
+		space = s.volume.poolSpace(s.diskDir.Backing().DataSet, space)
 		s.segments.Losses.Check()
 		s.segments.Tick()
 		if scrubber := s.scrubber.Load(); scrubber != nil && s.segments.Losses.Pending() {

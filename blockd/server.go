@@ -89,7 +89,7 @@ type Server struct {
 	mu        sync.RWMutex // guards the following
 	services  []*service   // as configured, then as attached; replaced as a whole
 	byID      map[eggs.DiskID]*service
-	volumes   map[uint64]*volume // by device
+	volumes   map[uint64]*volume // by disk.Backing.Pool
 
 	cache *segment.Cache
 	slots *slots

@@ -8,7 +8,7 @@ import (
 	"eggsfs/internal/blockstore/disk"
 )
 
-// volume is one file system, which several disk directories may share: ten
+// volume is one file system or pool, which several disk directories may share: ten
 // simulated disks on one must not report its space ten times.
 type volume struct {
 	reserve uint64 // bytes left free for other users of the file system, such as the log and state
@@ -17,6 +17,8 @@ type volume struct {
 	dirs    []*service
 	foreign int    // directories of other nodes that take blocks
 	pending uint64 // bytes of puts that were admitted and are not finished
+
+	used map[uint64]uint64 // bytes by disk.Backing.DataSet
 }
 
 func (v *volume) join(d *service) {
@@ -25,21 +27,21 @@ func (v *volume) join(d *service) {
 	v.mu.Unlock()
 }
 
-// Device returns a number that is the same for the disks of one file system, or 0 if the disk was never served.
-func (s *Server) Device(id eggs.DiskID) uint64 {
+// Backing returns the storage of a disk, or the zero value if the disk was never served.
+func (s *Server) Backing(id eggs.DiskID) disk.Backing {
 	if d := s.find(id); d != nil {
-		return d.diskDir.Device()
+		return d.diskDir.Backing()
 	}
-	return 0
+	return disk.Backing{}
 }
 
-// SetForeignDirs says how many disks of other nodes share the space of each device.
-func (s *Server) SetForeignDirs(count func(device uint64) int) {
+// SetForeignDirs says how many disks of other nodes share the space of each pool.
+func (s *Server) SetForeignDirs(count func(pool uint64) int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for device, v := range s.volumes {
+	for pool, v := range s.volumes {
 		v.mu.Lock()
-		v.foreign = count(device)
+		v.foreign = count(pool)
 		v.mu.Unlock()
 	}
 }
@@ -49,6 +51,19 @@ func (s *Server) Retire(id eggs.DiskID) {
 	if d := s.find(id); d != nil {
 		d.spaceless.Store(true)
 	}
+}
+
+// poolSpace turns the space of a data set into that of its pool, by adding what the other disks' data sets use.
+func (v *volume) poolSpace(dataSet uint64, space disk.Space) disk.Space {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.used[dataSet] = space.Capacity - min(space.Capacity, space.Free)
+	for other, used := range v.used {
+		if other != dataSet {
+			space.Capacity += used
+		}
+	}
+	return space
 }
 
 // share returns a directory's part of the space, without the reserve.

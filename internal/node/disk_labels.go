@@ -8,7 +8,6 @@ import (
 	"eggsfs/blockd"
 	"eggsfs/cdc"
 	"eggsfs/eggs"
-	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
@@ -38,7 +37,7 @@ func (l *driveLabels) fill(d *wire.DiskStatus, blocks *blockd.Server, facts *wir
 		d.Device = ""
 		drive.label = clusterfacts.Disk(facts, d.Id).GetDrive()
 	case d.Error == "" && drive.opened != d.Opened:
-		drive = openedDrive{d.Opened, disk.DriveLabel(l.root+"/", blocks.Device(eggs.DiskID(d.Id)))}
+		drive = openedDrive{d.Opened, blocks.Backing(eggs.DiskID(d.Id)).Label(l.root + "/")}
 		if l.known == nil {
 			l.known = map[uint64]openedDrive{}
 		}

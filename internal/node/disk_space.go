@@ -12,20 +12,20 @@ import (
 	"eggsfs/wire"
 )
 
-// bootID identifies the running kernel, within which a device number identifies a file system. It is empty if unknown.
+// bootID identifies the running kernel, within which a disk.Backing.Pool is unique. It is empty if unknown.
 var bootID = sync.OnceValue(func() []byte {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return id
 })
 
-// volumeID returns the gossip.DiskInfo.Volume of a device of this machine.
-func volumeID(device uint64) uint64 {
+// volumeID returns the gossip.DiskInfo.Volume of a pool of this machine.
+func volumeID(pool uint64) uint64 {
 	if len(bootID()) == 0 {
 		return 0
 	}
 	h := fnv.New64a()
 	h.Write(bootID())
-	h.Write(binary.LittleEndian.AppendUint64(nil, device))
+	h.Write(binary.LittleEndian.AppendUint64(nil, pool))
 	return h.Sum64()
 }
 
@@ -36,7 +36,7 @@ func diskInfo(blocks *blockd.Server, d *wire.DiskStatus) gossip.DiskInfo {
 		ReadOnly: d.ReadOnly != "", Hung: d.HungNs > 0 && d.ReadOnly == "", Seeks: d.Seeks,
 	}
 	if d.Capacity > 0 {
-		info.Volume = volumeID(blocks.Device(info.ID))
+		info.Volume = volumeID(blocks.Backing(info.ID).Pool)
 	}
 	return info
 }
@@ -58,5 +58,5 @@ func shareSpace(blocks *blockd.Server, me eggs.NodeID, view *gossip.View, facts 
 		}
 	}
 	delete(foreign, 0)
-	blocks.SetForeignDirs(func(device uint64) int { return foreign[volumeID(device)] })
+	blocks.SetForeignDirs(func(pool uint64) int { return foreign[volumeID(pool)] })
 }

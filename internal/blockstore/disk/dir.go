@@ -45,6 +45,7 @@ type Dir struct {
 	dir      *os.File // held open and locked
 	fd       int
 	identity Identity
+	backing  Backing
 	device   uint64
 	inode    uint64
 	fault    func(op, name string) error
@@ -100,6 +101,7 @@ func (f *Dir) open(o Options) error {
 		return wrap(op, f.path, err)
 	}
 	f.device, f.inode = st.Dev, st.Ino
+	f.backing = newBacking(st.Dev, mountOf(f.fd))
 	if o.Fault == nil { // the counters would not show an injected fault
 		f.counters.open(sysfsDir(f.device), unix.Major(f.device) == loopMajor)
 	}
@@ -137,8 +139,8 @@ func (f *Dir) Path() string { return f.path }
 // Identity returns which disk this is.
 func (f *Dir) Identity() Identity { return f.identity }
 
-// Device returns a number that is the same for directories of one file system: they share its free space.
-func (f *Dir) Device() uint64 { return f.device }
+// Backing returns the storage on which the directory was opened.
+func (f *Dir) Backing() Backing { return f.backing }
 
 // Check fails unless the path still leads to this directory, and its identity is still there. So it
 // notices disks that were pulled, unmounted, swapped or emptied.

@@ -2,19 +2,19 @@ package disk
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
-// DriveLabel names the drives below a block device, so that a person can find them: "sdc, ata-MODEL_SERIAL". The drives
-// of a RAID or a logical volume are joined by " + ". It returns "" for a file system without a block device, and never
-// waits for a drive. root has sys and dev.
-func DriveLabel(root string, device uint64) string {
-	drives := drivesBelow(filepath.Join(root, "sys/dev/block", deviceNumber(device)))
-	slices.Sort(drives)
-	drives = slices.Compact(drives)
+// Label names the drives, so that a person can find them: "sdc, ata-MODEL_SERIAL". The drives of a RAID or a logical
+// volume are joined by " + ". It returns "" if no drive is known, and never waits for one. root has sys and dev.
+func (b Backing) Label(root string) string {
+	drives := b.drives(root)
 	for i, drive := range drives {
 		if name := persistentName(filepath.Join(root, "dev/disk/by-id"), drive); name != "" {
 			drives[i] += ", " + name
@@ -58,4 +58,20 @@ func persistentName(byID, drive string) string {
 		return slices.IndexFunc(opaqueNames, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 	}
 	return slices.MinFunc(names, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
+func deviceNumber(device uint64) string {
+	return fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
+}
+
+// wholeDevice resolves a link to a device in sysfs. For a partition it returns the parent directory, its drive.
+func wholeDevice(link string) (string, error) {
+	dir, err := filepath.EvalSymlinks(link)
+	if err != nil {
+		return "", err
+	}
+	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
+		dir = filepath.Dir(dir)
+	}
+	return dir, nil
 }

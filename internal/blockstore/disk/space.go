@@ -15,7 +15,7 @@ type Space struct {
 	NoInodes bool   // no file can be created
 }
 
-// Space asks the file system. Directories with the same Device share the space.
+// Space asks the file system. Directories with the same Backing.Pool share the free space.
 func (f *Dir) Space() (Space, error) {
 	var st unix.Statfs_t
 	if err := unix.Fstatfs(f.fd, &st); err != nil {

@@ -6,11 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/node/config"
+	"eggsfs/wire"
 )
 
 // CheckDiskPath fails if a new disk can't be at path. A missing directory is created, but not its parent: that is a
@@ -58,33 +59,27 @@ func DeviceOf(data, path string) string {
 	if isSimulated(data, path) {
 		return ""
 	}
-	return disk.DeviceOf(path)
+	return strings.Join(disk.BackingOf(path).Devices(), health.DeviceSeparator)
 }
 
 // SharedDevice is a device that holds several disks of this node.
-type SharedDevice struct {
-	device string
-	Paths  []string
-}
+type SharedDevice health.SharedDevice
 
 func (s SharedDevice) String() string {
 	return fmt.Sprintf("disks %s share device %s and fail together, but count as %d disks for redundancy",
-		strings.Join(s.Paths, ", "), s.device, len(s.Paths))
+		strings.Join(s.Paths, ", "), s.Device, len(s.Paths))
 }
 
 // SharedDevices returns the devices that hold more than one disk.
-func (id *Identity) SharedDevices() []SharedDevice {
-	var all []SharedDevice
+func (id *Identity) SharedDevices() (all []SharedDevice) {
+	var disks []*wire.DiskStatus
 	for _, d := range id.Disks {
-		device := DeviceOf(id.Data, d.Path)
-		if device == "" || d.Retired {
-			continue
+		if !d.Retired {
+			disks = append(disks, &wire.DiskStatus{Path: d.Path, Device: DeviceOf(id.Data, d.Path)})
 		}
-		i := slices.IndexFunc(all, func(s SharedDevice) bool { return s.device == device })
-		if i < 0 {
-			i, all = len(all), append(all, SharedDevice{device: device})
-		}
-		all[i].Paths = append(all[i].Paths, d.Path)
 	}
-	return slices.DeleteFunc(all, func(s SharedDevice) bool { return len(s.Paths) < 2 })
+	for _, shared := range health.SharedDevices(disks) {
+		all = append(all, SharedDevice(shared))
+	}
+	return all
 }

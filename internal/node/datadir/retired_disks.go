@@ -5,9 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
@@ -60,8 +60,8 @@ func isEmptyDisk(path, simulated string) bool {
 	return !onSystemDisk(path)
 }
 
-// onSystemDisk reports whether a path is on the same file system as "/", or can't be read.
+// onSystemDisk reports whether a path is in the same file system or pool as "/", or can't be read.
 func onSystemDisk(path string) bool {
-	var here, system syscall.Stat_t
-	return syscall.Stat(path, &here) != nil || syscall.Stat("/", &system) != nil || here.Dev == system.Dev
+	pool := disk.BackingOf(path).Pool
+	return pool == 0 || isMissing(path) || pool == disk.BackingOf("/").Pool
 }

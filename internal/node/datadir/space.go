@@ -2,7 +2,7 @@ package datadir
 
 import (
 	"fmt"
-	"syscall"
+	"slices"
 
 	"github.com/dustin/go-humanize"
 
@@ -21,7 +21,7 @@ const (
 // Space is the space on the data directory's file system, in bytes.
 type Space struct {
 	Free, Capacity uint64
-	own            bool // no disk for blocks is on it
+	own            bool // no disk for blocks shares it; only determined while the space is low
 
 	Oversized []eggs.GroupID // their snapshots did not fit lately
 }
@@ -33,6 +33,8 @@ func (s Space) MinFree(reserve uint64) uint64 { return min(reserve/2, s.Capacity
 func (s Space) Short(reserve uint64) bool {
 	return s.Capacity > 0 && s.Free < s.MinFree(reserve)
 }
+
+func (s Space) low() bool { return s.Free*100 < s.Capacity*warnPart }
 
 // Problem reports that the space for log and state runs out. It is nil while there is enough.
 func (s Space) Problem(me, data string, reserve uint64) *wire.Problem {
@@ -53,7 +55,7 @@ func (s Space) Problem(me, data string, reserve uint64) *wire.Problem {
 			Doing: "free up space there, or enlarge the file system; for an hour, or until the node restarts, " +
 				"it gets only replicas that no other node can take",
 		}
-	case s.own && s.Free*100 < s.Capacity*warnPart:
+	case s.own && s.low():
 		return &wire.Problem{
 			Code: "data-low-space", Subject: me,
 			What:  left,
@@ -65,17 +67,14 @@ func (s Space) Problem(me, data string, reserve uint64) *wire.Problem {
 
 // Space reads the space on the data directory's file system. The zero value means that it can't be read.
 func (d *Dir) Space() Space {
-	var here syscall.Stat_t
 	space, err := disk.SpaceAt(d.path)
-	if err != nil || syscall.Stat(d.path, &here) != nil {
+	if err != nil {
 		return Space{}
 	}
-	s := Space{Free: space.Free, Capacity: space.Capacity, own: true}
-	for _, record := range d.Identity().Disks {
-		var there syscall.Stat_t
-		if syscall.Stat(record.Path, &there) == nil && there.Dev == here.Dev {
-			s.own = false
-		}
+	s := Space{Free: space.Free, Capacity: space.Capacity}
+	if s.low() {
+		pool := disk.BackingOf(d.path).Pool
+		s.own = !slices.ContainsFunc(d.Identity().Disks, func(x Disk) bool { return disk.BackingOf(x.Path).Pool == pool })
 	}
 	return s
 }

@@ -20,3 +20,13 @@ func TestSharedDevices(t *testing.T) {
 		t.Errorf("findings: %+v", found)
 	}
 }
+
+// TestOverlappingDevices: logical volumes that have only some drives in common fail together too.
+func TestOverlappingDevices(t *testing.T) {
+	found := checkDevices([]*wire.NodeStatus{{Id: 1, Disks: []*wire.DiskStatus{
+		{Path: "/a", Device: "sda+sdb+sdc"}, {Path: "/b", Device: "sdb+sdc"}, {Path: "/c", Device: "sdd"},
+	}}})
+	if len(found) != 1 || !strings.HasSuffix(found[0].What, "share device sdb+sdc") {
+		t.Errorf("findings: %+v", found)
+	}
+}
