@@ -147,6 +147,7 @@ func (c *Clock) Now() eggs.Time {
 
 // Pong answers another node's request for the time.
 func (c *Clock) Pong() *wire.Pong {
+	c.readShift() // a test that moves all clocks at once must not make them differ
 	now, held := c.now()
 	return &wire.Pong{Clock: int64(now) + int64(held), Held: int64(held)}
 }
