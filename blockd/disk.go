@@ -31,6 +31,7 @@ type service struct {
 	slots   *slots
 	queue   *diskqueue.Queue
 	stats   counters
+	bad     badBlocks
 	probe   probe
 	hang    hangState
 	seeks   atomic.Bool // see Server.measure
@@ -123,6 +124,9 @@ func (s *service) createLayout() error {
 
 // load reads the journal and the directories. A disk that can't be written is loaded all the same.
 func (s *service) load() error {
+	if err := s.loadBadBlocks(); err != nil {
+		return err
+	}
 	if err := s.readOnlyAfter(s.createLayout()); err != nil {
 		return err
 	}
@@ -281,6 +285,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		readsHung, hung = s.hang.times(activity)
 		st.HungNs, st.Seeks = int64(hung), s.seeks.Load()
 		st.LostBlocks = s.segments.Losses.Pending()
+		st.Corrupting = s.bad.corrupting.Load()
 	}
 	s.mu.Lock()
 	err := s.gone

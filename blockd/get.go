@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -189,7 +190,7 @@ func (s *service) readError(id eggs.BlockID, err error) error {
 			Kind: eggs.NotExist,
 		}
 	case eggs.Corrupt:
-		s.stats.corrupt.Add(1)
+		s.noteBadBlock(id, time.Now())
 		s.report("error", err.Error())
 		return err
 	}

@@ -2,6 +2,7 @@ package blockd
 
 import (
 	"fmt"
+	"time"
 
 	"eggsfs/eggs"
 )
@@ -27,7 +28,7 @@ func (s *service) unreadable(id eggs.BlockID, err error) error {
 	if !known {
 		s.stats.unreadable.Add(1)
 	}
-	s.stats.corrupt.Add(1)
+	s.noteBadBlock(id, time.Now())
 	const op = "blockd.Read"
 	if e, ok := err.(*eggs.Error); ok && e.Op == op {
 		err = e.Err // the block is named once

@@ -74,6 +74,7 @@ func (e *diagnosis) run() {
 	e.blockedUDP()
 	e.leavingNodes()
 	e.missingDisks()
+	e.corruptingDisks()
 	if len(needed) == 0 { // otherwise writes fail for another reason
 		e.diskSpace()
 		e.domainSpace()

@@ -67,9 +67,10 @@ func TestWarnings(t *testing.T) {
 func TestProblemsNameDrives(t *testing.T) {
 	subject := eggs.DiskID(id(10)).String()
 	for code, change := range map[string]func(scene){
-		"disk-failed":  func(s scene) { s.disk(1, 0).Error = "input/output error" },
-		"disk-missing": func(s scene) { s.lose(1, 0) },
-		"disk-retired": func(s scene) { s.facts.Disks[0].Retired = true },
+		"disk-failed":     func(s scene) { s.disk(1, 0).Error = "input/output error" },
+		"disk-missing":    func(s scene) { s.lose(1, 0) },
+		"disk-retired":    func(s scene) { s.facts.Disks[0].Retired = true },
+		"disk-corrupting": func(s scene) { s.disk(1, 0).Corrupting = true },
 		"disk-hangs": func(s scene) {
 			s.Nodes[0].Problems = []*wire.Problem{{Code: "disk-hangs", Subject: subject, What: "disk /mnt/d0 hangs"}}
 		},

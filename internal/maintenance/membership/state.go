@@ -62,6 +62,8 @@ func (v *View) DiskState(ctx context.Context, f *wire.DiskFact) string {
 		return "draining"
 	case status.ReadOnly != "":
 		return "read-only"
+	case status.Corrupting:
+		return "corrupting"
 	case f.NoWrite:
 		return "no-write"
 	}

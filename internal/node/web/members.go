@@ -246,6 +246,8 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 		if f.GetDraining() { // else its node is what drains
 			row.rank = rankLeaving
 		}
+	case d.Corrupting:
+		row.State, row.Why, row.Bad, row.rank = "corrupting", "it has corrupted many blocks", true, rankFailed
 	case f.GetNoWrite():
 		row.State, row.rank = "no-write", rankLeaving
 	case !d.Writable:
