@@ -105,6 +105,7 @@ const (
 	setDiskNode     = 8
 	setSilent       = 16
 	setLabels       = verbs.DiskLabelsMask
+	setAbsence      = verbs.DiskAbsenceMask
 )
 
 // putNode registers a node or changes what the mask names. The node's disks follow, see updateDisksOf.
@@ -175,7 +176,7 @@ func (a *applier) updateDisksOf(n *wire.NodeFact, drain bool) {
 		d := &wire.DiskFact{}
 		load(a.tx, keyDisk(old.Id), d)
 		if drain {
-			d.Draining = n.Draining
+			d.Draining, d.AutoDrain = n.Draining, false
 		}
 		if n.Lost {
 			a.retire(d, "its node was declared lost")
@@ -188,6 +189,22 @@ func (a *applier) updateDisksOf(n *wire.NodeFact, drain bool) {
 
 func (a *applier) retire(d *wire.DiskFact, why string) {
 	d.Retired, d.NoWrite, d.Draining, d.RetiredAt, d.Why = true, true, false, int64(a.now), why
+	d.Absent = false
+}
+
+// markReplaced marks the absent disks whose path a new disk has taken.
+func (a *applier) markReplaced(by *wire.DiskFact) {
+	for _, old := range slices.Clone(a.latest().Disks) {
+		if !old.Absent || old.Node != by.Node || old.Path != by.Path || by.Path == "" {
+			continue
+		}
+		d := &wire.DiskFact{}
+		load(a.tx, keyDisk(old.Id), d)
+		d.Replaced = true
+		if f, ok := a.set(keyDisk(d.Id), d); ok {
+			f.Disks = insert(f.Disks, d)
+		}
+	}
 }
 
 // latest returns the facts as this entry has changed them so far.
@@ -251,6 +268,7 @@ func (a *applier) putDisk(op *wire.PutDisk) *wire.Error {
 		if have.Retired {
 			a.retire(have, have.Why)
 		}
+		a.markReplaced(have)
 	case have.Retired && op.Mask&setRetired != 0 && want.Retired:
 		return nil // as it is
 	case have.Retired && op.Mask != 0:
@@ -261,6 +279,7 @@ func (a *applier) putDisk(op *wire.PutDisk) *wire.Error {
 	}
 	if op.Mask&setDiskDraining != 0 {
 		have.Draining = want.Draining
+		have.AutoDrain = want.AutoDrain && a.version >= wire.AbsentDiskVersion
 	}
 	if op.Mask&setDiskNode != 0 && have.Node != want.Node {
 		have.Node, have.Draining = want.Node, have.Draining || home.Draining
@@ -270,6 +289,10 @@ func (a *applier) putDisk(op *wire.PutDisk) *wire.Error {
 	}
 	if op.Mask&setSilent != 0 {
 		have.SilentSince = want.SilentSince
+	}
+	if op.Mask&setAbsence != 0 && a.version >= wire.AbsentDiskVersion {
+		have.Absent, have.OfflineNs = want.Absent, want.OfflineNs
+		have.Replaced = have.Replaced && have.Absent
 	}
 	if op.Mask&setRetired != 0 && want.Retired {
 		a.retire(have, want.Why)

@@ -50,8 +50,8 @@ type Generation struct {
 // Revive changes the pairs of a backup, which next returns, so that a new cluster of one node can continue from them.
 //
 // The cluster gets a new id and the protocol of its first node, which holds all groups. The other nodes are marked as
-// removed. Their disks stay in the facts, and are in use again as soon as a node serves them. Silent disks are not
-// retired until an operator turns that on again, as it may take days until all disks are back.
+// removed. Their disks stay in the facts, and are in use again as soon as a node serves them. Silent disks don't
+// become absent until an operator turns that on again, as it may take days until all disks are back.
 //
 // The same setting holds garbage collection and optional block moves, for at most restoreHold: the operator may yet
 // find a newer backup, which names blocks that these would erase. Any negative RetireAfterNs means "never", so its
@@ -102,7 +102,10 @@ func Revive(gen Generation, now eggs.Time, next func() (k, v []byte, err error))
 			d := &wire.DiskFact{}
 			decode(v, d)
 			if !d.Retired {
-				d.Node, d.SilentSince = first.Id, 0
+				d.Node = first.Id
+			}
+			if !d.Retired && !d.Absent {
+				d.SilentSince, d.OfflineNs = 0, 0
 			}
 			m = d
 		case prefixGroup:

@@ -49,6 +49,9 @@
 // block id in any DIRTY span or block lease, or the next id when there is none: a block below it will never be written
 // again.
 //
+// Since version 23 a span can be removed before an absent disk has erased its block. The shard then keeps a record of
+// that block until the disk proves the erasure, or is retired (deferred_erases.go, docs/adr/0070).
+//
 // A block lease has block ids and disks for spans whose content is not known yet (block_lease.go, docs/adr/0036). It
 // ends with its last slot, when its session returns it, or by the collector after two minutes. A restore drops it.
 //

@@ -35,6 +35,7 @@ import (
 //	'H' anchor stub             PlaceRecord
 //	'F'                         the key at which ScanLinks goes on; absent when it has seen all edges
 //	'r' disk file               count(4) of the file's blocks on the disk
+//	'X' disk block              size(4): the block is in no span, and its disk has yet to erase it. Since version 23
 //	'h' block                   file offset: an uncertified span, by its lowest block id
 //	'B' block                   blockLease, by its lowest block id. Since version 9
 //	'l' session number/2^14     the leased and unused ids of files with such numbers: of each
@@ -97,6 +98,7 @@ const (
 	tableExtent      = 'z'
 	tableEndedLink   = 'j'
 	tableDisk        = 'r'
+	tableDeferred    = 'X'
 	tableUncertified = 'h'
 	tableBlockLease  = 'B'
 	tableLease       = 'l'

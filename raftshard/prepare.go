@@ -151,7 +151,11 @@ func (p *preparation) verb(i uint32, v *wire.Verb) {
 	case *wire.Verb_AssessSpans:
 		p.describeDisks()
 	case *wire.Verb_RemoveSpan:
-		if !p.erased(x.RemoveSpan) {
+		if !p.erased(x.RemoveSpan.GetProofs(), x.RemoveSpan.GetDeferUnproven()) {
+			p.entry.Unproven = append(p.entry.Unproven, i)
+		}
+	case *wire.Verb_SettleErases:
+		if !p.erased(x.SettleErases.GetProofs(), false) {
 			p.entry.Unproven = append(p.entry.Unproven, i)
 		}
 	}
@@ -279,11 +283,11 @@ func (p *preparation) proven(r statestore.Reader, id eggs.InodeID, v *wire.Certi
 }
 
 // erased reports whether each proof shows that its disk has erased the block, or else the disk is retired and will
-// never prove it.
-func (p *preparation) erased(v *wire.RemoveSpan) bool {
+// never prove it. With deferring, any disk may give its proof later.
+func (p *preparation) erased(proofs []*wire.Proof, deferring bool) bool {
 	blocks := p.key.Blocks()
-	for _, f := range v.GetProofs() {
-		if len(f.GetMac()) == 0 && p.blocks.Retired(eggs.DiskID(f.GetDisk())) {
+	for _, f := range proofs {
+		if len(f.GetMac()) == 0 && (deferring || p.blocks.Retired(eggs.DiskID(f.GetDisk()))) {
 			continue
 		}
 		if !blocks.CheckEraseProof(auth.BlockCert{

@@ -417,6 +417,7 @@ func (a *query) listTransient(v *wire.ListTransient) error {
 		})
 	if v.GetDue() && v.GetAfter() == 0 {
 		out.BlockLeases = expiredBlockLeases(a.r, eggs.Time(due), limit)
+		out.DeferredDisks = deferredDisks(a.r)
 	}
 	if v.GetDue() {
 		out.EndedLinks = endedLinks(a.r, v.GetAfter(), limit)

@@ -50,6 +50,7 @@ func SurveyWith(
 	if parts&SurveyBlocks != 0 {
 		s.blocks()
 		s.leasedBlocks()
+		s.deferredBlocks()
 	}
 	if len(q.Find) > 0 {
 		s.names(q.Find)

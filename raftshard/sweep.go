@@ -203,6 +203,9 @@ func (a *apply) removeSpan(v *wire.RemoveSpan) (*wire.Result, error) {
 	if a.listed(a.entry.Unproven) {
 		return nil, fail(eggs.Permission, id, "", "wrong proof")
 	}
+	if v.DeferUnproven && a.version() >= wire.AbsentDiskVersion {
+		a.deferErases(s, v.Proofs)
+	}
 	a.dropLast(id, t, s)
 	return nil, nil
 }

@@ -258,9 +258,11 @@ func (*BlockRequest_Puts) isBlockRequest_Op() {}
 
 // PutBlock is followed by the page checksums (4 bytes, little-endian, per page of 4096 bytes) and then by the size
 // bytes of the block.
+// With keep_headroom it fails with NoSpace rather than use DiskStatus.headroom. An older service ignores that.
 type PutBlock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Certificate   *Certificate           `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	KeepHeadroom  bool                   `protobuf:"varint,2,opt,name=keep_headroom,json=keepHeadroom,proto3" json:"keep_headroom,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -300,6 +302,13 @@ func (x *PutBlock) GetCertificate() *Certificate {
 		return x.Certificate
 	}
 	return nil
+}
+
+func (x *PutBlock) GetKeepHeadroom() bool {
+	if x != nil {
+		return x.KeepHeadroom
+	}
+	return false
 }
 
 // PutBlocks puts small blocks of one disk: see block.go for the limits. It is followed by the payload of a PutBlock for
@@ -828,9 +837,10 @@ const file_wire_block_proto_rawDesc = "" +
 	"\n" +
 	"\x06REPAIR\x10\x01\x12\t\n" +
 	"\x05SCRUB\x10\x02B\x04\n" +
-	"\x02op\"D\n" +
+	"\x02op\"i\n" +
 	"\bPutBlock\x128\n" +
-	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\"G\n" +
+	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\x12#\n" +
+	"\rkeep_headroom\x18\x02 \x01(\bR\fkeepHeadroom\"G\n" +
 	"\tPutBlocks\x12:\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"D\n" +
 	"\bPutZeros\x128\n" +

@@ -1544,8 +1544,13 @@ type DiskFact struct {
 	RetiredAt   int64                  `protobuf:"varint,8,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"`
 	Why         string                 `protobuf:"bytes,9,opt,name=why,proto3" json:"why,omitempty"` // why it was retired
 	// Where it was last served, as in DiskStatus; for display only. Since version 22.
-	Path          string `protobuf:"bytes,10,opt,name=path,proto3" json:"path,omitempty"`
-	Drive         string `protobuf:"bytes,11,opt,name=drive,proto3" json:"drive,omitempty"`
+	Path  string `protobuf:"bytes,10,opt,name=path,proto3" json:"path,omitempty"`
+	Drive string `protobuf:"bytes,11,opt,name=drive,proto3" json:"drive,omitempty"`
+	// Since version 23.
+	Absent        bool  `protobuf:"varint,12,opt,name=absent,proto3" json:"absent,omitempty"`                        // it has been offline for retire_after_ns, so its blocks are rebuilt until it is served again
+	OfflineNs     int64 `protobuf:"varint,13,opt,name=offline_ns,json=offlineNs,proto3" json:"offline_ns,omitempty"` // for how long it has recently been silent while the cluster was running
+	Replaced      bool  `protobuf:"varint,14,opt,name=replaced,proto3" json:"replaced,omitempty"`                    // it is absent, and its node has enrolled a new disk at its path
+	AutoDrain     bool  `protobuf:"varint,15,opt,name=auto_drain,json=autoDrain,proto3" json:"auto_drain,omitempty"` // it drains only while it is read-only; set together with draining
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1657,6 +1662,34 @@ func (x *DiskFact) GetDrive() string {
 	return ""
 }
 
+func (x *DiskFact) GetAbsent() bool {
+	if x != nil {
+		return x.Absent
+	}
+	return false
+}
+
+func (x *DiskFact) GetOfflineNs() int64 {
+	if x != nil {
+		return x.OfflineNs
+	}
+	return 0
+}
+
+func (x *DiskFact) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
+}
+
+func (x *DiskFact) GetAutoDrain() bool {
+	if x != nil {
+		return x.AutoDrain
+	}
+	return false
+}
+
 // PutReplicas sets the members of a group. learners are to become voters; leaving members are removed once enough
 // others vote; leader is the preferred leader (0: any). In a request, a nonzero version is a compare-and-swap: Conflict
 // unless the group's record still has it. In the facts, it is the version of the facts that wrote this record.
@@ -1749,7 +1782,7 @@ type PutCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
 	Replicas      uint32                 `protobuf:"varint,2,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	RetireAfterNs int64                  `protobuf:"varint,3,opt,name=retire_after_ns,json=retireAfterNs,proto3" json:"retire_after_ns,omitempty"`      // how long a disk may be silent before it is retired; negative: never
+	RetireAfterNs int64                  `protobuf:"varint,3,opt,name=retire_after_ns,json=retireAfterNs,proto3" json:"retire_after_ns,omitempty"`      // how long a disk may be silent before it is absent; negative: never
 	Policies      int64                  `protobuf:"varint,4,opt,name=policies,proto3" json:"policies,omitempty"`                                       // when a policy was last set, by the setter's clock: retained snapshots may be due
 	Lineage       *Lineage               `protobuf:"bytes,5,opt,name=lineage,proto3" json:"lineage,omitempty"`                                          // only in the record, where a restore writes it; ignored in a request
 	Rebalance     PutCluster_Rebalance   `protobuf:"varint,6,opt,name=rebalance,proto3,enum=eggs.wire.PutCluster_Rebalance" json:"rebalance,omitempty"` // whether blocks move from full disks to empty ones; the default is on. Since version 10
@@ -3460,7 +3493,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\"F\n" +
 	"\aPutDisk\x12'\n" +
 	"\x04disk\x18\x01 \x01(\v2\x13.eggs.wire.DiskFactR\x04disk\x12\x12\n" +
-	"\x04mask\x18\x02 \x01(\rR\x04mask\"\x93\x02\n" +
+	"\x04mask\x18\x02 \x01(\rR\x04mask\"\x85\x03\n" +
 	"\bDiskFact\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x06R\x04node\x12\x14\n" +
@@ -3474,7 +3507,13 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x03why\x18\t \x01(\tR\x03why\x12\x12\n" +
 	"\x04path\x18\n" +
 	" \x01(\tR\x04path\x12\x14\n" +
-	"\x05drive\x18\v \x01(\tR\x05drive\"\xa3\x01\n" +
+	"\x05drive\x18\v \x01(\tR\x05drive\x12\x16\n" +
+	"\x06absent\x18\f \x01(\bR\x06absent\x12\x1d\n" +
+	"\n" +
+	"offline_ns\x18\r \x01(\x03R\tofflineNs\x12\x1a\n" +
+	"\breplaced\x18\x0e \x01(\bR\breplaced\x12\x1d\n" +
+	"\n" +
+	"auto_drain\x18\x0f \x01(\bR\tautoDrain\"\xa3\x01\n" +
 	"\vPutReplicas\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x16\n" +
 	"\x06voters\x18\x02 \x03(\x06R\x06voters\x12\x1a\n" +

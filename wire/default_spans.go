@@ -24,7 +24,7 @@ func (f *Facts) members() (m members) {
 	index, seen := map[string]int{}, map[uint64]int{} // the number of a domain, by its name and by its nodes
 	for _, d := range f.GetDisks() {
 		n := nodes[d.Node]
-		if d.Retired || n.GetRemoved() {
+		if d.Retired || d.Replaced || n.GetRemoved() {
 			continue
 		}
 		i, ok := seen[d.Node]

@@ -606,7 +606,8 @@ type RouteDisk struct {
 	Free          uint64                 `protobuf:"varint,5,opt,name=free,proto3" json:"free,omitempty"`         // bytes, less the reserve
 	Writable      bool                   `protobuf:"varint,6,opt,name=writable,proto3" json:"writable,omitempty"`
 	Domain        string                 `protobuf:"bytes,7,opt,name=domain,proto3" json:"domain,omitempty"`
-	Seeks         bool                   `protobuf:"varint,8,opt,name=seeks,proto3" json:"seeks,omitempty"` // as in DiskStatus
+	Seeks         bool                   `protobuf:"varint,8,opt,name=seeks,proto3" json:"seeks,omitempty"`       // as in DiskStatus
+	Headroom      uint64                 `protobuf:"varint,9,opt,name=headroom,proto3" json:"headroom,omitempty"` // as in DiskStatus
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,6 +696,13 @@ func (x *RouteDisk) GetSeeks() bool {
 		return x.Seeks
 	}
 	return false
+}
+
+func (x *RouteDisk) GetHeadroom() uint64 {
+	if x != nil {
+		return x.Headroom
+	}
+	return 0
 }
 
 // NodeStatus is a node's report about itself.
@@ -2077,6 +2085,7 @@ type DiskStatus struct {
 	Seeks         bool   `protobuf:"varint,17,opt,name=seeks,proto3" json:"seeks,omitempty"`                 // it has no class, and its measured access times are those of a hard disk
 	HungNs        int64  `protobuf:"varint,18,opt,name=hung_ns,json=hungNs,proto3" json:"hung_ns,omitempty"` // for how long it has completed none of its calls; 0 unless that counts as hanging
 	Drive         string `protobuf:"bytes,19,opt,name=drive,proto3" json:"drive,omitempty"`                  // for display: the kernel's name and that in /dev/disk/by-id; the last known if it is not served
+	Headroom      uint64 `protobuf:"varint,24,opt,name=headroom,proto3" json:"headroom,omitempty"`           // bytes of free space that repair leaves to writers
 	Corrupting    bool   `protobuf:"varint,25,opt,name=corrupting,proto3" json:"corrupting,omitempty"`       // it has had too many corrupt or unreadable blocks
 	CallNs        int64  `protobuf:"varint,26,opt,name=call_ns,json=callNs,proto3" json:"call_ns,omitempty"` // the mean duration of its recent reads, writes and syncs; 0 if it had too few
 	unknownFields protoimpl.UnknownFields
@@ -2244,6 +2253,13 @@ func (x *DiskStatus) GetDrive() string {
 		return x.Drive
 	}
 	return ""
+}
+
+func (x *DiskStatus) GetHeadroom() uint64 {
+	if x != nil {
+		return x.Headroom
+	}
+	return 0
 }
 
 func (x *DiskStatus) GetCorrupting() bool {
@@ -3026,7 +3042,8 @@ type ReplaceBlocks struct {
 	Avoid     []uint64               `protobuf:"fixed64,6,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`        // disks that the shard must not choose
 	// A repair also replaces the blocks that turn out to be bad, and takes other disks if those above fail.
 	Repair        bool `protobuf:"varint,7,opt,name=repair,proto3" json:"repair,omitempty"`
-	Widen         bool `protobuf:"varint,8,opt,name=widen,proto3" json:"widen,omitempty"` // instead of positions: all blocks are replaced, as by WidenSpan
+	Widen         bool `protobuf:"varint,8,opt,name=widen,proto3" json:"widen,omitempty"`                                   // instead of positions: all blocks are replaced, as by WidenSpan
+	KeepHeadroom  bool `protobuf:"varint,9,opt,name=keep_headroom,json=keepHeadroom,proto3" json:"keep_headroom,omitempty"` // as in PutBlock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3113,6 +3130,13 @@ func (x *ReplaceBlocks) GetRepair() bool {
 func (x *ReplaceBlocks) GetWiden() bool {
 	if x != nil {
 		return x.Widen
+	}
+	return false
+}
+
+func (x *ReplaceBlocks) GetKeepHeadroom() bool {
+	if x != nil {
+		return x.KeepHeadroom
 	}
 	return false
 }
@@ -4230,7 +4254,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05alive\x18\x03 \x01(\bR\x05alive\x12\x16\n" +
-	"\x06domain\x18\x04 \x01(\tR\x06domain\"\xbf\x01\n" +
+	"\x06domain\x18\x04 \x01(\tR\x06domain\"\xdb\x01\n" +
 	"\tRouteDisk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x06R\x04node\x12\x14\n" +
@@ -4239,7 +4263,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x04free\x18\x05 \x01(\x04R\x04free\x12\x1a\n" +
 	"\bwritable\x18\x06 \x01(\bR\bwritable\x12\x16\n" +
 	"\x06domain\x18\a \x01(\tR\x06domain\x12\x14\n" +
-	"\x05seeks\x18\b \x01(\bR\x05seeks\"\x98\x01\n" +
+	"\x05seeks\x18\b \x01(\bR\x05seeks\x12\x1a\n" +
+	"\bheadroom\x18\t \x01(\x04R\bheadroom\"\x98\x01\n" +
 	"\rGetNodeStatus\x12\x1f\n" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
@@ -4378,7 +4403,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06voters\x18\a \x03(\x06R\x06voters\x12\x1a\n" +
 	"\blearners\x18\b \x03(\x06R\blearners\x12\x18\n" +
-	"\achanged\x18\t \x01(\x04R\achanged\"\xb4\x04\n" +
+	"\achanged\x18\t \x01(\x04R\achanged\"\xd0\x04\n" +
 	"\n" +
 	"DiskStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -4401,7 +4426,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"lostBlocks\x12\x14\n" +
 	"\x05seeks\x18\x11 \x01(\bR\x05seeks\x12\x17\n" +
 	"\ahung_ns\x18\x12 \x01(\x03R\x06hungNs\x12\x14\n" +
-	"\x05drive\x18\x13 \x01(\tR\x05drive\x12\x1e\n" +
+	"\x05drive\x18\x13 \x01(\tR\x05drive\x12\x1a\n" +
+	"\bheadroom\x18\x18 \x01(\x04R\bheadroom\x12\x1e\n" +
 	"\n" +
 	"corrupting\x18\x19 \x01(\bR\n" +
 	"corrupting\x12\x17\n" +
@@ -4462,7 +4488,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\fAddDiskReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12)\n" +
 	"\x04disk\x18\x02 \x01(\v2\x15.eggs.wire.DiskStatusR\x04disk\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xc5\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xea\x01\n" +
 	"\rReplaceBlocks\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x10\n" +
@@ -4471,7 +4497,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05disks\x18\x05 \x03(\x06R\x05disks\x12\x14\n" +
 	"\x05avoid\x18\x06 \x03(\x06R\x05avoid\x12\x16\n" +
 	"\x06repair\x18\a \x01(\bR\x06repair\x12\x14\n" +
-	"\x05widen\x18\b \x01(\bR\x05widen\"n\n" +
+	"\x05widen\x18\b \x01(\bR\x05widen\x12#\n" +
+	"\rkeep_headroom\x18\t \x01(\bR\fkeepHeadroom\"n\n" +
 	"\x12ReplaceBlocksReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x1e\n" +
 	"\n" +

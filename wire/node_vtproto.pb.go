@@ -551,6 +551,11 @@ func (m *RouteDisk) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Headroom != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Headroom))
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.Seeks {
 		i--
 		if m.Seeks {
@@ -1949,6 +1954,13 @@ func (m *DiskStatus) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xc8
 	}
+	if m.Headroom != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Headroom))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc0
+	}
 	if len(m.Drive) > 0 {
 		i -= len(m.Drive)
 		copy(dAtA[i:], m.Drive)
@@ -2807,6 +2819,16 @@ func (m *ReplaceBlocks) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.KeepHeadroom {
+		i--
+		if m.KeepHeadroom {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
 	}
 	if m.Widen {
 		i--
@@ -4095,6 +4117,9 @@ func (m *RouteDisk) SizeVT() (n int) {
 	if m.Seeks {
 		n += 2
 	}
+	if m.Headroom != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Headroom))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4702,6 +4727,9 @@ func (m *DiskStatus) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Headroom != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Headroom))
+	}
 	if m.Corrupting {
 		n += 3
 	}
@@ -5005,6 +5033,9 @@ func (m *ReplaceBlocks) SizeVT() (n int) {
 		n += 2
 	}
 	if m.Widen {
+		n += 2
+	}
+	if m.KeepHeadroom {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -7026,6 +7057,25 @@ func (m *RouteDisk) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Seeks = bool(v != 0)
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Headroom", wireType)
+			}
+			m.Headroom = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Headroom |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -10996,6 +11046,25 @@ func (m *DiskStatus) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Drive = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 24:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Headroom", wireType)
+			}
+			m.Headroom = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Headroom |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		case 25:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Corrupting", wireType)
@@ -13037,6 +13106,26 @@ func (m *ReplaceBlocks) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Widen = bool(v != 0)
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field KeepHeadroom", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.KeepHeadroom = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -74,7 +74,7 @@ func (x RecordSearch_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordSearch_Step.Descriptor instead.
 func (RecordSearch_Step) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87, 0}
 }
 
 type ListUnsafe_Class int32
@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -634,6 +634,7 @@ type Verb struct {
 	//	*Verb_ScanLinks
 	//	*Verb_NoteReads
 	//	*Verb_MoveCharge
+	//	*Verb_SettleErases
 	Verb isVerb_Verb `protobuf_oneof:"verb"`
 	// Of a verb that may end a name, or is administrative. Absent in a request: that of the Hello. Since version 22.
 	Actor         *Actor `protobuf:"bytes,96,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -1389,6 +1390,15 @@ func (x *Verb) GetMoveCharge() *MoveCharge {
 	return nil
 }
 
+func (x *Verb) GetSettleErases() *SettleErases {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_SettleErases); ok {
+			return x.SettleErases
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetActor() *Actor {
 	if x != nil {
 		return x.Actor
@@ -1722,6 +1732,10 @@ type Verb_MoveCharge struct {
 	MoveCharge *MoveCharge `protobuf:"bytes,97,opt,name=move_charge,json=moveCharge,proto3,oneof"` // since version 22
 }
 
+type Verb_SettleErases struct {
+	SettleErases *SettleErases `protobuf:"bytes,98,opt,name=settle_erases,json=settleErases,proto3,oneof"` // since version 23
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1879,6 +1893,8 @@ func (*Verb_ScanLinks) isVerb_Verb() {}
 func (*Verb_NoteReads) isVerb_Verb() {}
 
 func (*Verb_MoveCharge) isVerb_Verb() {}
+
+func (*Verb_SettleErases) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7040,12 +7056,14 @@ func (x *SpanCondemned) GetErase() []*Certificate {
 }
 
 // RemoveSpan completes the removal, given each block's proof of erasure. A block on a retired disk needs none: its
-// proof has no mac, and the leader checks its facts instead.
+// proof has no mac, and the leader checks its facts instead. With defer_unproven any proof may lack its mac, and the
+// shard records those blocks for SettleErases; since version 23.
 type RemoveSpan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
 	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	Proofs        []*Proof               `protobuf:"bytes,3,rep,name=proofs,proto3" json:"proofs,omitempty"`
+	DeferUnproven bool                   `protobuf:"varint,4,opt,name=defer_unproven,json=deferUnproven,proto3" json:"defer_unproven,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7101,6 +7119,75 @@ func (x *RemoveSpan) GetProofs() []*Proof {
 	return nil
 }
 
+func (x *RemoveSpan) GetDeferUnproven() bool {
+	if x != nil {
+		return x.DeferUnproven
+	}
+	return false
+}
+
+// SettleErases drops the records of deferred erases, given proofs as in RemoveSpan. It returns a SpanCondemned with
+// certificates for the disk's next records after a block id.
+type SettleErases struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Proofs        []*Proof               `protobuf:"bytes,2,rep,name=proofs,proto3" json:"proofs,omitempty"`
+	After         uint64                 `protobuf:"fixed64,3,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettleErases) Reset() {
+	*x = SettleErases{}
+	mi := &file_wire_shard_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettleErases) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettleErases) ProtoMessage() {}
+
+func (x *SettleErases) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettleErases.ProtoReflect.Descriptor instead.
+func (*SettleErases) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *SettleErases) GetDisk() uint64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *SettleErases) GetProofs() []*Proof {
+	if x != nil {
+		return x.Proofs
+	}
+	return nil
+}
+
+func (x *SettleErases) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
 // RemoveFile deletes an expired transient file without spans.
 type RemoveFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7111,7 +7198,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7123,7 +7210,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7136,7 +7223,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -7157,7 +7244,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7169,7 +7256,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7182,7 +7269,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -7213,7 +7300,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7225,7 +7312,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7238,7 +7325,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -7279,7 +7366,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7291,7 +7378,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7304,7 +7391,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -7359,7 +7446,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7371,7 +7458,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7384,7 +7471,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -7445,7 +7532,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7457,7 +7544,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7470,7 +7557,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -7534,7 +7621,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7546,7 +7633,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7559,7 +7646,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -7625,7 +7712,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7637,7 +7724,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7650,7 +7737,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -7692,7 +7779,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7704,7 +7791,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7717,7 +7804,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -7742,7 +7829,7 @@ type BlockSearch struct {
 
 func (x *BlockSearch) Reset() {
 	*x = BlockSearch{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7754,7 +7841,7 @@ func (x *BlockSearch) String() string {
 func (*BlockSearch) ProtoMessage() {}
 
 func (x *BlockSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7767,7 +7854,7 @@ func (x *BlockSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockSearch.ProtoReflect.Descriptor instead.
 func (*BlockSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *BlockSearch) GetFirstBlock() uint64 {
@@ -7825,7 +7912,7 @@ type RecordSearch struct {
 
 func (x *RecordSearch) Reset() {
 	*x = RecordSearch{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7837,7 +7924,7 @@ func (x *RecordSearch) String() string {
 func (*RecordSearch) ProtoMessage() {}
 
 func (x *RecordSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7850,7 +7937,7 @@ func (x *RecordSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordSearch.ProtoReflect.Descriptor instead.
 func (*RecordSearch) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RecordSearch) GetStep() RecordSearch_Step {
@@ -7896,7 +7983,7 @@ type RelocateSpan struct {
 
 func (x *RelocateSpan) Reset() {
 	*x = RelocateSpan{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7908,7 +7995,7 @@ func (x *RelocateSpan) String() string {
 func (*RelocateSpan) ProtoMessage() {}
 
 func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7921,7 +8008,7 @@ func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateSpan.ProtoReflect.Descriptor instead.
 func (*RelocateSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RelocateSpan) GetFile() uint64 {
@@ -7972,7 +8059,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7984,7 +8071,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7997,7 +8084,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -8033,7 +8120,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8045,7 +8132,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8058,7 +8145,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -8085,7 +8172,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8097,7 +8184,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8110,7 +8197,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -8133,7 +8220,7 @@ type MoveCharge struct {
 
 func (x *MoveCharge) Reset() {
 	*x = MoveCharge{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8145,7 +8232,7 @@ func (x *MoveCharge) String() string {
 func (*MoveCharge) ProtoMessage() {}
 
 func (x *MoveCharge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8158,7 +8245,7 @@ func (x *MoveCharge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCharge.ProtoReflect.Descriptor instead.
 func (*MoveCharge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *MoveCharge) GetFile() uint64 {
@@ -8193,7 +8280,7 @@ type ReportStored struct {
 
 func (x *ReportStored) Reset() {
 	*x = ReportStored{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8205,7 +8292,7 @@ func (x *ReportStored) String() string {
 func (*ReportStored) ProtoMessage() {}
 
 func (x *ReportStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8218,7 +8305,7 @@ func (x *ReportStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStored.ProtoReflect.Descriptor instead.
 func (*ReportStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ReportStored) GetVolume() uint64 {
@@ -8254,7 +8341,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8266,7 +8353,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8279,7 +8366,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -8356,7 +8443,7 @@ type NamedValue struct {
 
 func (x *NamedValue) Reset() {
 	*x = NamedValue{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8368,7 +8455,7 @@ func (x *NamedValue) String() string {
 func (*NamedValue) ProtoMessage() {}
 
 func (x *NamedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8381,7 +8468,7 @@ func (x *NamedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedValue.ProtoReflect.Descriptor instead.
 func (*NamedValue) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *NamedValue) GetName() string {
@@ -8408,7 +8495,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8420,7 +8507,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8433,7 +8520,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -8471,7 +8558,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8483,7 +8570,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8496,7 +8583,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -8605,7 +8692,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8617,7 +8704,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8630,7 +8717,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -8697,7 +8784,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8709,7 +8796,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8722,7 +8809,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -8766,7 +8853,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8778,7 +8865,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8791,7 +8878,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -8840,7 +8927,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8852,7 +8939,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8865,7 +8952,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -8905,7 +8992,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8917,7 +9004,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8930,7 +9017,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -8951,7 +9038,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8963,7 +9050,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8976,7 +9063,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -9005,7 +9092,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9017,7 +9104,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9030,7 +9117,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -9066,7 +9153,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9078,7 +9165,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9091,7 +9178,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -9118,7 +9205,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9130,7 +9217,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9143,7 +9230,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -9168,7 +9255,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9180,7 +9267,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9193,7 +9280,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -9251,7 +9338,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9263,7 +9350,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9276,7 +9363,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -9344,7 +9431,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9356,7 +9443,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9369,7 +9456,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -9873,7 +9960,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9885,7 +9972,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9898,7 +9985,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -10348,7 +10435,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10360,7 +10447,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10373,7 +10460,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -10427,7 +10514,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10439,7 +10526,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10452,7 +10539,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Entry) GetName() string {
@@ -10554,7 +10641,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10566,7 +10653,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10579,7 +10666,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -10619,7 +10706,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10631,7 +10718,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10644,7 +10731,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -10676,7 +10763,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10688,7 +10775,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10701,7 +10788,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -10780,7 +10867,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10792,7 +10879,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10805,7 +10892,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -10861,7 +10948,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10873,7 +10960,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10886,7 +10973,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -10959,7 +11046,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10971,7 +11058,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10984,7 +11071,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -11051,7 +11138,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11063,7 +11150,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11076,7 +11163,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -11150,7 +11237,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11162,7 +11249,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11175,7 +11262,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -11234,7 +11321,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11246,7 +11333,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11259,7 +11346,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -11336,7 +11423,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11348,7 +11435,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11361,7 +11448,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -11400,7 +11487,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11412,7 +11499,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11425,7 +11512,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -11490,7 +11577,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11502,7 +11589,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11515,7 +11602,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -11560,7 +11647,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11572,7 +11659,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11585,7 +11672,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -11635,15 +11722,16 @@ type TransientFiles struct {
 	Files         []*TransientFile       `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
 	Now           int64                  `protobuf:"varint,2,opt,name=now,proto3" json:"now,omitempty"`
 	End           bool                   `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
-	BlockLeases   []uint64               `protobuf:"fixed64,4,rep,packed,name=block_leases,json=blockLeases,proto3" json:"block_leases,omitempty"` // with due, in the first page: those past their deadline. Since version 9
-	EndedLinks    []*EndedLink           `protobuf:"bytes,5,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"`             // with due: those after that id which await ForgetLink. Since version 14
+	BlockLeases   []uint64               `protobuf:"fixed64,4,rep,packed,name=block_leases,json=blockLeases,proto3" json:"block_leases,omitempty"`       // with due, in the first page: those past their deadline. Since version 9
+	EndedLinks    []*EndedLink           `protobuf:"bytes,5,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"`                   // with due: those after that id which await ForgetLink. Since version 14
+	DeferredDisks []uint64               `protobuf:"fixed64,6,rep,packed,name=deferred_disks,json=deferredDisks,proto3" json:"deferred_disks,omitempty"` // with due, in the first page: those that await SettleErases. Since version 23
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11655,7 +11743,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[125]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11668,7 +11756,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{125}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -11706,6 +11794,13 @@ func (x *TransientFiles) GetEndedLinks() []*EndedLink {
 	return nil
 }
 
+func (x *TransientFiles) GetDeferredDisks() []uint64 {
+	if x != nil {
+		return x.DeferredDisks
+	}
+	return nil
+}
+
 // ListSnapshots lists the snapshot and current edges of every name with history in a directory, by (hash, name, time).
 // With name it lists only that name's edges. With before it lists at most limit of the newest edges older than that,
 // still in time order; end means that there is none before them. With back the names are in descending order, starting
@@ -11728,7 +11823,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11740,7 +11835,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[126]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11753,7 +11848,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{126}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -11842,7 +11937,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11854,7 +11949,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[127]
+	mi := &file_wire_shard_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11867,7 +11962,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{127}
+	return file_wire_shard_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -11977,7 +12072,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11989,7 +12084,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[128]
+	mi := &file_wire_shard_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12002,7 +12097,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{128}
+	return file_wire_shard_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -12076,7 +12171,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12088,7 +12183,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[129]
+	mi := &file_wire_shard_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12101,7 +12196,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{129}
+	return file_wire_shard_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -12146,7 +12241,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12158,7 +12253,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[130]
+	mi := &file_wire_shard_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12171,7 +12266,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{130}
+	return file_wire_shard_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -12213,7 +12308,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12225,7 +12320,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[131]
+	mi := &file_wire_shard_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12238,7 +12333,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{131}
+	return file_wire_shard_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -12273,7 +12368,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12285,7 +12380,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[132]
+	mi := &file_wire_shard_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12298,7 +12393,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{132}
+	return file_wire_shard_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -12336,7 +12431,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12348,7 +12443,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[133]
+	mi := &file_wire_shard_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12361,7 +12456,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{133}
+	return file_wire_shard_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -12408,7 +12503,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12420,7 +12515,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[134]
+	mi := &file_wire_shard_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12433,7 +12528,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{134}
+	return file_wire_shard_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -12503,7 +12598,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12515,7 +12610,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[135]
+	mi := &file_wire_shard_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12528,7 +12623,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{135}
+	return file_wire_shard_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -12555,7 +12650,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12567,7 +12662,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[136]
+	mi := &file_wire_shard_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12580,7 +12675,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{136}
+	return file_wire_shard_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -12610,7 +12705,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12622,7 +12717,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[137]
+	mi := &file_wire_shard_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12635,7 +12730,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{137}
+	return file_wire_shard_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -12677,7 +12772,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12689,7 +12784,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[138]
+	mi := &file_wire_shard_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12702,7 +12797,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{138}
+	return file_wire_shard_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -12724,7 +12819,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12736,7 +12831,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[139]
+	mi := &file_wire_shard_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12749,7 +12844,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{139}
+	return file_wire_shard_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -12784,7 +12879,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12796,7 +12891,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[140]
+	mi := &file_wire_shard_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12809,7 +12904,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{140}
+	return file_wire_shard_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -12846,7 +12941,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12858,7 +12953,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[141]
+	mi := &file_wire_shard_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12871,7 +12966,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{141}
+	return file_wire_shard_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -12914,7 +13009,7 @@ type ListNameless struct {
 
 func (x *ListNameless) Reset() {
 	*x = ListNameless{}
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12926,7 +13021,7 @@ func (x *ListNameless) String() string {
 func (*ListNameless) ProtoMessage() {}
 
 func (x *ListNameless) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[142]
+	mi := &file_wire_shard_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12939,7 +13034,7 @@ func (x *ListNameless) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNameless.ProtoReflect.Descriptor instead.
 func (*ListNameless) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{142}
+	return file_wire_shard_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ListNameless) GetAfter() uint64 {
@@ -12967,7 +13062,7 @@ type NamelessUses struct {
 
 func (x *NamelessUses) Reset() {
 	*x = NamelessUses{}
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12979,7 +13074,7 @@ func (x *NamelessUses) String() string {
 func (*NamelessUses) ProtoMessage() {}
 
 func (x *NamelessUses) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[143]
+	mi := &file_wire_shard_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12992,7 +13087,7 @@ func (x *NamelessUses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUses.ProtoReflect.Descriptor instead.
 func (*NamelessUses) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{143}
+	return file_wire_shard_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *NamelessUses) GetUses() []*NamelessUse {
@@ -13031,7 +13126,7 @@ type NamelessUse struct {
 
 func (x *NamelessUse) Reset() {
 	*x = NamelessUse{}
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13043,7 +13138,7 @@ func (x *NamelessUse) String() string {
 func (*NamelessUse) ProtoMessage() {}
 
 func (x *NamelessUse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[144]
+	mi := &file_wire_shard_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13056,7 +13151,7 @@ func (x *NamelessUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamelessUse.ProtoReflect.Descriptor instead.
 func (*NamelessUse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{144}
+	return file_wire_shard_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *NamelessUse) GetFile() uint64 {
@@ -13110,7 +13205,7 @@ type ListStored struct {
 
 func (x *ListStored) Reset() {
 	*x = ListStored{}
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13122,7 +13217,7 @@ func (x *ListStored) String() string {
 func (*ListStored) ProtoMessage() {}
 
 func (x *ListStored) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[145]
+	mi := &file_wire_shard_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13135,7 +13230,7 @@ func (x *ListStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStored.ProtoReflect.Descriptor instead.
 func (*ListStored) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{145}
+	return file_wire_shard_proto_rawDescGZIP(), []int{146}
 }
 
 // StoredBytes counts, by volume, all inodes that exist: also deleted ones that are retained or not collected yet, and
@@ -13150,7 +13245,7 @@ type StoredBytes struct {
 
 func (x *StoredBytes) Reset() {
 	*x = StoredBytes{}
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13162,7 +13257,7 @@ func (x *StoredBytes) String() string {
 func (*StoredBytes) ProtoMessage() {}
 
 func (x *StoredBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[146]
+	mi := &file_wire_shard_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13175,7 +13270,7 @@ func (x *StoredBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBytes.ProtoReflect.Descriptor instead.
 func (*StoredBytes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{146}
+	return file_wire_shard_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *StoredBytes) GetVolumes() []uint64 {
@@ -13203,7 +13298,7 @@ type StatVolumes struct {
 
 func (x *StatVolumes) Reset() {
 	*x = StatVolumes{}
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13215,7 +13310,7 @@ func (x *StatVolumes) String() string {
 func (*StatVolumes) ProtoMessage() {}
 
 func (x *StatVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[147]
+	mi := &file_wire_shard_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13228,7 +13323,7 @@ func (x *StatVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatVolumes.ProtoReflect.Descriptor instead.
 func (*StatVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{147}
+	return file_wire_shard_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *StatVolumes) GetIds() []uint64 {
@@ -13251,7 +13346,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13263,7 +13358,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[148]
+	mi := &file_wire_shard_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13276,7 +13371,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{148}
+	return file_wire_shard_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -13311,7 +13406,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13323,7 +13418,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[149]
+	mi := &file_wire_shard_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13336,7 +13431,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{149}
+	return file_wire_shard_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -13374,7 +13469,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13386,7 +13481,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[150]
+	mi := &file_wire_shard_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13399,7 +13494,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{150}
+	return file_wire_shard_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -13442,7 +13537,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13454,7 +13549,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[151]
+	mi := &file_wire_shard_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13467,7 +13562,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{151}
+	return file_wire_shard_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -13512,7 +13607,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13524,7 +13619,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[152]
+	mi := &file_wire_shard_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13537,7 +13632,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{152}
+	return file_wire_shard_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -13581,7 +13676,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13593,7 +13688,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[153]
+	mi := &file_wire_shard_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13606,7 +13701,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{153}
+	return file_wire_shard_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -13656,7 +13751,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13668,7 +13763,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[154]
+	mi := &file_wire_shard_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13681,7 +13776,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{154}
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -13714,7 +13809,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13726,7 +13821,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13739,7 +13834,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -13769,7 +13864,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13781,7 +13876,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13794,7 +13889,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -13890,7 +13985,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13902,7 +13997,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13915,7 +14010,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158}
 }
 
 type Fault struct {
@@ -13929,7 +14024,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13941,7 +14036,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13954,7 +14049,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{158}
+	return file_wire_shard_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -13987,7 +14082,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13999,7 +14094,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14012,7 +14107,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{159}
+	return file_wire_shard_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -14055,7 +14150,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14067,7 +14162,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14080,7 +14175,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{160}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -14200,7 +14295,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14212,7 +14307,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14225,7 +14320,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{161}
+	return file_wire_shard_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -14297,7 +14392,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xce$\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\x8e%\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -14401,7 +14496,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"note_reads\x18X \x01(\v2\x14.eggs.wire.NoteReadsH\x00R\tnoteReads\x128\n" +
 	"\vmove_charge\x18a \x01(\v2\x15.eggs.wire.MoveChargeH\x00R\n" +
-	"moveCharge\x12&\n" +
+	"moveCharge\x12>\n" +
+	"\rsettle_erases\x18b \x01(\v2\x17.eggs.wire.SettleErasesH\x00R\fsettleErases\x12&\n" +
 	"\x05actor\x18` \x01(\v2\x10.eggs.wire.ActorR\x05actorB\x06\n" +
 	"\x04verb\"\xee\b\n" +
 	"\x06Result\x12A\n" +
@@ -14798,12 +14894,17 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rSpanCondemned\x12\x12\n" +
 	"\x04none\x18\x01 \x01(\bR\x04none\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12,\n" +
-	"\x05erase\x18\x03 \x03(\v2\x16.eggs.wire.CertificateR\x05erase\"b\n" +
+	"\x05erase\x18\x03 \x03(\v2\x16.eggs.wire.CertificateR\x05erase\"\x89\x01\n" +
 	"\n" +
 	"RemoveSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12(\n" +
-	"\x06proofs\x18\x03 \x03(\v2\x10.eggs.wire.ProofR\x06proofs\" \n" +
+	"\x06proofs\x18\x03 \x03(\v2\x10.eggs.wire.ProofR\x06proofs\x12%\n" +
+	"\x0edefer_unproven\x18\x04 \x01(\bR\rdeferUnproven\"b\n" +
+	"\fSettleErases\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12(\n" +
+	"\x06proofs\x18\x02 \x03(\v2\x10.eggs.wire.ProofR\x06proofs\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x06R\x05after\" \n" +
 	"\n" +
 	"RemoveFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\"W\n" +
@@ -15180,14 +15281,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x04R\x04size\x12\x18\n" +
-	"\aexpired\x18\x06 \x01(\bR\aexpired\"\xbe\x01\n" +
+	"\aexpired\x18\x06 \x01(\bR\aexpired\"\xe5\x01\n" +
 	"\x0eTransientFiles\x12.\n" +
 	"\x05files\x18\x01 \x03(\v2\x18.eggs.wire.TransientFileR\x05files\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\x03R\x03now\x12\x10\n" +
 	"\x03end\x18\x03 \x01(\bR\x03end\x12!\n" +
 	"\fblock_leases\x18\x04 \x03(\x06R\vblockLeases\x125\n" +
 	"\vended_links\x18\x05 \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
-	"endedLinks\"\xd9\x01\n" +
+	"endedLinks\x12%\n" +
+	"\x0edeferred_disks\x18\x06 \x03(\x06R\rdeferredDisks\"\xd9\x01\n" +
 	"\rListSnapshots\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -15417,7 +15519,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 162)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 163)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -15497,145 +15599,146 @@ var file_wire_shard_proto_goTypes = []any{
 	(*CondemnSpan)(nil),        // 75: eggs.wire.CondemnSpan
 	(*SpanCondemned)(nil),      // 76: eggs.wire.SpanCondemned
 	(*RemoveSpan)(nil),         // 77: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 78: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 79: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 80: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 81: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 82: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 83: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 84: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 85: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 86: eggs.wire.AssessSpans
-	(*BlockSearch)(nil),        // 87: eggs.wire.BlockSearch
-	(*RecordSearch)(nil),       // 88: eggs.wire.RecordSearch
-	(*RelocateSpan)(nil),       // 89: eggs.wire.RelocateSpan
-	(*ReportUsage)(nil),        // 90: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 91: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 92: eggs.wire.RecountUsage
-	(*MoveCharge)(nil),         // 93: eggs.wire.MoveCharge
-	(*ReportStored)(nil),       // 94: eggs.wire.ReportStored
-	(*CreateDirectory)(nil),    // 95: eggs.wire.CreateDirectory
-	(*NamedValue)(nil),         // 96: eggs.wire.NamedValue
-	(*UncreateDirectory)(nil),  // 97: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 98: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 99: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 100: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 101: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 102: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 103: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 104: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 105: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 106: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 107: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 108: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 109: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 110: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 111: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 112: eggs.wire.Lookup
-	(*Entry)(nil),              // 113: eggs.wire.Entry
-	(*Stat)(nil),               // 114: eggs.wire.Stat
-	(*Attrs)(nil),              // 115: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 116: eggs.wire.ReadDir
-	(*Entries)(nil),            // 117: eggs.wire.Entries
-	(*Browse)(nil),             // 118: eggs.wire.Browse
-	(*Browsed)(nil),            // 119: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 120: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 121: eggs.wire.GetExtents
-	(*Extent)(nil),             // 122: eggs.wire.Extent
-	(*Extents)(nil),            // 123: eggs.wire.Extents
-	(*Spans)(nil),              // 124: eggs.wire.Spans
-	(*ListTransient)(nil),      // 125: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 126: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 127: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 128: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 129: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 130: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 131: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 132: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 133: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 134: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 135: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 136: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 137: eggs.wire.ListFiles
-	(*Files)(nil),              // 138: eggs.wire.Files
-	(*BadBlock)(nil),           // 139: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 140: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 141: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 142: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 143: eggs.wire.ChangedDirs
-	(*ListNameless)(nil),       // 144: eggs.wire.ListNameless
-	(*NamelessUses)(nil),       // 145: eggs.wire.NamelessUses
-	(*NamelessUse)(nil),        // 146: eggs.wire.NamelessUse
-	(*ListStored)(nil),         // 147: eggs.wire.ListStored
-	(*StoredBytes)(nil),        // 148: eggs.wire.StoredBytes
-	(*StatVolumes)(nil),        // 149: eggs.wire.StatVolumes
-	(*ListNarrow)(nil),         // 150: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 151: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 152: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 153: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 154: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 155: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 156: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 157: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 158: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 159: eggs.wire.CheckShard
-	(*Fault)(nil),              // 160: eggs.wire.Fault
-	(*Faults)(nil),             // 161: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 162: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 163: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 164: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 165: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 166: eggs.wire.EpochStep
-	(*Error)(nil),              // 167: eggs.wire.Error
-	(*Process)(nil),            // 168: eggs.wire.Process
-	(*Attr)(nil),               // 169: eggs.wire.Attr
-	(*Register)(nil),           // 170: eggs.wire.Register
-	(*Unregister)(nil),         // 171: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 172: eggs.wire.SetLocks
-	(*Evict)(nil),              // 173: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 174: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 175: eggs.wire.Actor
-	(*Registered)(nil),         // 176: eggs.wire.Registered
-	(*LocksSet)(nil),           // 177: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 178: eggs.wire.Evicted
-	(*Certificate)(nil),        // 179: eggs.wire.Certificate
-	(*Proof)(nil),              // 180: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 181: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 182: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 183: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 184: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 185: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 186: eggs.wire.Clearance
-	(*Location)(nil),           // 187: eggs.wire.Location
-	(*Usage)(nil),              // 188: eggs.wire.Usage
-	(*Delegate)(nil),           // 189: eggs.wire.Delegate
-	(*Presence)(nil),           // 190: eggs.wire.Presence
-	(*TestLock)(nil),           // 191: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 192: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 193: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 194: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 195: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 196: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 197: eggs.wire.SpanClass
-	(*Span)(nil),               // 198: eggs.wire.Span
-	(*Safety)(nil),             // 199: eggs.wire.Safety
+	(*SettleErases)(nil),       // 78: eggs.wire.SettleErases
+	(*RemoveFile)(nil),         // 79: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 80: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 81: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 82: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 83: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 84: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 85: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 86: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 87: eggs.wire.AssessSpans
+	(*BlockSearch)(nil),        // 88: eggs.wire.BlockSearch
+	(*RecordSearch)(nil),       // 89: eggs.wire.RecordSearch
+	(*RelocateSpan)(nil),       // 90: eggs.wire.RelocateSpan
+	(*ReportUsage)(nil),        // 91: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 92: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 93: eggs.wire.RecountUsage
+	(*MoveCharge)(nil),         // 94: eggs.wire.MoveCharge
+	(*ReportStored)(nil),       // 95: eggs.wire.ReportStored
+	(*CreateDirectory)(nil),    // 96: eggs.wire.CreateDirectory
+	(*NamedValue)(nil),         // 97: eggs.wire.NamedValue
+	(*UncreateDirectory)(nil),  // 98: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 99: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 100: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 101: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 102: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 103: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 104: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 105: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 106: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 107: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 108: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 109: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 110: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 111: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 112: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 113: eggs.wire.Lookup
+	(*Entry)(nil),              // 114: eggs.wire.Entry
+	(*Stat)(nil),               // 115: eggs.wire.Stat
+	(*Attrs)(nil),              // 116: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 117: eggs.wire.ReadDir
+	(*Entries)(nil),            // 118: eggs.wire.Entries
+	(*Browse)(nil),             // 119: eggs.wire.Browse
+	(*Browsed)(nil),            // 120: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 121: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 122: eggs.wire.GetExtents
+	(*Extent)(nil),             // 123: eggs.wire.Extent
+	(*Extents)(nil),            // 124: eggs.wire.Extents
+	(*Spans)(nil),              // 125: eggs.wire.Spans
+	(*ListTransient)(nil),      // 126: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 127: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 128: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 129: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 130: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 131: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 132: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 133: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 134: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 135: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 136: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 137: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 138: eggs.wire.ListFiles
+	(*Files)(nil),              // 139: eggs.wire.Files
+	(*BadBlock)(nil),           // 140: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 141: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 142: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 143: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 144: eggs.wire.ChangedDirs
+	(*ListNameless)(nil),       // 145: eggs.wire.ListNameless
+	(*NamelessUses)(nil),       // 146: eggs.wire.NamelessUses
+	(*NamelessUse)(nil),        // 147: eggs.wire.NamelessUse
+	(*ListStored)(nil),         // 148: eggs.wire.ListStored
+	(*StoredBytes)(nil),        // 149: eggs.wire.StoredBytes
+	(*StatVolumes)(nil),        // 150: eggs.wire.StatVolumes
+	(*ListNarrow)(nil),         // 151: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 152: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 153: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 154: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 155: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 156: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 157: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 158: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 159: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 160: eggs.wire.CheckShard
+	(*Fault)(nil),              // 161: eggs.wire.Fault
+	(*Faults)(nil),             // 162: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 163: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 164: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 165: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 166: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 167: eggs.wire.EpochStep
+	(*Error)(nil),              // 168: eggs.wire.Error
+	(*Process)(nil),            // 169: eggs.wire.Process
+	(*Attr)(nil),               // 170: eggs.wire.Attr
+	(*Register)(nil),           // 171: eggs.wire.Register
+	(*Unregister)(nil),         // 172: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 173: eggs.wire.SetLocks
+	(*Evict)(nil),              // 174: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 175: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 176: eggs.wire.Actor
+	(*Registered)(nil),         // 177: eggs.wire.Registered
+	(*LocksSet)(nil),           // 178: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 179: eggs.wire.Evicted
+	(*Certificate)(nil),        // 180: eggs.wire.Certificate
+	(*Proof)(nil),              // 181: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 182: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 183: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 184: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 185: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 186: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 187: eggs.wire.Clearance
+	(*Location)(nil),           // 188: eggs.wire.Location
+	(*Usage)(nil),              // 189: eggs.wire.Usage
+	(*Delegate)(nil),           // 190: eggs.wire.Delegate
+	(*Presence)(nil),           // 191: eggs.wire.Presence
+	(*TestLock)(nil),           // 192: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 193: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 194: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 195: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 196: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 197: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 198: eggs.wire.SpanClass
+	(*Span)(nil),               // 199: eggs.wire.Span
+	(*Safety)(nil),             // 200: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	164, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	165, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	166, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	167, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	165, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	166, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	167, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	168, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	39,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	168, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	169, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	43,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	169, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	113, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	170, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	114, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	13,  // 17: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -15656,10 +15759,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	170, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	171, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	172, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	173, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	171, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	172, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	173, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	174, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -15674,30 +15777,30 @@ var file_wire_shard_proto_depIdxs = []int32{
 	74,  // 50: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
 	75,  // 51: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
 	77,  // 52: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	78,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	79,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	82,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	80,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	81,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	90,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	91,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	92,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	83,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	84,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	85,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	86,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	95,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	98,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	100, // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	101, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	102, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	104, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	108, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	109, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	97,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	105, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	106, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	107, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	79,  // 53: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	80,  // 54: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	83,  // 55: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	81,  // 56: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	82,  // 57: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	91,  // 58: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	92,  // 59: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	93,  // 60: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	84,  // 61: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	85,  // 62: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	86,  // 63: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	87,  // 64: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	96,  // 65: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	99,  // 66: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	101, // 67: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	102, // 68: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	103, // 69: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	105, // 70: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	109, // 71: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	110, // 72: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	98,  // 73: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	106, // 74: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	107, // 75: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	108, // 76: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
 	72,  // 77: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
 	73,  // 78: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
 	33,  // 79: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
@@ -15705,188 +15808,190 @@ var file_wire_shard_proto_depIdxs = []int32{
 	52,  // 81: eggs.wire.Verb.make_stub:type_name -> eggs.wire.MakeStub
 	53,  // 82: eggs.wire.Verb.retarget:type_name -> eggs.wire.Retarget
 	54,  // 83: eggs.wire.Verb.settle_stub:type_name -> eggs.wire.SettleStub
-	88,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
-	89,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
-	94,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	174, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	89,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	90,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	95,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
+	175, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	44,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
 	47,  // 91: eggs.wire.Verb.scan_links:type_name -> eggs.wire.ScanLinks
 	59,  // 92: eggs.wire.Verb.note_reads:type_name -> eggs.wire.NoteReads
-	93,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
-	175, // 94: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
-	10,  // 95: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	12,  // 96: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	14,  // 97: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	17,  // 98: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	35,  // 99: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	66,  // 100: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	64,  // 101: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	26,  // 102: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	176, // 103: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	177, // 104: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	178, // 105: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	21,  // 106: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	76,  // 107: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	99,  // 108: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	103, // 109: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	8,   // 110: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	38,  // 111: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
-	68,  // 112: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
-	28,  // 113: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
-	60,  // 114: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
-	179, // 115: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	180, // 116: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	179, // 117: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	16,  // 118: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	180, // 119: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	181, // 120: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	182, // 121: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
-	28,  // 122: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
-	96,  // 123: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	183, // 124: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
-	28,  // 125: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
-	28,  // 126: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
-	29,  // 127: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
-	29,  // 128: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
-	28,  // 129: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	184, // 130: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
-	43,  // 131: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
-	43,  // 132: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
-	43,  // 133: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
-	43,  // 134: eggs.wire.Links.links:type_name -> eggs.wire.Link
-	51,  // 135: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	185, // 136: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	184, // 137: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
-	36,  // 138: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
-	38,  // 139: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
-	30,  // 140: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
-	30,  // 141: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	184, // 142: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	181, // 143: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	71,  // 144: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	71,  // 145: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	186, // 146: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
-	71,  // 147: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	181, // 148: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	181, // 149: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	186, // 150: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	179, // 151: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	180, // 152: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	186, // 153: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
-	0,   // 154: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	187, // 155: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	188, // 156: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	189, // 157: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	184, // 158: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
-	96,  // 159: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	188, // 160: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	181, // 161: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	190, // 162: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	188, // 163: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	190, // 164: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	188, // 165: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	186, // 166: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
-	112, // 167: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	114, // 168: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	116, // 169: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	120, // 170: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	125, // 171: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	128, // 172: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	131, // 173: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	133, // 174: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	157, // 175: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	159, // 176: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	137, // 177: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	140, // 178: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	141, // 179: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	150, // 180: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	118, // 181: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	154, // 182: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	156, // 183: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	191, // 184: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	192, // 185: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	152, // 186: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	135, // 187: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	121, // 188: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	147, // 189: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
-	149, // 190: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	193, // 191: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
-	48,  // 192: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
-	49,  // 193: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
-	144, // 194: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
-	165, // 195: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	167, // 196: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	113, // 197: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	115, // 198: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	117, // 199: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	124, // 200: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	127, // 201: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	130, // 202: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	132, // 203: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	134, // 204: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	158, // 205: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	161, // 206: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	138, // 207: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	143, // 208: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	151, // 209: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	119, // 210: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	155, // 211: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	138, // 212: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	177, // 213: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	194, // 214: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	153, // 215: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	136, // 216: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	123, // 217: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	148, // 218: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	195, // 219: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	196, // 220: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	50,  // 221: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	50,  // 222: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	145, // 223: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
-	169, // 224: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	124, // 225: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	181, // 226: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	169, // 227: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	113, // 228: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	169, // 229: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	113, // 230: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 231: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	197, // 232: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	122, // 233: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	169, // 234: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	198, // 235: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	179, // 236: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	124, // 237: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	126, // 238: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 239: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	181, // 240: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	190, // 241: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	175, // 242: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	129, // 243: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	169, // 244: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	169, // 245: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	139, // 246: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	139, // 247: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	188, // 248: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	142, // 249: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 250: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	146, // 251: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	151, // 252: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	199, // 253: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 254: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	87,  // 255: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	160, // 256: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 257: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	163, // 258: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	164, // 259: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	167, // 260: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	261, // [261:261] is the sub-list for method output_type
-	261, // [261:261] is the sub-list for method input_type
-	261, // [261:261] is the sub-list for extension type_name
-	261, // [261:261] is the sub-list for extension extendee
-	0,   // [0:261] is the sub-list for field type_name
+	94,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
+	78,  // 94: eggs.wire.Verb.settle_erases:type_name -> eggs.wire.SettleErases
+	176, // 95: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	10,  // 96: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 97: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 98: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 99: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	35,  // 100: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	66,  // 101: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	64,  // 102: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 103: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	177, // 104: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	178, // 105: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	179, // 106: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 107: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	76,  // 108: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	100, // 109: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	104, // 110: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 111: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	38,  // 112: eggs.wire.Result.stub:type_name -> eggs.wire.Stub
+	68,  // 113: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
+	28,  // 114: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
+	60,  // 115: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
+	180, // 116: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	181, // 117: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	180, // 118: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 119: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	181, // 120: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	182, // 121: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	183, // 122: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	28,  // 123: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
+	97,  // 124: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
+	184, // 125: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	28,  // 126: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
+	28,  // 127: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
+	29,  // 128: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
+	29,  // 129: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
+	28,  // 130: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
+	185, // 131: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	43,  // 132: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
+	43,  // 133: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
+	43,  // 134: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
+	43,  // 135: eggs.wire.Links.links:type_name -> eggs.wire.Link
+	51,  // 136: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
+	186, // 137: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	185, // 138: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	36,  // 139: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
+	38,  // 140: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
+	30,  // 141: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
+	30,  // 142: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
+	185, // 143: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	182, // 144: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	71,  // 145: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	71,  // 146: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	187, // 147: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	71,  // 148: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	182, // 149: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	182, // 150: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	187, // 151: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	180, // 152: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	181, // 153: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	181, // 154: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
+	187, // 155: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	0,   // 156: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	188, // 157: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	189, // 158: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	190, // 159: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	185, // 160: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	97,  // 161: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
+	189, // 162: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	182, // 163: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	191, // 164: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	189, // 165: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	191, // 166: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	189, // 167: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	187, // 168: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	113, // 169: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	115, // 170: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	117, // 171: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	121, // 172: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	126, // 173: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	129, // 174: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	132, // 175: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	134, // 176: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	158, // 177: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	160, // 178: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	138, // 179: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	141, // 180: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	142, // 181: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	151, // 182: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	119, // 183: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	155, // 184: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	157, // 185: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	192, // 186: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	193, // 187: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	153, // 188: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	136, // 189: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	122, // 190: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	148, // 191: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
+	150, // 192: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
+	194, // 193: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	48,  // 194: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
+	49,  // 195: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
+	145, // 196: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
+	166, // 197: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	168, // 198: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	114, // 199: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	116, // 200: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	118, // 201: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	125, // 202: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	128, // 203: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	131, // 204: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	133, // 205: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	135, // 206: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	159, // 207: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	162, // 208: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	139, // 209: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	144, // 210: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	152, // 211: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	120, // 212: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	156, // 213: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	139, // 214: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	178, // 215: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	195, // 216: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	154, // 217: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	137, // 218: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	124, // 219: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	149, // 220: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	196, // 221: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	197, // 222: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	50,  // 223: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	50,  // 224: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	146, // 225: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	170, // 226: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	125, // 227: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	182, // 228: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	170, // 229: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	114, // 230: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	170, // 231: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	114, // 232: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 233: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	198, // 234: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	123, // 235: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	170, // 236: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	199, // 237: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	180, // 238: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	125, // 239: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	127, // 240: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 241: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	182, // 242: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	191, // 243: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	176, // 244: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	130, // 245: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	170, // 246: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	170, // 247: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	140, // 248: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	140, // 249: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	189, // 250: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	143, // 251: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 252: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	147, // 253: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	152, // 254: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	200, // 255: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 256: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	88,  // 257: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	161, // 258: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 259: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	164, // 260: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	165, // 261: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	168, // 262: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	263, // [263:263] is the sub-list for method output_type
+	263, // [263:263] is the sub-list for method input_type
+	263, // [263:263] is the sub-list for extension type_name
+	263, // [263:263] is the sub-list for extension extendee
+	0,   // [0:263] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -15979,6 +16084,7 @@ func file_wire_shard_proto_init() {
 		(*Verb_ScanLinks)(nil),
 		(*Verb_NoteReads)(nil),
 		(*Verb_MoveCharge)(nil),
+		(*Verb_SettleErases)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -16002,7 +16108,7 @@ func file_wire_shard_proto_init() {
 		(*Result_FileAttrs)(nil),
 		(*Result_ReadsNoted)(nil),
 	}
-	file_wire_shard_proto_msgTypes[108].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[109].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -16032,7 +16138,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_StatLinks)(nil),
 		(*ShardQuery_ListNameless)(nil),
 	}
-	file_wire_shard_proto_msgTypes[109].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[110].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -16067,7 +16173,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   162,
+			NumMessages:   163,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

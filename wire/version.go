@@ -79,6 +79,9 @@ import (
 //	               Clients report their load, and locks name a user: see packages load and registration.
 //	               Shards record when files are read: see package atime.
 //	               The charge for shared spans can move to another volume: see package space
+//	23 2027-01-01  absent disks (since COMMIT). The coordinator marks a silent disk as absent instead of retiring it:
+//	               see packages cdc and placer. Shards record the erases that such a disk has missed: see packages
+//	               raftshard and gc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -92,7 +95,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 22
+const newest = 23
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -159,6 +162,8 @@ const (
 
 	ReadTimesVersion = 22 // shards record when files are read
 	ChargeVersion    = 22 // nameless files are listed, and their charge can move to another volume
+
+	AbsentDiskVersion = 23 // silent disks become absent, and shards defer their erases
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -29,9 +29,13 @@ func moveFields(r request) protocols {
 // DiskLabelsMask is the bit of PutDisk.mask that sets path and drive.
 const DiskLabelsMask = 32
 
+// DiskAbsenceMask is the bit of PutDisk.mask that sets absent and offline_ns.
+const DiskAbsenceMask = 64
+
 func diskFields(r request) protocols {
 	mask, d := r.GetPutDisk().GetMask(), r.GetPutDisk().GetDisk()
-	return needs(wire.DriveVersion, mask&DiskLabelsMask != 0 || d.GetPath() != "" || d.GetDrive() != "")
+	return needs(wire.DriveVersion, mask&DiskLabelsMask != 0 || d.GetPath() != "" || d.GetDrive() != "") |
+		needs(wire.AbsentDiskVersion, mask&DiskAbsenceMask != 0 || d.GetAutoDrain())
 }
 
 func keyFields(r request) protocols {

@@ -207,3 +207,7 @@ func locksOnly(v verb, in Context, t touches) touches {
 	}
 	return t.inode(m.GetId().GetDir())
 }
+
+func removeSpanFields(v verb) protocols {
+	return needs(wire.AbsentDiskVersion, v.GetRemoveSpan().GetDeferUnproven())
+}
