@@ -45,6 +45,12 @@ func TestS3MetadataOfCopies(t *testing.T) {
 	s.must(s.copy("cp", "/bucket", "/preserved", true))
 	check("/preserved", true)
 
+	// Only root could preserve another owner.
+	own := client.SetAttr{UID: new(uint32(os.Getuid())), GID: new(uint32(os.Getgid()))}
+	for _, name := range []string{"", "/folder", "/object", "/edited", "/linked", "/stale"} {
+		_, err := s.c.SetAttr(t.Context(), s.attr("/bucket"+name).ID, own)
+		s.must(err)
+	}
 	s.must(s.copy("get", "/bucket", "out", true), os.WriteFile("out/edited", []byte("0123456789"), 0o644))
 	s.must(s.copy("put", "out", "/imported", true))
 	check("/imported", false)
