@@ -57,7 +57,7 @@ func rosterOf(host *raftgroup.Host, facts *wire.Facts) gossip.Roster {
 // watchClocks compares this node's clock with those that the mesh names.
 func (n *Node) watchClocks(ctx context.Context) {
 	n.clock.Watch(ctx, clock.Cluster{
-		Groups: n.replicas.host,
+		Groups: n.replicas.host, Stored: n.replicas.latestTime,
 		Plan: func() mesh.Plan {
 			in, _ := meshInput(n.id, n.replicas.host, n.router.Facts(), n.gossip.View())
 			return mesh.New(in)
@@ -71,4 +71,26 @@ func (n *Node) watchClocks(ctx context.Context) {
 			return nil, cmp.Or[error](err, eggs.Invalid)
 		},
 	})
+}
+
+// meetClock calls Clock.Meet on a connection of its own, since the client may have no route to the node yet.
+func (n *Node) meetClock(ctx context.Context, to eggs.NodeID, addr string) error {
+	select {
+	case <-n.serving: // all replicas are open, so their time is known
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	ping := func(ctx context.Context, _ eggs.NodeID) (*wire.Pong, error) {
+		conn, err := n.dialRPC(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		defer conn.Close()
+		if other := eggs.NodeID(conn.Peer().GetNode()); other != to {
+			return nil, eggs.E("node.Ping", eggs.WrongCluster, "node "+other.String()+" answers at "+addr)
+		}
+		pong := &wire.Pong{}
+		return pong, conn.Call(ctx, wire.MethodPing, &wire.Ping{}, pong)
+	}
+	return n.clock.Meet(ctx, clock.Cluster{Ping: ping, Stored: n.replicas.latestTime}, to)
 }

@@ -60,6 +60,9 @@ func (n *Node) openGroups() error {
 			if addr == "" {
 				return nil, &eggs.Error{Op: "node.Dial", Name: to.String(), Kind: eggs.NotExist}
 			}
+			if err := n.meetClock(ctx, to, addr); err != nil {
+				return nil, err
+			}
 			return n.dial(ctx, addr, wire.ALPNRaft)
 		},
 		Fatal: n.cfg.Fatal, Event: n.events.add, Proposed: n.stats.countCommit,

@@ -107,6 +107,16 @@ func (r *replicas) ledTimes() []eggs.Time {
 	return times
 }
 
+// latestTime returns the time of the newest entry in this node's shards, or 0.
+func (r *replicas) latestTime() (latest eggs.Time) {
+	for s := range r.shards {
+		if shard := r.shards[s].Load(); shard != nil {
+			latest = max(latest, shard.Time())
+		}
+	}
+	return latest
+}
+
 // drop deletes a replica.
 func (r *replicas) drop(g eggs.GroupID) error {
 	if g == eggs.CDCGroup {

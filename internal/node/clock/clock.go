@@ -42,14 +42,21 @@ type Clock struct {
 	steady  steadyClock
 	offsets map[eggs.NodeID]offset
 	verdict Verdict
+
+	// The agreed time is the cluster's, by the last comparison. It advances with the monotonic clock and in suspend.
+	hasAgreed  bool
+	agreed     eggs.Time // its origin
+	agreedWhen time.Time
 }
 
-// Cluster is what Watch needs of its node.
+// Cluster is what Watch needs of its node. Meet needs only Ping and Stored.
 type Cluster struct {
 	// Plan returns which nodes to ask, and whether this is a metadata node.
 	Plan func() mesh.Plan
 	// Ping asks another node for its time.
-	Ping   func(context.Context, eggs.NodeID) (*wire.Pong, error)
+	Ping func(context.Context, eggs.NodeID) (*wire.Pong, error)
+	// Stored returns the time of the newest entry in the node's replicas, or 0.
+	Stored func() eggs.Time
 	Groups Groups
 }
 
@@ -112,8 +119,7 @@ func compareClocks(ahead, storage []time.Duration, was bool) Verdict {
 	return v
 }
 
-// New returns the clock of a node. It trusts the wall clock that it finds. testFile is "" except in tests: see
-// readShift.
+// New returns the clock of a node. testFile is "" except in tests: see readShift.
 func New(node eggs.NodeID, testFile string, log *slog.Logger, event func(level, text string)) *Clock {
 	c := &Clock{
 		node: node, log: log, event: event, began: time.Now(), file: testFile, offsets: map[eggs.NodeID]offset{},
@@ -137,12 +143,6 @@ func (c *Clock) now() (steady eggs.Time, held time.Duration) {
 	r := c.read()
 	steady = c.steady.now(r)
 	return steady, time.Duration(r.wall - steady)
-}
-
-// Now returns the time that this node writes into entries, and by which it decides what has expired.
-func (c *Clock) Now() eggs.Time {
-	now, _ := c.now()
-	return now
 }
 
 // Pong answers another node's request for the time.
@@ -190,6 +190,7 @@ func (c *Clock) Watch(ctx context.Context, cluster Cluster) {
 		plan := cluster.Plan()
 		c.ask(ctx, cluster, plan.Clocks)
 		was, is := c.evaluate(plan.Metadata)
+		c.agree(cluster.Stored(), len(plan.Clocks) == 0)
 		held = c.logJump(held)
 		switch {
 		case is.off && !was.off:
@@ -228,24 +229,28 @@ func (c *Clock) ask(ctx context.Context, cluster Cluster, nodes map[eggs.NodeID]
 	defer cancel()
 	var all sync.WaitGroup
 	for id, leads := range nodes {
-		all.Go(func() {
-			begin := c.read()
-			pong, err := cluster.Ping(ctx, id)
-			end := c.read()
-			if err != nil {
-				return
-			}
-			half := (end.running - begin.running) / 2
-			c.mu.Lock()
-			c.offsets[id] = offset{
-				ahead:  time.Duration(eggs.Time(pong.Clock)-end.wall) + half,
-				origin: eggs.Time(pong.Clock-pong.Held) - eggs.Time(end.running-half), at: time.Now(),
-				leads: leads,
-			}
-			c.mu.Unlock()
-		})
+		all.Go(func() { _ = c.sample(ctx, cluster, id, leads) }) // a silent node does not count
 	}
 	all.Wait()
+}
+
+// sample asks one node for its time, and records the offset.
+func (c *Clock) sample(ctx context.Context, cluster Cluster, id eggs.NodeID, leads bool) error {
+	begin := c.read()
+	pong, err := cluster.Ping(ctx, id)
+	end := c.read()
+	if err != nil {
+		return err
+	}
+	half := (end.running - begin.running) / 2
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.offsets[id] = offset{
+		ahead:  time.Duration(eggs.Time(pong.Clock)-end.wall) + half,
+		origin: eggs.Time(pong.Clock-pong.Held) - eggs.Time(end.running-half), at: time.Now(),
+		leads: leads,
+	}
+	return nil
 }
 
 // evaluate compares the clocks that answered lately, confirms a jump if they allow it, and returns the last

@@ -101,7 +101,7 @@ func TestWrongClockAbstains(t *testing.T) {
 		var ahead atomic.Int64
 		c := New(1, "", slog.New(slog.DiscardHandler), func(string, string) {})
 		go c.Watch(t.Context(), Cluster{
-			Groups: &groups,
+			Groups: &groups, Stored: func() eggs.Time { return 0 },
 			Plan: func() mesh.Plan {
 				return mesh.Plan{Metadata: true, Clocks: map[eggs.NodeID]bool{2: true, 3: true}}
 			},
@@ -117,5 +117,62 @@ func TestWrongClockAbstains(t *testing.T) {
 				t.Errorf("others are %v ahead: abstains %v, problem %v", d, groups.abstains.Load(), c.Problem(nil))
 			}
 		}
+	})
+}
+
+// TestChooseTime: a time that is ahead expires old versions, and one that is behind dates deletions in the past.
+func TestChooseTime(t *testing.T) {
+	const day, now = eggs.Time(24 * time.Hour), eggs.Time(1e18)
+	const year = 365 * day
+	for _, c := range []struct {
+		what             string
+		others           []eggs.Time
+		previous, stored eggs.Time
+	}{
+		{"one of two is ahead in a new cluster", []eggs.Time{now + year}, 0, 0},
+		{"one of two is ahead after a long shutdown", []eggs.Time{now + day}, 0, now - year},
+		{"one of two is before the newest entry", []eggs.Time{now - year}, 0, now - day},
+		{"one of two goes back in an idle cluster", []eggs.Time{now - day}, now, now - year},
+		{"a shard is a little ahead", []eggs.Time{now + year}, 0, now + day},
+		{"a shard is ahead of both", []eggs.Time{now + day}, 0, now + year},
+		{"a majority overrules the earlier choice", []eggs.Time{now, now - day}, now - day, now - day},
+	} {
+		if got := chooseTime(append(c.others, now), c.previous, c.stored); got != now {
+			t.Errorf("%s: the time is off by %v", c.what, time.Duration(got-now))
+		}
+	}
+}
+
+// TestAgreedTimeOutlastsSilence: a node must not return to its wrong clock when pings fail, since it may still lead.
+func TestAgreedTimeOutlastsSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var silent, removed atomic.Bool
+		c := New(1, "", slog.New(slog.DiscardHandler), func(string, string) {})
+		go c.Watch(t.Context(), Cluster{
+			Groups: &fakeGroups{}, Stored: func() eggs.Time { return 0 },
+			Plan: func() mesh.Plan {
+				if removed.Load() {
+					return mesh.Plan{Metadata: true}
+				}
+				return mesh.Plan{Metadata: true, Clocks: map[eggs.NodeID]bool{2: true}}
+			},
+			Ping: func(context.Context, eggs.NodeID) (*wire.Pong, error) {
+				if silent.Load() {
+					return nil, eggs.Timeout
+				}
+				return &wire.Pong{Clock: int64(eggs.TimeOf(time.Now().Add(-time.Hour)))}, nil
+			},
+		})
+		want := func(when string, behind time.Duration) {
+			time.Sleep(2 * clockHold)
+			if got := time.Since(c.Now().Std()); got != behind {
+				t.Errorf("%s, the time is %v behind the node's clock, want %v", when, got, behind)
+			}
+		}
+		want("while the other node answers", time.Hour)
+		silent.Store(true)
+		want("while it is silent", time.Hour)
+		removed.Store(true)
+		want("after its removal", 0)
 	})
 }
