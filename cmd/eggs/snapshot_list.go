@@ -17,6 +17,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/problems"
 )
 
 // rootFields are the directory of a snapshot or a schedule in JSON.
@@ -155,7 +156,7 @@ func listSnapshots(ctx context.Context, c *client.Client, p string) (snapshotLis
 			l.Snapshots = append(l.Snapshots, snapshotRowOf(s, roots[s.Root]))
 		}
 	}
-	unscheduled, err := unscheduledPaths(ctx, c, schedules, roots)
+	unscheduled, err := problems.UnscheduledPaths(ctx, c, schedules, roots)
 	if err != nil {
 		return l, err
 	}

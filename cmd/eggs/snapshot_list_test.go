@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/internal/maintenance/problems"
 	"eggsfs/wire"
 )
 
@@ -42,7 +43,7 @@ func TestMovedSchedule(t *testing.T) {
 		st := &client.ClusterStatus{
 			Health: client.Healthy, Nodes: []*wire.NodeStatus{{Snapshots: &wire.SnapshotSummary{Schedules: 1}}},
 		}
-		addMovedSchedules(t.Context(), s.c, st)
+		st = problems.Survey(t.Context(), s.c, st, nil).AddTo(st)
 		got := strings.Join(st.Notes, "")
 		for _, p := range st.Problems {
 			got += p.What

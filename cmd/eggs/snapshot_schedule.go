@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/model/retention"
 )
 
@@ -59,7 +60,7 @@ func printSchedules(out io.Writer, rows []scheduleRow) error {
 	}
 	for _, r := range rows {
 		if r.Unscheduled != nil {
-			p := movedScheduleProblem(r.Unscheduled.Path, r.Path)
+			p := problems.MovedSchedule(r.Unscheduled.Path, r.Path)
 			fmt.Fprintf(out, "! %s\n  %s\n", p.What, p.Doing)
 		}
 	}

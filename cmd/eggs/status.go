@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -15,11 +13,9 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
-	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
-	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/maintenance/usage"
-	stall "eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -79,15 +75,12 @@ func showStatus(ctx context.Context, o *options, c *client.Client, exit bool) er
 	return err
 }
 
-// fullStatus adds to the nodes' status what only the shards know. paths has the roots of snapshots, schedules and
-// replicas.
+// fullStatus returns the status, and the paths of the roots of snapshots, schedules and replicas.
 func fullStatus(ctx context.Context, c *client.Client) (st *client.ClusterStatus, paths map[uint64]string, err error) {
-	st, err = c.ClusterStatus(ctx)
+	st, err = problems.Status(ctx, c)
 	if err != nil || st.NoMajority() {
 		return st, nil, err
 	}
-	addLeavingDisks(ctx, c, st)
-	addMovedSchedules(ctx, c, st)
 	return st, usage.DisplayPaths(ctx, c, health.Directories(st.Nodes)), nil
 }
 
@@ -131,11 +124,6 @@ func statusProblems(all []*wire.Problem) []statusProblem {
 	return rows
 }
 
-// statusWarnings returns the warnings about the cluster and its volumes.
-func statusWarnings(st *client.ClusterStatus) []*wire.Problem {
-	return slices.Concat(st.Warnings, health.VolumeWarnings(st.Nodes))
-}
-
 type statusNode struct {
 	ID       string `json:"id"`
 	Host     string `json:"host,omitempty"`
@@ -157,7 +145,7 @@ func statusJSON(st *client.ClusterStatus, paths map[uint64]string) statusReport 
 	r := statusReport{
 		Cluster: st.Cluster.String(), Health: st.Health, Groups: eggs.Groups,
 		Problems: statusProblems(st.Problems), Nodes: statusNodes(st), Safety: safetyOf(st),
-		Notes: append([]string{}, st.Notes...), Warnings: statusProblems(statusWarnings(st)),
+		Notes: append([]string{}, st.Notes...), Warnings: statusProblems(st.Warnings),
 		Backups: statusBackups(st), Scrub: scrubOf(st), Volumes: statusVolumesOf(st),
 		Snapshots: statusSnapshotsOf(st, paths), Mirrors: statusMirrorsOf(st, paths),
 	}
@@ -254,44 +242,4 @@ func printStatus(out io.Writer, st *client.ClusterStatus, paths map[uint64]strin
 		return err
 	}
 	return printEvents(out, st)
-}
-
-// addLeavingDisks adds to a status what is left on disks that are leaving. If that can't be counted, it adds this as a
-// problem.
-func addLeavingDisks(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
-	ctx, cancel := stall.WithTimeout(ctx, 2*firstAnswer)
-	defer cancel()
-	all := slices.Sorted(maps.Keys(clusterfacts.LeavingDisks(st.NewestFacts())))
-	if len(all) == 0 {
-		return
-	}
-	tell := func(code, subject, doing, what string, a ...any) {
-		st.Problems = append(st.Problems, &wire.Problem{
-			Code: code, Subject: subject, What: fmt.Sprintf(what, a...), Doing: doing,
-		})
-		if st.Health == client.Healthy {
-			st.Health = client.Degraded
-		}
-	}
-	left, err := repair.LeftOn(ctx, c, all)
-	doing := "the nodes rebuild them on other disks"
-	if why, err := repair.NoPlace(ctx, c, all); err == nil && why != "" {
-		doing = why
-	}
-	m := membership.FromStatus(c, st)
-	for _, d := range all {
-		switch n := left[d]; {
-		case n.Blocks == 0:
-		case m.HasOnlyGarbage(ctx, d):
-			tell("disk-drained", d.String(), "run 'eggs disk retire "+d.String()+"'",
-				"disk %s is drained, but %d blocks that no file needs can't be erased", d, n.Blocks)
-		default:
-			tell("disk-leaving", d.String(), doing,
-				"disk %s is leaving and still has %d blocks of %d files", d, n.Blocks, n.Files)
-		}
-	}
-	if err != nil {
-		tell("leaving-uncounted", "", "ask again", "what is still on %s that blocks leave could not be counted: %s",
-			display.Count(len(all), "disk"), userMessage(err))
-	}
 }

@@ -131,7 +131,7 @@ func (f *notifyFlags) check(ctx context.Context, o *options) (alert.Check, error
 // problems returns the problems and warnings that call for a notification.
 func (f *notifyFlags) problems(st *client.ClusterStatus) (all []*wire.Problem) {
 	hosts, ignored := display.Hosts(st.Hosts()), f.ignored()
-	for _, p := range slices.Concat(st.Problems, statusWarnings(st)) {
+	for _, p := range slices.Concat(st.Problems, st.Warnings) {
 		if !slices.Contains(ignored, p.Code) {
 			all = append(all, &wire.Problem{
 				Code: p.Code, Subject: p.Subject, What: hosts.Annotate(p.What), Unavailable: p.Unavailable,

@@ -47,11 +47,10 @@ func TestNotifyCountsWarnings(t *testing.T) {
 	var got []string
 	for _, p := range f.problems(&client.ClusterStatus{
 		Problems: []*wire.Problem{{Code: "node-down"}}, Warnings: []*wire.Problem{{Code: "low-space"}, {Code: "no-backups"}},
-		Nodes: []*wire.NodeStatus{{Volumes: &wire.VolumeList{NearLimit: 1, Volumes: []*wire.VolumeStatus{{}, {}}}}},
 	}) {
 		got = append(got, p.Code)
 	}
-	if want := []string{"node-down", "low-space", "volume-near-limit"}; !slices.Equal(got, want) {
+	if want := []string{"node-down", "low-space"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
-	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/node/placer"
 	"eggsfs/internal/node/restore"
 	"eggsfs/internal/node/web"
@@ -215,18 +215,13 @@ func cpuSeconds() float64 {
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
 }
 
-// Usage returns how much is in the file system. With Left and Paths it implements web.Surveyor.
+// Usage returns how much is in the file system. With Survey and Paths it implements web.Surveyor.
 func (n *Node) Usage(ctx context.Context) (eggs.Usage, error) {
 	a, err := n.client.Stat(ctx, eggs.Root)
 	return a.Usage, err
 }
 
-// Left counts what the shards still have on retired disks.
-func (n *Node) Left(ctx context.Context, retired []eggs.DiskID) (map[eggs.DiskID]web.Left, error) {
-	left, err := repair.LeftOn(ctx, n.client, retired)
-	out := make(map[eggs.DiskID]web.Left, len(left))
-	for d, l := range left {
-		out[d] = web.Left(l)
-	}
-	return out, err
+// Survey finds the problems that only the shards know.
+func (n *Node) Survey(ctx context.Context, st *client.ClusterStatus, leaving []eggs.DiskID) problems.Findings {
+	return problems.Survey(ctx, n.client, st, leaving)
 }

@@ -85,6 +85,7 @@ func (e *diagnosis) run() {
 	e.nameDrives()
 	e.lowSpace()
 	e.missingBackups()
+	e.fullVolumes()
 	e.undeclaredHardDisks()
 	e.rebalancing()
 	e.restoreHold()

@@ -42,6 +42,9 @@ func TestWarnings(t *testing.T) {
 			s.facts.Disks[0].Draining = true
 			s.disk(1, 1).ReadOnly = "input/output error"
 		}, []string{"low-space: 1 of the 6 writable disks are at least 85 % full, and 4+2 needs 6 with free space"}},
+		{3, func(s scene) {
+			s.Nodes[0].Volumes = &wire.VolumeList{NearLimit: 1, Volumes: []*wire.VolumeStatus{{Path: []byte("/v")}, {}}}
+		}, []string{"volume-near-limit: volume /v is at 90 % of a limit or more"}},
 		{3, func(s scene) { s.Nodes[0].Backup = nil }, nil},
 		{3, func(s scene) {
 			for _, n := range s.Nodes {

@@ -40,17 +40,13 @@ func VolumeName(v *wire.VolumeStatus) string {
 	return display.Quote(string(v.Path))
 }
 
-// VolumeWarnings returns a warning for each volume of the summary that is near a limit.
-func VolumeWarnings(nodes []*wire.NodeStatus) (all []*wire.Problem) {
-	l := Volumes(nodes)
+// fullVolumes warns of each volume of the summary that is near a limit.
+func (e *diagnosis) fullVolumes() {
+	l := Volumes(e.Nodes)
 	for i, v := range l.GetVolumes() {
 		if i < int(l.NearLimit) { // the fullest come first
-			all = append(all, &wire.Problem{
-				Code: CodeVolumeNearLimit, Subject: eggs.InodeID(v.Id).String(),
-				What: fmt.Sprintf("volume %s is at %.0f %% of a limit or more", VolumeName(v),
-					100*metrics.VolumeNearLimit),
-			})
+			e.warn(problemKey{CodeVolumeNearLimit, eggs.InodeID(v.Id).String()}, "free space in it, or raise the limit",
+				fmt.Sprintf("volume %s is at %.0f %% of a limit or more", VolumeName(v), 100*metrics.VolumeNearLimit))
 		}
 	}
-	return all
 }

@@ -143,8 +143,8 @@ func (l *model) disk(id uint64) *detail {
 	d.add("Class", display.Class(max(f.GetClass(), s.GetClass())))
 	d.add("Blocks", row.Blocks)
 	d.add("Oldest check", row.Checked)
-	if left, ok := l.known.left[eggs.DiskID(id)]; ok {
-		d.add("Not rebuilt yet", fmt.Sprintf("%d blocks of %d files", left.Blocks, left.Files))
+	if left, ok := l.known.Left[eggs.DiskID(id)]; ok {
+		d.add("Not moved yet", fmt.Sprintf("%d blocks of %d files", left.Blocks, left.Files))
 	}
 	l.about(d, id)
 	return d
@@ -182,17 +182,4 @@ func (l *model) nodeIDs() []uint64 {
 // diskIDs lists the current and former disks. It may repeat ids.
 func (l *model) diskIDs() []uint64 {
 	return slices.AppendSeq(slices.Collect(maps.Keys(l.m.disks)), maps.Keys(l.m.served))
-}
-
-// retired lists the disks that are retired, the most recent first.
-func (l *model) retired() (all []eggs.DiskID) {
-	for _, f := range l.m.facts.GetDisks() {
-		if f.Retired {
-			all = append(all, eggs.DiskID(f.Id))
-		}
-	}
-	slices.SortStableFunc(all, func(a, b eggs.DiskID) int {
-		return cmp.Compare(l.m.disks[uint64(b)].RetiredAt, l.m.disks[uint64(a)].RetiredAt)
-	})
-	return all
 }

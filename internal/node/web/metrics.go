@@ -30,7 +30,7 @@ func (s *Server) measure(to metrics.Sink) {
 
 // health returns the exit code of 'eggs status --exit-code'.
 func (s *Server) health() float64 {
-	st, err := s.cluster()
+	st, err := s.fullStatus()
 	switch {
 	case err != nil || st.Health == client.Unavailable:
 		return 2

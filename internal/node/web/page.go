@@ -65,11 +65,8 @@ func newModel(st *client.ClusterStatus, now time.Time, top string) *model {
 
 // survey adds what the shards said, and the tasks in progress.
 func (l *model) survey(known surveyed, p *estimator) {
-	l.known, l.tasks = known, l.m.tasks(l.st, known.left)
+	l.known, l.tasks = known, l.m.tasks(l.st, known.Left)
 	p.update(l.now, l.tasks)
-	if l.Health == client.Healthy && slices.ContainsFunc(l.tasks, func(t task) bool { return t.moves }) {
-		l.Health = client.Degraded
-	}
 	l.Title = l.Health + " · " + l.Title
 }
 
@@ -159,15 +156,11 @@ func (l *model) problems(p *page) {
 			p.Tasks = append(p.Tasks, taskRow{l.linked(t.What), template.HTML(template.HTMLEscapeString(t.Until))})
 		}
 	}
-	switch {
-	case len(all) > 0:
+	if len(all) > 0 {
 		p.Main, p.Reason = &all[0], all[0].What[0]
 		all[0].What = all[0].What[1:]
 		all = all[1:]
-	case len(p.Tasks) > 0 && p.Health != client.Healthy:
-		p.Reason = p.Tasks[0].What
-		p.Main = &problem{Doing: "the nodes rebuild them on other disks"}
-	default:
+	} else {
 		led := l.led()
 		p.Reason = template.HTML(fmt.Sprintf("%d of %d groups have a leader, and no node or disk is missing",
 			led, eggs.Groups))

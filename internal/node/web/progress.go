@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/repair"
 )
 
 // task is something that the cluster does by itself and that ends, such as a drain.
@@ -20,14 +21,13 @@ type task struct {
 	Until string // when it ends, as far as that is known
 	key   string // what is done, without how much is left
 	left  uint64
-	moves bool // blocks leave a disk: `eggs status` calls the cluster degraded then
 }
 
 // maxLeaving is how many disks that blocks leave are listed; the others are summed.
 const maxLeaving = 8
 
 // tasks lists the tasks in progress. left is what the shards have on retired disks, as far as it is known.
-func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]Left) (all []task) {
+func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]repair.Left) (all []task) {
 	for _, f := range m.facts.GetNodes() {
 		replicas := uint64(m.holds[f.Id])
 		blocks, _ := m.blocks(f.Id)
@@ -38,7 +38,7 @@ func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]Left) (al
 				"node %s is lost: %d of its replicas are not replaced yet", display.ShortID(f.Id), replicas)})
 		case f.Draining && !f.Lost && m.reports[f.Id] != nil && replicas+blocks > 0:
 			all = append(all, task{
-				key: "node " + display.ShortID(f.Id), left: replicas + blocks, moves: blocks > 0,
+				key: "node " + display.ShortID(f.Id), left: replicas + blocks,
 				What: fmt.Sprintf("node %s is draining: %d replicas and %s blocks left",
 					display.ShortID(f.Id), replicas, humanize.Comma(int64(blocks))),
 			})
@@ -57,9 +57,9 @@ func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]Left) (al
 }
 
 // leavingDisks lists the disks that blocks leave, but for those of draining nodes. Those with most blocks come first.
-func (m *members) leavingDisks(left map[eggs.DiskID]Left) (all []task) {
+func (m *members) leavingDisks(left map[eggs.DiskID]repair.Left) (all []task) {
 	for _, f := range m.facts.GetDisks() {
-		t := task{key: "disk " + display.ShortID(f.Id), moves: true}
+		t := task{key: "disk " + display.ShortID(f.Id)}
 		switch on := left[eggs.DiskID(f.Id)]; {
 		case f.Retired && on.Blocks > 0:
 			t.left = on.Blocks
@@ -75,7 +75,7 @@ func (m *members) leavingDisks(left map[eggs.DiskID]Left) (all []task) {
 	}
 	slices.SortStableFunc(all, func(a, b task) int { return cmp.Compare(b.left, a.left) })
 	if len(all) > maxLeaving+1 {
-		rest := task{key: "other disks", moves: true}
+		rest := task{key: "other disks"}
 		for _, t := range all[maxLeaving:] {
 			rest.left += t.left
 		}

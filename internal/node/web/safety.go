@@ -15,6 +15,7 @@ import (
 // safetyRow is one class of files on the first page.
 type safetyRow struct {
 	Class, Files, Bytes string
+	Bad                 bool // the class has files
 }
 
 // safetyPanel is what the first page says about the safety of files.
@@ -35,7 +36,9 @@ func (l *model) safety() safetyPanel {
 	}
 	for _, c := range safety.Shown {
 		t := safety.Tally(s, c.Bit)
-		p.Rows = append(p.Rows, safetyRow{c.Text, humanize.Comma(int64(t.GetFiles())), humanize.IBytes(t.GetBytes())})
+		p.Rows = append(p.Rows, safetyRow{
+			c.Text, humanize.Comma(int64(t.GetFiles())), humanize.IBytes(t.GetBytes()), t.GetFiles() > 0,
+		})
 	}
 	if s.Incomplete > 0 || s.Shards < eggs.Shards {
 		p.Notes = append([]string{"not all shards are counted, so the numbers may be too low"}, p.Notes...)

@@ -8,8 +8,6 @@ import (
 	"html/template"
 	"net/http"
 	"time"
-
-	"eggsfs/internal/client/health"
 )
 
 //go:embed *.html style.css refresh.js
@@ -60,8 +58,9 @@ func (s *Server) model(w http.ResponseWriter, name, top string) *model {
 		})
 		return nil
 	}
-	l := newModel(st, now, top)
-	l.survey(s.shards.get(s.report, l.retired(), health.Directories(st.Nodes)), &s.estimator)
+	known := s.shards.get(s.report, st)
+	l := newModel(known.AddTo(st), now, top)
+	l.survey(known, &s.estimator)
 	return l
 }
 

@@ -143,7 +143,7 @@ func (s *Server) cluster() (*client.ClusterStatus, error) {
 }
 
 func (s *Server) clusterStatus(w http.ResponseWriter, _ *http.Request) {
-	st, err := s.cluster()
+	st, err := s.fullStatus()
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return

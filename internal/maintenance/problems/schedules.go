@@ -1,21 +1,22 @@
-package main
+package problems
 
 import (
 	"context"
 	"fmt"
+	"path"
 
 	"eggsfs"
 	"eggsfs/client"
-	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
-	stall "eggsfs/internal/progress"
+	"eggsfs/internal/display"
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
-// unscheduledPaths finds the schedules whose directory has moved, and has left its path to a directory without a
+// UnscheduledPaths finds the schedules whose directory has moved, and has left its path to a directory without a
 // schedule. It returns that directory by the schedule's root. roots has the directories of all schedules.
-func unscheduledPaths(
+func UnscheduledPaths(
 	ctx context.Context, c *client.Client, all []client.SnapshotSchedule, roots map[eggs.InodeID]client.SnapshotRoot,
 ) (map[eggs.InodeID]client.SnapshotRoot, error) {
 	scheduled := map[eggs.InodeID]bool{}
@@ -28,24 +29,26 @@ func unscheduledPaths(
 		if s.Path == "" || s.Suspended || s.Path == roots[s.Root].Path {
 			continue
 		}
-		a, err := fspath.Attr(fsys, s.Path)
+		info, err := fsys.Stat(path.Join(".", s.Path))
 		switch kind := eggs.KindOf(err); {
 		case kind == eggs.NotExist || kind == eggs.NotDir || kind == eggs.Loop:
 		case err != nil:
 			return nil, err
-		case a.ID.IsDir() && !scheduled[a.ID]:
-			found[s.Root] = client.SnapshotRoot{ID: a.ID, Path: s.Path}
+		case info.IsDir():
+			if id := info.Sys().(*client.Attr).ID; !scheduled[id] {
+				found[s.Root] = client.SnapshotRoot{ID: id, Path: s.Path}
+			}
 		}
 	}
 	return found, nil
 }
 
-// movedScheduleProblem describes a result of unscheduledPaths.
-func movedScheduleProblem(former, present string) *wire.Problem {
+// MovedSchedule describes a result of UnscheduledPaths.
+func MovedSchedule(former, present string) *wire.Problem {
 	return &wire.Problem{
-		Code: "schedule-moved", Subject: quoted(former),
+		Code: "schedule-moved", Subject: display.Quote(former),
 		What: fmt.Sprintf("%s has no snapshot schedule: it has followed the former directory to %s",
-			quoted(former), quoted(present)),
+			display.Quote(former), display.Quote(present)),
 		Doing: "run 'eggs snapshot schedule' for the new directory, or again for the moved one to confirm its path",
 	}
 }
@@ -53,17 +56,17 @@ func movedScheduleProblem(former, present string) *wire.Problem {
 // movedSchedulesShown bounds the schedules that a status names. One rename can move thousands.
 const movedSchedulesShown = 10
 
-// addMovedSchedules adds the paths that have lost their schedule to the problems of a status. If they can't be
+// addMovedSchedules adds the paths that have lost their schedule. If they can't be
 // determined, it adds a note.
-func addMovedSchedules(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
+func (f *Findings) addMovedSchedules(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
 	if health.Snapshots(st.Nodes).GetSchedules() == 0 {
 		return
 	}
-	ctx, cancel := stall.WithTimeout(ctx, 2*firstAnswer)
+	ctx, cancel := progress.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	problems, err := movedScheduleProblems(ctx, c)
 	if err != nil {
-		st.Notes = append(st.Notes, "the paths of the snapshot schedules could not be checked: "+userMessage(err))
+		f.Notes = append(f.Notes, "the paths of the snapshot schedules could not be checked: "+display.ErrorText(err))
 	}
 	if len(problems) > movedSchedulesShown {
 		problems = append(problems[:movedSchedulesShown], &wire.Problem{
@@ -72,10 +75,7 @@ func addMovedSchedules(ctx context.Context, c *client.Client, st *client.Cluster
 			Doing: "'eggs snapshot list' names them",
 		})
 	}
-	st.Problems = append(st.Problems, problems...)
-	if len(problems) > 0 && st.Health == client.Healthy {
-		st.Health = client.Degraded
-	}
+	f.Problems = append(f.Problems, problems...)
 }
 
 func movedScheduleProblems(ctx context.Context, c *client.Client) (problems []*wire.Problem, err error) {
@@ -91,10 +91,10 @@ func movedScheduleProblems(ctx context.Context, c *client.Client) (problems []*w
 	if err != nil {
 		return nil, err
 	}
-	unscheduled, err := unscheduledPaths(ctx, c, schedules, roots)
+	unscheduled, err := UnscheduledPaths(ctx, c, schedules, roots)
 	for _, id := range ids {
 		if former, left := unscheduled[id]; left {
-			problems = append(problems, movedScheduleProblem(former.Path, roots[id].Path))
+			problems = append(problems, MovedSchedule(former.Path, roots[id].Path))
 		}
 	}
 	return problems, err

@@ -1,0 +1,54 @@
+package problems
+
+import (
+	"context"
+	"fmt"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/membership"
+	"eggsfs/internal/maintenance/repair"
+	"eggsfs/internal/progress"
+	"eggsfs/wire"
+)
+
+// addLeavingDisks adds what is left on disks that are leaving. If that can't be counted, it adds this as a problem.
+func (f *Findings) addLeavingDisks(
+	ctx context.Context, c *client.Client, st *client.ClusterStatus, all []eggs.DiskID,
+) {
+	ctx, cancel := progress.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	if len(all) == 0 {
+		return
+	}
+	tell := func(code, subject, doing, what string, a ...any) {
+		f.Problems = append(f.Problems, &wire.Problem{
+			Code: code, Subject: subject, What: fmt.Sprintf(what, a...), Doing: doing,
+		})
+	}
+	left, err := repair.LeftOn(ctx, c, all)
+	if err == nil {
+		f.Left = left
+	}
+	doing := "the nodes rebuild them on other disks"
+	if why, err := repair.NoPlace(ctx, c, all); err == nil && why != "" {
+		doing = why
+	}
+	m := membership.FromStatus(c, st)
+	for _, d := range all {
+		switch n := left[d]; {
+		case n.Blocks == 0:
+		case m.HasOnlyGarbage(ctx, d):
+			tell("disk-drained", d.String(), "run 'eggs disk retire "+d.String()+"'",
+				"disk %s is drained, but %d blocks that no file needs can't be erased", d, n.Blocks)
+		default:
+			tell("disk-leaving", d.String(), doing,
+				"disk %s is leaving and still has %d blocks of %d files", d, n.Blocks, n.Files)
+		}
+	}
+	if err != nil {
+		tell("leaving-uncounted", "", "ask again", "what is still on %s that blocks leave could not be counted: %s",
+			display.Count(len(all), "disk"), display.ErrorText(err))
+	}
+}
