@@ -1,11 +1,13 @@
 package blockd
 
 import (
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"eggsfs/internal/progress"
 	"eggsfs/wire"
 )
 
@@ -18,7 +20,8 @@ const (
 )
 
 // queuedSender tells a peer that its request waits for a disk that is working. Only the node can know that, since the
-// disk may be busy with other clients. It also fails a put whose disk has begun to hang.
+// disk may be busy with other clients. Likewise it reports that a payload is still arriving, which a relay has
+// acknowledged long before. It also fails a put whose disk has begun to hang.
 type queuedSender struct {
 	nc        net.Conn
 	accepted  bool        // by the present request
@@ -28,7 +31,8 @@ type queuedSender struct {
 	mu      sync.Mutex
 	disk    *service // nil while it is stopped
 	sent    int
-	refused bool // it has answered the request, so the connection can't go on
+	arrived uint64 // bytes of the connection that were reported
+	refused bool   // it has answered the request, so the connection can't go on
 	timer   *time.Timer
 }
 
@@ -82,11 +86,22 @@ func (q *queuedSender) send() {
 		q.refused = true
 		q.write(&wire.BlockReply{Error: wire.ErrorOf(q.disk.hangError(hung))})
 		return
-	case hung == 0 && activity.Silence <= queuedEvery && !q.receiving.Load():
+	case q.receiving.Load():
+		q.reportArrival()
+	case hung == 0 && activity.Silence <= queuedEvery:
 		q.sent++
 		q.write(&wire.BlockReply{Queued: true})
 	}
 	q.timer.Reset(queuedEvery)
+}
+
+// reportArrival sends a frame if bytes have arrived since the last one. It asks the kernel, which wakes the reader only
+// after wakeBytes.
+func (q *queuedSender) reportArrival() {
+	if stats, _ := progress.StatsOf(q.nc); stats.Received > q.arrived {
+		q.write(&wire.BlockReply{Queued: true, Bytes: uint32(min(stats.Received-q.arrived, math.MaxUint32))})
+		q.arrived = stats.Received
+	}
 }
 
 func (q *queuedSender) write(frame *wire.BlockReply) {

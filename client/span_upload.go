@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -217,17 +218,29 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 			}
 			want := blockio.Demand{Class: u.class, BlockSize: uint64(u.enc.Layout.BlockSize()), Refused: u.refused}
 			if !u.hard() || !u.outage.RetryWrite(ctx, want, err) {
-				return nil, err
+				return nil, u.explainShortage(err)
 			}
 			failed = u.refused // the others may be back
 		default:
 			select {
 			case <-ctx.Done():
-				return nil, err
+				return nil, u.explainShortage(err)
 			case <-time.After(noSpaceWait):
 			}
 		}
 	}
+}
+
+// explainShortage returns the leader's error of Kind NoSpace, unless the span only lacks disks that did not answer it.
+func (u *spanUpload) explainShortage(noSpace error) error {
+	silent := slices.DeleteFunc(slices.Clone(u.left), func(d eggs.DiskID) bool { return slices.Contains(u.refused, d) })
+	others := u.usableDisks(u.left)
+	_, enough := u.class.Parity.Fit(others + len(silent))
+	if len(silent) == 0 || !enough || others >= u.enc.Layout.Parity.Blocks() {
+		return noSpace
+	}
+	return &eggs.Error{Op: "client.Write", Kind: eggs.BadDisk, Disks: silent, Err: errors.New(
+		"the disks did not answer in time, and too few others remain; check the network and 'eggs status'")}
 }
 
 // initiateVerbs construct the file if necessary, attach the earlier spans that are written, and initiate this one. If

@@ -51,7 +51,7 @@ func (b *blockConn) reply(wait time.Duration) (*wire.BlockReply, error) {
 	return b.readReply()
 }
 
-// readReply returns the next frame that does not just say that the request is queued.
+// readReply returns the next frame that does not just say that the request is queued or still arriving.
 func (b *blockConn) readReply() (*wire.BlockReply, error) {
 	for {
 		reply := &wire.BlockReply{}
@@ -61,10 +61,14 @@ func (b *blockConn) readReply() (*wire.BlockReply, error) {
 			}
 			return nil, err
 		}
-		if !reply.Queued {
+		switch {
+		case !reply.Queued:
 			return reply, nil
+		case reply.Bytes > 0:
+			b.transfer.Arriving()
+		default:
+			b.transfer.Queued()
 		}
-		b.transfer.Queued()
 	}
 }
 

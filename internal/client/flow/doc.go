@@ -11,7 +11,8 @@
 // # Progress
 //
 // One timer asks the kernel about the connections of all transfers (monitor.go). A transfer whose bytes move has no
-// deadline. A silent one has stalled, unless overload explains its silence.
+// deadline. A silent one has stalled, unless overload explains its silence. Behind a relay the kernel sees no
+// progress of a write, so the node reports it.
 //
 // # Slow nodes
 //

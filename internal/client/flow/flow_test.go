@@ -236,3 +236,29 @@ func TestBufferedBytesAreNoProgress(t *testing.T) {
 		}
 	})
 }
+
+// A write whose payload is still arriving has a slow link. Its disk is neither silent nor saturated.
+func TestArrivingIsOnlySlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Controller
+		var aborted atomic.Bool
+		transfer, err := c.Begin(t.Context(), Request{Node: "a", Disk: 1, Kind: Write, Bytes: 1 << 20})
+		require.NoError(t, err)
+		conn, _ := net.Pipe()
+		transfer.Attach(conn, func() { aborted.Store(true) })
+		transfer.Expect(5 * time.Second)
+		silent := func() bool { return c.Silent(1, Write, time.Hour, time.Second) }
+		for range 60 {
+			transfer.Arriving()
+			time.Sleep(time.Second)
+			if aborted.Load() || silent() || c.Saturated(1, Write) {
+				t.Fatalf("aborted %v, silent %v, saturated %v", aborted.Load(), silent(), c.Saturated(1, Write))
+			}
+		}
+		time.Sleep(5 * time.Second)
+		if !aborted.Load() || !silent() {
+			t.Error("it has not stalled after the last frame")
+		}
+		transfer.End(io.EOF, true)
+	})
+}

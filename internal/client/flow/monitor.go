@@ -42,7 +42,7 @@ type watch struct {
 	heard      time.Time // the last progress, or the start of the present step
 	moves      int       // checks that have found progress
 	counted    int64     // bytes that rates has counted
-	queued     bool      // its disk has said so
+	queued     bool      // its disk sends frames before the reply
 	overloaded bool      // it was aborted after maxSilence
 }
 
@@ -83,6 +83,18 @@ func (t *Transfer) Queued() {
 	defer t.c.mu.Unlock()
 	t.queued, t.heard = true, time.Now()
 	t.window.progressed, t.window.queued = true, t.heard
+}
+
+// Arriving records the node's word that it is still receiving the payload. That is progress on a slow link, which the
+// kernel can't see behind a relay. It says nothing about the disk's load.
+func (t *Transfer) Arriving() {
+	progress.Mark(t.ctx)
+	t.c.mu.Lock()
+	defer t.c.mu.Unlock()
+	t.queued, t.heard = true, time.Now()
+	t.window.progressed, t.window.arriving = true, t.heard
+	t.node.carrying.Mark()
+	t.c.congestion.observe(t.Disk, t.heard)
 }
 
 // Saturated reports whether a disk has lately said that a transfer of a kind is queued.
@@ -193,6 +205,9 @@ func (c *Controller) Silent(disk eggs.DiskID, kind Kind, waited, limit time.Dura
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	w := c.windowOf(disk, kind)
+	if time.Since(w.arriving) < saturatedFor {
+		return false
+	}
 	var rtt time.Duration
 	onNetwork, othersLate := false, false
 	for _, t := range c.active {

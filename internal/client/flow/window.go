@@ -40,6 +40,7 @@ type window struct {
 	moved     time.Time // when a transfer last made progress
 	completed time.Time // when one last succeeded
 	queued    time.Time // when the disk last said that one is queued
+	arriving  time.Time // when it last said that a payload is still arriving
 
 	progressed   bool // since the waiting transfers were last told
 	unresponsive bool // a transfer has stalled, and none has succeeded since
