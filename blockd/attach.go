@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"eggsfs/eggs"
 )
@@ -16,7 +17,7 @@ func (s *Server) all() []*service {
 	return s.services
 }
 
-// find returns the disk with this id, or nil if it was never served.
+// find returns the disk with this id, or nil if it was never served or has been replaced.
 func (s *Server) find(id eggs.DiskID) *service {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -28,7 +29,7 @@ func (s *Server) admit(d *service) {
 	if d.serving(false) != nil {
 		return
 	}
-	if twin := s.byID[d.id]; twin != nil {
+	if twin := s.byID[d.id]; twin != nil && !twin.replaceable() {
 		d.duplicate.Store(true)
 		d.setGone(&eggs.Error{
 			Op: "blockd.Open", Name: d.config.Path, Kind: eggs.Conflict,
@@ -45,30 +46,34 @@ func (s *Server) admit(d *service) {
 	v.join(d)
 	d.volume = v
 	s.byID[d.id] = d
+	s.continueCounters(d)
 	s.setRepairRates()
-	s.work.Go(func() { d.count(s.stop, s.config.Scrub.enabled) })
-	s.work.Go(func() { s.scrub(d) })
+	s.work.Go(func() { s.run(d) })
 }
 
-// Unopened returns the paths of the disks whose directories could not be opened, or could not be loaded for lack of
-// space, memory or descriptors. Attach can try them again. A disk that has failed otherwise is not among them.
+// Unopened returns the paths of the disks that could not be opened or have failed since, and are due for another
+// attempt with Attach.
 func (s *Server) Unopened() (paths []string) {
 	for _, d := range s.all() {
-		if d.unopened {
+		if d.replaceable() && !time.Now().Before(d.retryAt) {
 			paths = append(paths, d.config.Path)
 		}
 	}
 	return paths
 }
 
-// Attach opens a disk while the server runs, and returns its id. The path must be new, or one of Unopened, whose entry
-// is then replaced even if the disk fails again. A disk at a new path is listed only if it is served.
+// Attach opens a disk while the server runs, and returns its id. The path must be new, or that of a disk that is
+// gone, whose entry is then replaced even if opening fails. A disk at a new path is listed only if it is served.
 func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
 	services := slices.Clone(s.all())
 	i := slices.IndexFunc(services, func(d *service) bool { return d.config.Path == dc.Path })
-	if i >= 0 && !services[i].unopened {
+	if i >= 0 && services[i].use() { // the probe of a disk that hangs never notices its successor
+		_ = services[i].checkPresent()
+		services[i].users.Done()
+	}
+	if i >= 0 && !services[i].replaceable() {
 		return 0, &eggs.Error{Op: "blockd.Attach", Name: dc.Path, Kind: eggs.Exist, Err: errors.New(
 			"the node has already opened a disk at this path; restart the node to open it again")}
 	}
@@ -79,6 +84,12 @@ func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
 			s.report(level, text)
 		}
 	})
+	if d.serving(false) == nil {
+		_ = d.checkPresent() // a disk that has failed this check must pass it to return
+	}
+	if d.serving(false) != nil {
+		d.close()
+	}
 	opened.Store(true)
 	keep := false
 	defer func() {
@@ -100,6 +111,7 @@ func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
 	d.mu.Unlock()
 	switch keep = i >= 0 || err == nil; {
 	case i >= 0:
+		s.forget(services[i])
 		services[i] = d
 	case err == nil:
 		services = append(services, d)

@@ -37,7 +37,7 @@ type service struct {
 	seeks   atomic.Bool // see Server.measure
 	opened  time.Time
 
-	unopened bool // opening has failed, and Attach may try again
+	lifetime
 
 	segments *segment.Store                 // nil when it could not be opened; the disk is gone then
 	scrubber atomic.Pointer[scrub.Scrubber] // nil until the disk scrubs itself
@@ -60,16 +60,18 @@ type service struct {
 	lost      map[eggs.BlockID]bool // blocks that proved unreadable, up to maxUnreadable
 }
 
+// reloadAfter is the pause after a failure to load a disk, which costs far more than to find it missing.
+const reloadAfter = time.Minute
+
 // openService opens a disk. A disk that cannot be opened is one that is gone.
 func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(level, text string)) *service {
 	setDefault(&dc.countsFrom, defaultCountsFrom)
 	s := &service{
-		config: dc, node: c.Node, report: report, id: dc.Want,
+		config: dc, node: c.Node, report: report, id: dc.Want, lifetime: lifetime{ended: make(chan struct{})},
 		unlinking: map[eggs.BlockID]int{}, unlinked: map[eggs.ShardID]bool{},
 		lost: map[eggs.BlockID]bool{}, queue: diskqueue.New(),
 		slots: newSlots(max(c.MaxRequests/2, 1)), // a disk that hangs must leave slots to the others
 	}
-	s.unopened = true
 	if dc.Refuse != nil {
 		s.setGone(dc.Refuse)
 		return s
@@ -92,7 +94,10 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 	if err = s.openSegments(c, cache); err == nil { // first, because the journal erases what they replay
 		err = s.load()
 	}
-	if s.unopened = disk.IsShortage(err); err != nil {
+	if err != nil {
+		if !disk.IsShortage(err) {
+			s.retryAt = time.Now().Add(reloadAfter)
+		}
 		s.setGone(err)
 		s.close()
 	}
@@ -216,11 +221,16 @@ func (s *service) setGone(err error) {
 	first := s.gone == nil
 	if first {
 		s.gone = err
+		close(s.ended)
 		s.spaceless.Store(true)
 	}
 	s.mu.Unlock()
+	level := "error"
+	if err == errReleased {
+		level = "info"
+	}
 	if first {
-		s.report("error", "disk "+s.name()+" is not served: "+err.Error())
+		s.report(level, "disk "+s.name()+" is not served: "+err.Error())
 	}
 }
 
@@ -271,7 +281,6 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	loading := false
 	if s.segments != nil {
 		st.Blocks += uint64(max(s.segments.Blocks(), 0))
-		loading = s.segments.Loading()
 	}
 	if s.duplicate.Load() {
 		st.Id = 0
@@ -279,6 +288,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	var space disk.Space
 	var silent, readsHung, hung time.Duration
 	if s.serving(false) == nil {
+		loading = s.segments.Loading()
 		space, silent = s.probeDisk(probeTimeout)
 		activity := s.diskDir.Activity()
 		silent = min(silent, activity.Silence) // otherwise the probe only waits its turn

@@ -151,7 +151,10 @@
 // writing, a read-only file system or a damaged journal is read-only: it refuses puts and erases, and serves what can
 // still be read. A block that the disk can't read is bad, as one with a wrong checksum is, and the disk continues; the
 // 64th such block makes it read-only. Disks reports the reason, in Error if the disk is not served and in ReadOnly
-// otherwise; a restart checks again.
+// otherwise. A read-only disk stays so until it is opened again.
+//
+// A disk that is not served is closed when its last request has ended, so that it can be unmounted (release.go).
+// Attach then accepts it again, at any path, or another disk at its path.
 //
 // A missing or truncated segment file costs only its blocks. The disk reports LostBlocks until its scrubber has told
 // the shards which they are.

@@ -83,7 +83,7 @@ func (s *service) hangError(d time.Duration) error {
 func (s *service) pingIfDue() {
 	if h := &s.hang; min(time.Since(h.pinged), time.Since(s.opened)) >= pingEvery && !h.pinging.Swap(true) {
 		h.pinged = time.Now()
-		s.probe.work.Go(func() {
+		s.spawn(func() {
 			defer h.pinging.Store(false)
 			s.diskDir.Ping()
 		})

@@ -1,6 +1,7 @@
 package blockd
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -32,13 +33,29 @@ type counters struct {
 	puts, in, out, corrupt, unreadable atomic.Uint64
 }
 
-// Stats returns each served disk's counters, in the order of the configuration.
+// continueCounters lists a disk for Stats. One that has returned keeps its counts. s.mu is held.
+func (s *Server) continueCounters(d *service) {
+	i := slices.IndexFunc(s.counted, func(old *service) bool { return old.id == d.id })
+	if i < 0 {
+		s.counted = append(s.counted, d)
+		return
+	}
+	old := &s.counted[i].stats
+	d.stats.puts.Add(old.puts.Load())
+	d.stats.in.Add(old.in.Load())
+	d.stats.out.Add(old.out.Load())
+	d.stats.corrupt.Add(old.corrupt.Load())
+	d.stats.unreadable.Add(old.unreadable.Load())
+	s.counted[i] = d
+}
+
+// Stats returns the counters of each disk that was served since the start, so that a node's sums of bytes never fall.
 func (s *Server) Stats() []DiskStats {
+	s.mu.RLock()
+	counted := slices.Clone(s.counted)
+	s.mu.RUnlock()
 	var out []DiskStats
-	for _, d := range s.all() {
-		if d.diskDir == nil {
-			continue
-		}
+	for _, d := range counted {
 		c := &d.stats
 		out = append(out, DiskStats{
 			Disk: d.id, Puts: c.puts.Load(), BytesIn: c.in.Load(), BytesOut: c.out.Load(),

@@ -56,7 +56,6 @@ type probe struct {
 	mu    sync.Mutex
 	run   *probeRun  // that is going on, or nil
 	space disk.Space // of the last one
-	work  sync.WaitGroup
 }
 
 type probeRun struct {
@@ -73,8 +72,11 @@ func (s *service) probeDisk(timeout time.Duration) (space disk.Space, silent tim
 	r := p.run
 	if r == nil {
 		r = &probeRun{began: time.Now(), done: make(chan struct{})}
-		p.run = r
-		p.work.Go(func() { s.probeNow(r) })
+		if s.spawn(func() { s.probeNow(r) }) {
+			p.run = r
+		} else {
+			close(r.done)
+		}
 	}
 	p.mu.Unlock()
 	timer := time.NewTimer(timeout)

@@ -1,6 +1,7 @@
 package blockd
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -35,11 +36,11 @@ type ScrubConfig struct {
 
 func (c ScrubConfig) enabled() bool { return c.Enabled != nil && c.Enabled() }
 
-// scrub scrubs a disk until the server stops.
-func (s *Server) scrub(d *service) {
+// scrub scrubs a disk until ctx ends.
+func (s *Server) scrub(ctx context.Context, d *service) {
 	c := s.config.Scrub
 	for !c.enabled() {
-		if c.Enabled == nil || !backoff.Sleep(s.ctx, enabledEvery) {
+		if c.Enabled == nil || !backoff.Sleep(ctx, enabledEvery) {
 			return
 		}
 	}
@@ -51,12 +52,12 @@ func (s *Server) scrub(d *service) {
 	if c.Start != nil {
 		select {
 		case <-c.Start:
-		case <-s.stop:
+		case <-ctx.Done():
 			return
 		}
 	}
 	d.probeDisk(0) // it reports the losses of the start
-	scrubber.Run(s.ctx)
+	scrubber.Run(ctx)
 }
 
 // scrubbed is a disk as a scrub.Disk.

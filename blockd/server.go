@@ -1,6 +1,7 @@
 package blockd
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -88,6 +89,7 @@ type Server struct {
 	attaching sync.Mutex   // held by Attach, which waits for a disk
 	mu        sync.RWMutex // guards the following
 	services  []*service   // as configured, then as attached; replaced as a whole
+	counted   []*service   // the last one of each id that was served: see Stats
 	byID      map[eggs.DiskID]*service
 	volumes   map[uint64]*volume // by disk.Backing.Pool
 
@@ -208,15 +210,17 @@ func (s *Server) begin(id uint64, write bool) (*service, error) {
 		d.slots.release()
 		return nil, &eggs.Error{Op: "blockd.Node", Err: err}
 	}
-	if err := d.serving(write); err != nil { // it may have failed during the wait
-		s.end(d)
-		return nil, err
+	if d.serving(write) != nil || !d.use() { // it may have failed during the wait
+		s.slots.release()
+		d.slots.release()
+		return nil, cmp.Or(d.serving(write), error(errStopping))
 	}
 	return d, nil
 }
 
-// end releases the slots that begin took.
+// end releases what begin took.
 func (s *Server) end(d *service) {
+	d.users.Done()
 	s.slots.release()
 	d.slots.release()
 }
@@ -240,9 +244,6 @@ func (s *Server) Close() {
 	go func() {
 		s.conns.serving.Wait()
 		s.work.Wait()
-		for _, d := range s.services {
-			d.probe.work.Wait()
-		}
 		close(quiet)
 	}()
 	if !s.await(quiet, min(closeTime, s.config.Stall)) {

@@ -2,6 +2,7 @@ package blockd
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"eggsfs/eggs"
@@ -27,7 +28,14 @@ func (v *volume) join(d *service) {
 	v.mu.Unlock()
 }
 
-// Backing returns the storage of a disk, or the zero value if the disk was never served.
+func (v *volume) leave(d *service) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.dirs = slices.DeleteFunc(v.dirs, func(other *service) bool { return other == d })
+	delete(v.used, d.diskDir.Backing().DataSet)
+}
+
+// Backing returns the storage of a disk, or the zero value if the disk is unknown.
 func (s *Server) Backing(id eggs.DiskID) disk.Backing {
 	if d := s.find(id); d != nil {
 		return d.diskDir.Backing()

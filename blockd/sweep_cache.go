@@ -170,16 +170,13 @@ func (t *sweptBlocks) expire(w *sweep, joins int) {
 	w.server.mu.RLock() // Close cancels the context under this lock, and then waits for the work
 	defer w.server.mu.RUnlock()
 	if idle && w.server.ctx.Err() == nil {
-		w.server.work.Go(w.dropExpired)
+		w.s.spawn(w.dropExpired)
 	}
 }
 
 // dropExpired opens the block's file again, since a waiting block holds no descriptor. If that fails, the block has
 // been erased, or the kernel evicts its pages in time.
 func (w *sweep) dropExpired() {
-	if w.s.serving(false) != nil {
-		return
-	}
 	if file, err := w.s.diskDir.OpenFile(nameOf(w.cert.Block), os.O_RDONLY); err == nil {
 		w.s.dropPages(file, w.block.pages)
 		file.Close()

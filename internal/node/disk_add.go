@@ -38,6 +38,9 @@ func (n *Node) tryAddDisk(ctx context.Context, r *wire.AddDisk, reply *wire.AddD
 	if err != nil {
 		return err
 	}
+	if err := n.dir.Update(func(id *datadir.Identity) bool { return id.MarkRetired(facts) }); err != nil {
+		return err
+	}
 	if text := datadir.CreationWarning(n.cfg.Data, path); text != "" {
 		reply.Warnings = append(reply.Warnings, text)
 	}
@@ -58,6 +61,8 @@ func (n *Node) tryAddDisk(ctx context.Context, r *wire.AddDisk, reply *wire.AddD
 		}
 	}
 	switch {
+	case reply.Disk == nil:
+		return addDiskError(path, eggs.BadDisk, "the disk is retired, and no file needs it; empty it to use it again")
 	case reply.Disk.Error != "":
 		return addDiskError(path, eggs.BadDisk, "the disk was added, but accepts no blocks: "+reply.Disk.Error)
 	case reply.Disk.ReadOnly != "":

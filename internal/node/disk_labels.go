@@ -24,9 +24,10 @@ type driveLabels struct {
 type openedDrive struct {
 	opened int64 // as in wire.DiskStatus
 	label  string
+	device string
 }
 
-// fill sets the drive of a disk. One that is not served gets its last known drive, and no device: its bare mount point
+// fill sets the drive of a disk. One that is not served gets its last known drive and device: its bare mount point
 // is on the system's drive.
 func (l *driveLabels) fill(d *wire.DiskStatus, blocks *blockd.Server, facts *wire.Facts) {
 	l.mu.Lock()
@@ -34,16 +35,15 @@ func (l *driveLabels) fill(d *wire.DiskStatus, blocks *blockd.Server, facts *wir
 	drive, known := l.known[d.Id]
 	switch {
 	case d.Error != "" && !known:
-		d.Device = ""
 		drive.label = clusterfacts.Disk(facts, d.Id).GetDrive()
 	case d.Error == "" && drive.opened != d.Opened:
-		drive = openedDrive{d.Opened, blocks.Backing(eggs.DiskID(d.Id)).Label(l.root + "/")}
+		drive = openedDrive{d.Opened, blocks.Backing(eggs.DiskID(d.Id)).Label(l.root + "/"), d.Device}
 		if l.known == nil {
 			l.known = map[uint64]openedDrive{}
 		}
 		l.known[d.Id] = drive
 	}
-	d.Drive = drive.label
+	d.Drive, d.Device = drive.label, drive.device
 }
 
 // factText shortens a label to what the coordinator accepts.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -17,7 +18,7 @@ import (
 	"eggsfs/wire"
 )
 
-// watchDisksEvery is how soon a disk that is mounted late is opened, and a copy of a disk is noticed.
+// watchDisksEvery is how soon a disk that is mounted late or again is opened, and a copy of a disk is noticed.
 const watchDisksEvery = 2 * time.Second
 
 // diskSet decides which of the configured paths this node serves: at the start, when a disk appears later, and when
@@ -91,13 +92,19 @@ func (s *diskSet) open(conf blockd.Config) (_ *blockd.Server, err error) {
 	return s.blocks, err
 }
 
-// rememberIDs writes the ids of newly formatted disks into the identity.
+// rememberIDs writes the ids of newly formatted disks, and the mount points of all served ones, into the identity.
 func (s *diskSet) rememberIDs() error {
 	served := s.blocks.Disks()
 	return s.dir.Update(func(id *datadir.Identity) (changed bool) {
 		for _, st := range served {
 			i := slices.IndexFunc(id.Disks, func(d datadir.Disk) bool { return d.Path == st.Path })
-			if i >= 0 && id.Disks[i].ID == "" && st.Id != 0 && st.Error == "" {
+			if i < 0 || st.Id == 0 || st.Error != "" {
+				continue
+			}
+			if at := s.blocks.Backing(eggs.DiskID(st.Id)).MountPoint; at != id.Disks[i].MountPoint {
+				id.Disks[i].MountPoint, changed = at, true
+			}
+			if id.Disks[i].ID == "" {
 				id.Disks[i].ID, id.Disks[i].Vacated, changed = eggs.DiskID(st.Id).String(), false, true
 			}
 		}
@@ -127,12 +134,13 @@ func (s *diskSet) watch(ctx context.Context) {
 	}
 }
 
-// openLate tries again to open the configured disks that could not be opened so far. It leaves copies alone, which
+// openLate tries again to open the configured disks that are missing or have failed. It leaves copies alone, which
 // must not replace their originals just because those are down.
 func (s *diskSet) openLate(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	paths := slices.DeleteFunc(s.blocks.Unopened(), func(path string) bool { return s.copies[path] != nil })
+	maps.Copy(s.pings, pingDisks(ctx, s.pings.answering(slices.Clone(paths)), disk.PingAt))
 	if paths = s.pings.answering(paths); len(paths) == 0 {
 		return nil
 	}
@@ -180,7 +188,7 @@ func (s *diskSet) announce(id eggs.DiskID, path string) {
 	s.enrolment.request()
 }
 
-// attach opens a disk at a new path, or at a configured path that could not be opened so far, and remembers it.
+// attach opens a disk at a new path, or at a configured path whose disk is not served, and remembers it.
 func (s *diskSet) attach(ctx context.Context, d datadir.Disk) (eggs.DiskID, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,15 +201,21 @@ func (s *diskSet) attach(ctx context.Context, d datadir.Disk) (eggs.DiskID, erro
 		return 0, addDiskError(d.Path, eggs.InUse, err.Error())
 	}
 	delete(s.copies, d.Path)
+	delete(s.pings, d.Path) // it has just answered, even if its predecessor still hangs
 	wanted := d
 	if wanted.Copy = ""; d.Copy != "" && found[d.Path] == d.Copy { // the operator puts it in place of its original
 		wanted.ID = d.Copy
 	}
 	id, err := s.blocks.Attach(s.configOf(wanted))
+	if eggs.KindOf(err) == eggs.NotExist && wanted.ID != "" {
+		return 0, addDiskError(d.Path, eggs.NotExist, fmt.Sprintf("disk %s should be here: mount it, or run "+
+			"'eggs disk retire --lost %[1]s' before you replace it", wanted.ID))
+	}
 	if err != nil {
 		return 0, err
 	}
 	d.Copy = ""
+	d.MountPoint = s.blocks.Backing(id).MountPoint
 	if err := s.dir.Update(func(record *datadir.Identity) bool {
 		if i := slices.IndexFunc(record.Disks, func(x datadir.Disk) bool { return x.Path == d.Path }); i >= 0 {
 			record.Disks[i] = d
@@ -218,7 +232,7 @@ func (s *diskSet) attach(ctx context.Context, d datadir.Disk) (eggs.DiskID, erro
 }
 
 // recordOfAdded returns the record with which to open an added disk. A path that expects a disk keeps expecting it,
-// unless that disk is retired.
+// unless that disk is retired or absent.
 func (s *diskSet) recordOfAdded(d datadir.Disk) (datadir.Disk, error) {
 	disks := s.dir.Identity().Disks
 	i := slices.IndexFunc(disks, func(x datadir.Disk) bool { return x.Path == d.Path })
@@ -233,8 +247,8 @@ func (s *diskSet) recordOfAdded(d datadir.Disk) (datadir.Disk, error) {
 	if d.Class != eggs.ClassAny && d.Class != known.Class {
 		return d, addDiskError(d.Path, eggs.Conflict, "the node has this path with another class; change its settings")
 	}
-	if known.Retired || known.Vacated {
-		known.ID, known.Retired, known.Vacated = "", false, false
+	if known.Replaceable() || known.Vacated {
+		known.ID, known.Retired, known.Absent, known.Vacated = "", false, false, false
 	}
 	return known, nil
 }

@@ -151,6 +151,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.stayEnrolled)
 	n.background(n.watchClones)
 	n.background(n.disks.watch)
+	n.background(n.releaseDisks)
 	n.background(n.reportUsage)
 	n.background(n.tasks.safety.Run)
 	if !n.dir.Identity().Lineage.IsDrill() {

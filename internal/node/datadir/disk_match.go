@@ -56,6 +56,7 @@ func (id *Identity) MatchDisks(found map[string]string, event EventFunc) (change
 			other := &disks[j]
 			d.ID, other.ID = other.ID, d.ID
 			d.Retired, other.Retired = other.Retired, d.Retired
+			d.Absent, other.Absent = other.Absent, d.Absent
 			d.Vacated, other.Vacated = false, other.ID == ""
 			continue
 		}
@@ -64,7 +65,7 @@ func (id *Identity) MatchDisks(found map[string]string, event EventFunc) (change
 			absent = append(absent, *d)
 			event("warn", fmt.Sprintf("disk %s is at %s, where disk %s was", here, d.Path, d.ID))
 		}
-		d.ID, d.Retired, d.Vacated = here, false, false
+		d.ID, d.Retired, d.Absent, d.Vacated = here, false, false, false
 	}
 	id.Disks, id.Absent = disks, absent
 	return changed
@@ -115,7 +116,7 @@ func (id *Identity) AbsentDisks(me eggs.NodeID, served []*wire.DiskStatus, facts
 		if err != nil || slices.ContainsFunc(served, func(s *wire.DiskStatus) bool { return s.Id == uint64(n) }) {
 			continue
 		}
-		if f := clusterfacts.Disk(facts, uint64(n)); f == nil || f.Retired || f.Node != uint64(me) {
+		if f := clusterfacts.Disk(facts, uint64(n)); f == nil || f.Retired || f.Absent || f.Node != uint64(me) {
 			continue
 		}
 		all = append(all, &wire.DiskStatus{
@@ -135,6 +136,9 @@ func (d Disk) Refusal(data string) error {
 		return errors.New("the disk that was here is at another path now, and no empty disk is mounted here")
 	case d.Copy != "" && !isEmptyDisk(d.Path, filepath.Join(data, "blocks")):
 		return errors.New("a copy of another node's disk was here, and no empty disk is mounted in its place")
+	case d.unmounted(data):
+		return eggs.E("", eggs.NotExist,
+			"nothing is mounted at "+d.MountPoint+": mount the new disk, or use another path")
 	}
 	return CheckDiskPath(data, d.Path)
 }

@@ -35,7 +35,7 @@ func isMissing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// checkNewDisk is CheckDiskPath with a warning if the directory has to be created.
+// checkNewDisk is CheckDiskPath with the CreationWarning.
 func (s Setup) checkNewDisk(path string) error {
 	if err := CheckDiskPath(s.Config.Data, path); err != nil {
 		return err
@@ -46,12 +46,17 @@ func (s Setup) checkNewDisk(path string) error {
 	return nil
 }
 
-// CreationWarning returns a warning if the directory of a new disk does not exist yet, else "".
+// CreationWarning returns a warning if the volume of a new disk may not be mounted, else "".
 func CreationWarning(data, path string) string {
-	if _, own := below(data, path); own || !isMissing(path) {
-		return ""
+	switch _, own := below(data, path); {
+	case own:
+	case isMissing(path):
+		return fmt.Sprintf("disk %s is a new folder on the file system of %s, not a mount point",
+			path, filepath.Dir(path))
+	case isEmptyDir(path) && onSystemDisk(path):
+		return fmt.Sprintf("disk %s is an empty folder on the root file system; is its volume mounted?", path)
 	}
-	return fmt.Sprintf("disk %s is a new folder on the file system of %s, not a mount point", path, filepath.Dir(path))
+	return ""
 }
 
 // DeviceOf returns the device of a disk, or "" for a simulated disk, which is expected to share one.
@@ -74,7 +79,7 @@ func (s SharedDevice) String() string {
 func (id *Identity) SharedDevices() (all []SharedDevice) {
 	var disks []*wire.DiskStatus
 	for _, d := range id.Disks {
-		if !d.Retired {
+		if !d.Replaceable() {
 			disks = append(disks, &wire.DiskStatus{Path: d.Path, Device: DeviceOf(id.Data, d.Path)})
 		}
 	}

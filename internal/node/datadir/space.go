@@ -74,7 +74,8 @@ func (d *Dir) Space() Space {
 	s := Space{Free: space.Free, Capacity: space.Capacity}
 	if s.low() {
 		pool := disk.BackingOf(d.path).Pool
-		s.own = !slices.ContainsFunc(d.Identity().Disks, func(x Disk) bool { return disk.BackingOf(x.Path).Pool == pool })
+		inPool := func(x Disk) bool { return disk.BackingOf(x.Path).Pool == pool }
+		s.own = !slices.ContainsFunc(d.Identity().Disks, inPool)
 	}
 	return s
 }
