@@ -272,16 +272,22 @@ func (s *service) noteError(err error) error {
 // maxSilence is how long a disk may be silent before it gets no new blocks.
 const maxSilence = 2 * time.Second
 
+// blockCount returns the number of blocks, in files and in segments.
+func (s *service) blockCount() uint64 {
+	n := uint64(max(s.blocks.Load(), 0))
+	if s.segments != nil {
+		n += uint64(max(s.segments.Blocks(), 0))
+	}
+	return n
+}
+
 // status returns the disk's state. It returns in time even when the disk hangs.
 func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	st := &wire.DiskStatus{
 		Id: uint64(s.id), Path: s.config.Path, Class: uint32(s.config.Class),
-		Node: uint64(s.node), Blocks: uint64(max(s.blocks.Load(), 0)), Device: s.config.Device,
+		Node: uint64(s.node), Blocks: s.blockCount(), Device: s.config.Device,
 	}
 	loading := false
-	if s.segments != nil {
-		st.Blocks += uint64(max(s.segments.Blocks(), 0))
-	}
 	if s.duplicate.Load() {
 		st.Id = 0
 	}
@@ -303,6 +309,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		if !s.spaceless.Load() {
 			share := s.volume.share(space)
 			st.Capacity, st.Free, st.NoInodes = share.Capacity, share.Free, space.NoInodes
+			st.Headroom = headroom(st.Capacity, st.Blocks)
 		}
 		st.Opened = s.opened.UnixNano()
 		if scrubber := s.scrubber.Load(); scrubber != nil {

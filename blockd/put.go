@@ -48,6 +48,11 @@ func (c *conn) put(wc *wire.Certificate) error {
 		return c.fail(s.refused(err), left)
 	}
 	defer done()
+	if c.keepHeadroom {
+		if err := s.checkHeadroom(); err != nil {
+			return c.fail(s.refused(err), left)
+		}
+	}
 	sums := table(int(tableSize(cert.Size)))
 	defer tables.Put(sums)
 	c.progress()

@@ -34,6 +34,9 @@ func withTextOfVersion(e *wire.Error, version uint32) *wire.Error {
 	if version < wire.MonthlyVersion {
 		e.Text = strings.Replace(e.Text, "weekly, monthly", "weekly", 1)
 	}
+	if version < wire.AbsentDiskVersion {
+		e.Text = strings.Replace(e.Text, "bits 1 to 64", "bits 1 to 32", 1)
+	}
 	if version < wire.DriveVersion {
 		e.Text = strings.Replace(e.Text, "bits 1 to 32", "bits 1 to 16", 1)
 	}

@@ -181,3 +181,28 @@ func TestVersionRises(t *testing.T) {
 		l.checkInvariants()
 	}
 }
+
+// TestReplacedDisk: only a new disk at the path of an absent one replaces it, and it then no longer widens the default
+// policy. Its return undoes that.
+func TestReplacedDisk(t *testing.T) {
+	l := newLoneMachine(t)
+	s := l.open()
+	for i, row := range []struct {
+		what    string
+		r       *wire.CdcRequest
+		members int
+	}{
+		{"a disk", factDisk(20, 0, &wire.DiskFact{Node: 2, Path: "/a"}), 1},
+		{"it is absent", factDisk(20, 64, &wire.DiskFact{Absent: true}), 1},
+		{"a new disk at another path", factDisk(21, 0, &wire.DiskFact{Node: 2, Path: "/b"}), 2},
+		{"a known disk is mounted at its path", factDisk(21, 32, &wire.DiskFact{Path: "/a"}), 2},
+		{"its path on another node", factDisk(22, 0, &wire.DiskFact{Node: 3, Path: "/a"}), 2},
+		{"a new disk at its path", factDisk(23, 0, &wire.DiskFact{Node: 2, Path: "/a"}), 2},
+		{"it returns", factDisk(20, 64, &wire.DiskFact{}), 3},
+	} {
+		got := l.begin(row.r, s, uint64(i+1), uint64(i+1)).reply
+		if got.Error != nil || l.m.Facts().MemberDisks()[0] != row.members {
+			t.Fatalf("%s: %v; %v", row.what, got, l.m.Facts().Disks)
+		}
+	}
+}

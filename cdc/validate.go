@@ -160,8 +160,8 @@ func validateFact(r *wire.CdcRequest) *wire.Error {
 		}
 	case *wire.CdcRequest_PutDisk:
 		d := op.PutDisk.GetDisk()
-		if d.GetId() == 0 || op.PutDisk.Mask > 63 || max(len(d.Why), len(d.Path), len(d.Drive)) > maxFactText {
-			return bad("a disk needs an id, a mask of bits 1 to 32, and short texts")
+		if d.GetId() == 0 || op.PutDisk.Mask > 127 || max(len(d.Why), len(d.Path), len(d.Drive)) > maxFactText {
+			return bad("a disk needs an id, a mask of bits 1 to 64, and short texts")
 		}
 	case *wire.CdcRequest_PutReplicas:
 		return validateReplicas(op.PutReplicas, bad)

@@ -140,6 +140,7 @@ func TestRecords(t *testing.T) {
 	for i := range 100 {
 		r.disks = append(r.disks, DiskInfo{ID: eggs.DiskID(i + 1), Class: 2, Capacity: 1 << 44, Free: 1 << 40, Writable: true, Load: 9})
 		r.disks[i].Hung, r.disks[i].Seeks = i%2 == 0, i%3 == 0
+		r.disks[i].Headroom = uint64(i) << 20
 	}
 	whole, err := decodeRecord(r.encode())
 	if err != nil || !reflect.DeepEqual(whole, r) {

@@ -155,7 +155,8 @@ func appendDisk(b []byte, d *DiskInfo) []byte {
 	b = appendUint(b, 7, boolInt(d.ReadOnly))
 	b = appendUint(b, 8, d.Volume)
 	b = appendUint(b, 9, boolInt(d.Hung))
-	return appendUint(b, 10, boolInt(d.Seeks))
+	b = appendUint(b, 10, boolInt(d.Seeks))
+	return appendUint(b, 11, d.Headroom)
 }
 
 func decodeDisk(b []byte) (DiskInfo, error) {
@@ -182,6 +183,8 @@ func decodeDisk(b []byte) (DiskInfo, error) {
 			d.Hung = v != 0
 		case 10:
 			d.Seeks = v != 0
+		case 11:
+			d.Headroom = v
 		}
 		return nil
 	})

@@ -36,6 +36,7 @@ type DiskInfo struct {
 	ReadOnly bool   // it has failed, and can only be read
 	Hung     bool   // it is not writable because it hangs
 	Seeks    bool   // see wire.DiskStatus
+	Headroom uint64 // see wire.DiskStatus
 	Volume   uint64 // equal for disks that share the space of a file system; 0: unknown, or it has no space
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -60,16 +59,13 @@ and need a confirmation on a terminal.
 	return cmd
 }
 
-// defaultRetireAfter is what the nodes use while retire-after is not set.
-const defaultRetireAfter = time.Hour
-
 // clusterLosses describes the protection that a change of the settings removes.
 func clusterLosses(f *wire.Facts, put *wire.PutCluster, now time.Time) (losses []string) {
 	if put.Replicas != 0 && put.Replicas < f.Replicas {
 		losses = append(losses, fmt.Sprintf("the metadata gets %s, was %d, and then survives the loss of %s",
 			display.Count(int(put.Replicas), "replica"), f.Replicas, display.Count(int(put.Replicas/2), "node")))
 	}
-	was, is := cmp.Or(time.Duration(f.RetireAfterNs), defaultRetireAfter), time.Duration(put.RetireAfterNs)
+	was, is := safety.RetireAfter(f), time.Duration(put.RetireAfterNs)
 	switch {
 	case is != 0 && safety.HeldUntil(f, eggs.TimeOf(now)) != 0:
 		losses = append(losses, "the hold of the restored cluster ends, so the nodes erase blocks that a newer "+
@@ -85,7 +81,7 @@ func clusterLosses(f *wire.Facts, put *wire.PutCluster, now time.Time) (losses [
 }
 
 func printCluster(o *options, f *wire.Facts) error {
-	after := display.Duration(defaultRetireAfter)
+	after := display.Duration(safety.DefaultRetireAfter)
 	switch {
 	case f.RetireAfterNs < 0:
 		after = "never"

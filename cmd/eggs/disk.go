@@ -44,7 +44,8 @@ type diskRow struct {
 	Free     uint64 `json:"free_bytes"`
 	Blocks   uint64 `json:"blocks"`
 	Why      string `json:"why,omitempty"`
-	Since    string `json:"since,omitempty"` // retired or silent
+	Since    string `json:"since,omitempty"`  // retired or silent
+	Absent   bool   `json:"absent,omitempty"` // it is not served, and its blocks are rebuilt until it returns
 
 	OldestCheck *float64 `json:"oldest_check_seconds,omitempty"` // absent if the disk does not scrub itself
 }
@@ -73,6 +74,7 @@ func diskRowOf(ctx context.Context, m *membership.View, f *wire.DiskFact) diskRo
 	if s == nil && m.NodeStatus(f.Node) == nil && !f.Retired {
 		r.Why = cmp.Or(r.Why, "its node does not answer")
 	}
+	r.Absent = f.Absent && s == nil
 	since := int64(0)
 	switch {
 	case f.Retired:
@@ -97,7 +99,8 @@ served) and the blocks on it. A "-" stands for what is unknown. --all includes r
 DRIVE and PATH are where the disk was last served, so they remain when it or its node fails.
 DRIVE has the kernel's name, and the name in /dev/disk/by-id with model and serial number. Pull a
 drive by its serial number: the kernel's name can change at a reboot. The cause of a failure
-follows PATH. If the node does not answer, its drives may well be intact.
+follows PATH. If the node does not answer, its drives may well be intact. "(absent)" marks a disk
+that has been offline for retire-after: its blocks are rebuilt until it returns.
 
 ` + exitCodes,
 		Example: "  eggs disk list --all | grep -v ' ok '     which drive to pull",
@@ -125,6 +128,9 @@ func printDisks(out io.Writer, rows []diskRow) error {
 		numbers := "-\t-\t-"
 		if r.Served {
 			numbers = fmt.Sprintf("%d\t%s\t%s", r.Blocks, humanize.IBytes(r.Free), humanize.IBytes(r.Capacity))
+		}
+		if r.Absent {
+			r.Why += " (absent)"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.ID, r.Node, r.Class,
 			strings.TrimSpace(r.State+" "+r.Since), numbers, display.Cell(r.Host), cmp.Or(display.Line(r.Drive), "-"),

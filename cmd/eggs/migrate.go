@@ -113,7 +113,7 @@ func chooseLeaving(ctx context.Context, c *client.Client, names []string) ([]egg
 		}
 		if leaving[eggs.DiskID(n)] == clusterfacts.Stays {
 			return nil, usageError{fmt.Errorf(
-				"--disk %s: it is neither draining nor retired; 'eggs disk drain' comes first", s)}
+				"--disk %s: it is neither draining, absent nor retired; 'eggs disk drain' comes first", s)}
 		}
 		out = append(out, eggs.DiskID(n))
 	}

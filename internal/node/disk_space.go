@@ -33,7 +33,7 @@ func volumeID(pool uint64) uint64 {
 func diskInfo(blocks *blockd.Server, d *wire.DiskStatus) gossip.DiskInfo {
 	info := gossip.DiskInfo{
 		ID: eggs.DiskID(d.Id), Class: uint8(d.Class), Capacity: d.Capacity, Free: d.Free, Writable: d.Writable,
-		ReadOnly: d.ReadOnly != "", Hung: d.HungNs > 0 && d.ReadOnly == "", Seeks: d.Seeks,
+		ReadOnly: d.ReadOnly != "", Hung: d.HungNs > 0 && d.ReadOnly == "", Seeks: d.Seeks, Headroom: d.Headroom,
 	}
 	if d.Capacity > 0 {
 		info.Volume = volumeID(blocks.Backing(info.ID).Pool)

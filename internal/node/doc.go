@@ -10,7 +10,7 @@
 //	datadir  the data directory: its lock, node.json, which disk is at which path
 //	probe    who is at an address, before the node has routes
 //	clock    the time that is written into entries; detects wrong clocks
-//	placer   on the coordinator's leader: moves replicas, retires silent disks
+//	placer   on the coordinator's leader: moves replicas, marks silent disks as absent
 //	views    pins and streams whole groups, for checks and backups
 //	restore  makes a data directory from a backup, and the reverse
 //	authz    checks requests against the role of the caller's key

@@ -159,7 +159,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.background(n.repair.scheduler.Run)
 		n.background(n.upgradeParity)
 		n.background(n.scrub)
-		n.background(n.retireDisks)
+		n.background(n.watchDisks)
 		n.background(n.runBackups)
 	}
 	if n.tasks.searcher != nil {

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 
+	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/node/placer"
 )
 
@@ -29,10 +31,12 @@ func (n *Node) placeReplicas(ctx context.Context) {
 	})
 }
 
-// retireDisks retires silent disks and drains read-only ones while this node leads the CDC.
-func (n *Node) retireDisks(ctx context.Context) {
-	placer.RetireDisks(ctx, placer.RetireConfig{
-		Node: n.id, Client: n.client, Leads: n.replicas.leadsCDC, Facts: n.queryFacts, Members: n.gossip.View,
-		Clock: n.clock.Now, Logger: n.log, Event: n.events.add,
+// watchDisks decides about silent and read-only disks while this node leads the CDC.
+func (n *Node) watchDisks(ctx context.Context) {
+	vacancies := repair.Vacancies{}
+	placer.WatchDisks(ctx, placer.DiskConfig{
+		Client: n.client, Leads: n.replicas.leadsCDC, Facts: n.queryFacts, Members: n.gossip.View,
+		Unused: func(ctx context.Context, d eggs.DiskID) bool { return vacancies.Vacant(ctx, n.client, d) },
+		Clock:  n.clock.Now, Logger: n.log, Event: n.events.add,
 	})
 }

@@ -141,7 +141,7 @@ func (b *routeBuilder) buildDisks(view *gossip.View, newFacts bool) {
 			for _, d := range nv.Disks {
 				x.entries = append(x.entries, &wire.RouteDisk{
 					Id: uint64(d.ID), Node: uint64(nv.ID), Class: uint32(d.Class), Capacity: d.Capacity, Free: d.Free,
-					Writable: writable(d), Domain: domain, Seeks: d.Seeks,
+					Writable: writable(d), Domain: domain, Seeks: d.Seeks, Headroom: d.Headroom,
 				})
 			}
 		}

@@ -181,6 +181,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 		}
 	}
 	all = append(all, safetyProblems(me, st.Safety)...)
+	all = append(all, waitingProblems(me, n.repair.scheduler.Waiting())...)
 	all = append(all, readOnlyProblems(me, st)...)
 	all = append(all, hangProblems(me, st)...)
 	all = append(all, lossProblems(me, st)...)

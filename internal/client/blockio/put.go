@@ -25,7 +25,7 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 		}
 	}
 	p := &blockPut{ctx: ctx, cert: cert, pages: pages, cells: cells}
-	if PriorityOf(ctx) == wire.BlockRequest_CLIENT && c.JoinsPuts(cert.Size) {
+	if PriorityOf(ctx) == wire.BlockRequest_CLIENT && c.JoinsPuts(cert.Size) && !keepsHeadroom(ctx) {
 		proof, err = c.putQueued(p)
 	} else {
 		proof, err = c.putAlone(ctx, p, func() {})
@@ -43,7 +43,8 @@ func (c *Client) putAlone(ctx context.Context, p *blockPut, tried func()) (proof
 	r := diskRequest{op: "PutBlock", disk: diskOf(p.cert), kind: flow.Write, bytes: p.cert.Size}
 	err = c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		defer tried()
-		head, err := b.beginPut(p.cert, c.priority(p.ctx))
+		put := &wire.PutBlock{Certificate: p.cert, KeepHeadroom: keepsHeadroom(p.ctx)}
+		head, err := b.beginPut(put, c.priority(p.ctx))
 		if err != nil {
 			return false, err
 		}
@@ -137,9 +138,9 @@ func (c *Client) sendJoined(r *putRequest, release func()) {
 
 // beginPut returns what must be sent before the payload of a put. That is nothing for a background request, whose
 // header is sent and admitted first.
-func (b *blockConn) beginPut(cert *wire.Certificate, p wire.BlockRequest_Priority) (head []byte, err error) {
+func (b *blockConn) beginPut(put *wire.PutBlock, p wire.BlockRequest_Priority) (head []byte, err error) {
 	head, err = wire.AppendBlockFrame(b.head[:0], &wire.BlockRequest{
-		Op: &wire.BlockRequest_Put{Put: &wire.PutBlock{Certificate: cert}}, Priority: p, AcceptsQueued: true,
+		Op: &wire.BlockRequest_Put{Put: put}, Priority: p, AcceptsQueued: true,
 	})
 	if b.head = head; err != nil || p == wire.BlockRequest_CLIENT {
 		return head, err

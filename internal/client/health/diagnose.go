@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 
@@ -311,17 +312,19 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 	}
 	text := "restart it, or run 'eggs node remove --lost " + display.ShortID(id) + "' if it is permanently lost; " +
 		"other nodes lead its groups meanwhile"
-	var silent int64
+	var silent *wire.DiskFact
 	disks := 0
 	for _, d := range e.facts.Disks {
 		if d.Node == id && !d.Retired && e.served[d.Id] == nil {
 			disks++
-			silent = max(silent, d.SilentSince)
+			if silent == nil || !d.Absent {
+				silent = d
+			}
 		}
 	}
 	if disks > 0 {
 		text += fmt.Sprintf(", and data on its %s is reconstructed on read%s", count(disks, "disk"),
-			e.retirementNote(silent))
+			e.rebuildNote(silent))
 	}
 	return text
 }
@@ -334,17 +337,18 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// retirementNote says when disks that have been offline since the given time will be retired. It returns "" if they
-// will not be, or if that is unknown. The coordinator keeps them while the remaining disks are too few for a span.
-func (e *diagnosis) retirementNote(since int64) string {
-	after := time.Duration(e.facts.RetireAfterNs)
+// rebuildNote says when the blocks of a disk that is not served are rebuilt. It returns "" if they will not be, or if
+// that is unknown.
+func (e *diagnosis) rebuildNote(f *wire.DiskFact) string {
+	after := safety.RetireAfter(e.facts)
 	switch {
-	case since == 0 || after < 0 || !e.enoughWritableDisks():
-		return ""
-	case after == 0:
-		after = time.Hour
+	case f.GetSilentSince() == 0 || !e.enoughWritableDisks():
+	case f.Absent:
+		return ", and rebuilt on other disks until it returns"
+	case after >= 0:
+		return ", and rebuilt after " + display.Duration(after) + " offline"
 	}
-	return "; automatic retirement at " + eggs.Time(since).Std().Add(after).Local().Format(time.DateTime)
+	return ""
 }
 
 // leavingNodes reports lost and draining nodes whose replicas are being moved, or cannot be moved.

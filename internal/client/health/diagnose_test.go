@@ -205,7 +205,7 @@ func TestDiagnosis(t *testing.T) {
 		{"a disk is missing, and there are enough others", 4, func(s scene) {
 			s.lose(2, 1)
 			s.facts.Disks[3].SilentSince = int64(time.Hour)
-		}, Degraded, []string{"disk 00000015 of node 00000002 is missing → --disk … automatic retirement at 1970 … retire --lost"}},
+		}, Degraded, []string{"disk 00000015 of node 00000002 is missing → --disk … rebuilt after 1h offline … retire --lost"}},
 		{"a node has a copy of another node's disk", 3, func(s scene) {
 			s.Nodes[1].Disks = append(s.Nodes[1].Disks, &wire.DiskStatus{Path: "/mnt/d9", Error: "it is a copy of disk 1"})
 		}, Degraded, []string{"disk /mnt/d9 of node 00000002 does not serve: it is a copy → do not retire the original"}},
@@ -281,7 +281,7 @@ func TestDiagnosis(t *testing.T) {
 		s.run()
 		said := ""
 		for i, p := range s.Problems {
-			if len(s.facts.Disks) == 6 && strings.Contains(p.Doing, "automatic retirement") {
+			if len(s.facts.Disks) == 6 && strings.Contains(p.Doing, "and rebuilt") {
 				t.Errorf("%s: the coordinator retires no disk while a span needs all", row.what)
 			}
 			said += fmt.Sprintf("\n  %s\n    → %s", p.What, p.Doing)

@@ -56,15 +56,15 @@ func (e *diagnosis) missingDisks() {
 					unidentified[n.Id]++ // it is one of this node's disks that no node serves
 				}
 				e.problem(ofDisk("disk-failed", d), false,
-					"its data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+
-						"; repair the disk, or retire it ('eggs disk retire --lost' first reports any data loss); "+
-						"keep its content until its blocks are rebuilt",
+					"its data is reconstructed on read"+e.rebuildNote(f)+
+						"; repair the disk, replace it, or retire it ('eggs disk retire --lost' first reports any "+
+						"data loss); keep its content until its blocks are rebuilt",
 					"disk %s of node %s does not serve: %s", disk(d), display.ShortID(n.Id), PlainCause(d.Error))
 			}
 		}
 	}
 	for _, f := range e.facts.Disks {
-		if f.Retired || reported[f.Id] || e.reports[f.Node] == nil || e.served[f.Id] != nil {
+		if f.Retired || f.Replaced || reported[f.Id] || e.reports[f.Node] == nil || e.served[f.Id] != nil {
 			continue
 		}
 		if unidentified[f.Node] > 0 {
@@ -79,7 +79,7 @@ func (e *diagnosis) missingDisks() {
 func (e *diagnosis) missing(f *wire.DiskFact, d *wire.DiskStatus, node uint64, why string) {
 	e.problem(ofDisk("disk-missing", d), false,
 		"restart the node with --disk for each of its disks, or name this one where it is now: its "+
-			"data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+
+			"data is reconstructed on read"+e.rebuildNote(f)+
 			"; if it is permanently lost, retire it ('eggs disk retire --lost' first reports any data loss)",
 		"disk %s of node %s is missing: %s", disk(d), display.ShortID(node), why)
 }
@@ -233,6 +233,7 @@ func (e *diagnosis) diskStates(k eggs.SpanClass) map[*wire.DiskFact]diskState {
 	for _, f := range e.facts.Disks {
 		n, d := e.node(f.Node), e.served[f.Id]
 		switch {
+		case f.Replaced:
 		case f.Retired || n.GetLost() || n.GetRemoved() || k.Class != eggs.ClassAny && uint8(f.Class) != k.Class:
 		case d == nil && !e.up(f.Node):
 			states[f] = diskDown

@@ -29,7 +29,7 @@ func (e *diagnosis) fileSafety() {
 		"bring back the nodes and disks that are missing; "+list,
 		"unavailable: too few blocks are reachable")
 	e.files("files-degraded", s.Degraded, false,
-		"they can be read; the nodes rebuild damaged blocks and those of retired disks",
+		"they can be read; the nodes rebuild damaged blocks and those of absent or retired disks",
 		"degraded: blocks are damaged or on missing disks")
 	e.files("files-below-policy", s.Provisional, false,
 		"the nodes add parity to them",

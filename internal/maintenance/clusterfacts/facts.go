@@ -60,15 +60,19 @@ func Fetch(ctx context.Context, c client.Operator) (*wire.Facts, error) {
 // Leaving says why blocks leave a disk.
 type Leaving int
 
-// A disk stays, is emptied while it can be read, or is permanently retired.
+// A disk stays, is emptied while it can be read, is rebuilt until it returns, or is permanently retired.
 const (
 	Stays Leaving = iota
 	Draining
+	Absent
 	Retired
 )
 
 // String returns the reason as one word.
-func (l Leaving) String() string { return [...]string{"in use", "draining", "retired"}[l] }
+func (l Leaving) String() string { return [...]string{"in use", "draining", "absent", "retired"}[l] }
+
+// Dead reports whether the disk's blocks no longer count towards the redundancy of their spans.
+func (l Leaving) Dead() bool { return l >= Absent }
 
 // LeavingDisks returns the disks that blocks leave, and why. A disk of a draining node is draining.
 func LeavingDisks(f *wire.Facts) map[eggs.DiskID]Leaving {
@@ -81,6 +85,8 @@ func LeavingDisks(f *wire.Facts) map[eggs.DiskID]Leaving {
 		switch {
 		case d.Retired:
 			out[eggs.DiskID(d.Id)] = Retired
+		case d.Absent:
+			out[eggs.DiskID(d.Id)] = Absent
 		case d.Draining || drained[d.Node]:
 			out[eggs.DiskID(d.Id)] = Draining
 		}

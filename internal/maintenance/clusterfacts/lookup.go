@@ -27,14 +27,6 @@ func Node(f *wire.Facts, id eggs.NodeID) *wire.NodeFact {
 	return nil
 }
 
-// Domain returns a node's failure domain.
-func Domain(f *wire.Facts, node uint64) string {
-	if n := Node(f, eggs.NodeID(node)); n != nil && n.Domain != "" {
-		return n.Domain
-	}
-	return eggs.NodeID(node).String()
-}
-
 // Group returns a group's record as it is now, nil when there is none.
 func Group(f *wire.Facts, group uint32) *wire.PutReplicas {
 	i, ok := slices.BinarySearchFunc(f.GetGroups(), group, func(g *wire.PutReplicas, id uint32) int {

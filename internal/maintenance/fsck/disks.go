@@ -32,6 +32,7 @@ type disk struct {
 	diskResult
 	id      uint64
 	retired bool // blocks that it lacks are no fault as long as parity replaces them
+	absent  bool // it need not be listed once no file needs it
 	served  bool // a node that is alive serves it
 	listed  []listedBlock
 	last    eggs.BlockID // the listing continues after it
@@ -51,7 +52,7 @@ func (k *check) openDisks(facts *wire.Facts, routes *wire.Routes) *disks {
 		last = eggs.MakeBlockID(eggs.ShardID(k.state.Next-1), 1<<56-1)
 	}
 	for _, f := range facts.GetDisks() {
-		d.by[f.Id] = &disk{id: f.Id, retired: f.Retired, last: last}
+		d.by[f.Id] = &disk{id: f.Id, retired: f.Retired, absent: f.Absent, last: last}
 	}
 	alive := map[uint64]bool{}
 	for _, n := range routes.GetNodes() {
@@ -150,6 +151,8 @@ func (d *disks) finish(ctx context.Context) {
 		switch disk := d.by[id]; {
 		case disk.retired && !disk.Unjudged:
 			leaving += disk.Skipped
+		case disk.absent && !disk.served && !disk.Unjudged:
+			d.k.note("disk %v is absent, and no file needs it", eggs.DiskID(id))
 		case disk.Error != "":
 			d.k.unchecked("disk %v, which should hold %d blocks or more: %v", eggs.DiskID(id), disk.Skipped, disk.Error)
 		default:

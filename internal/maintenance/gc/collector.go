@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,9 +67,10 @@ type Collector struct {
 	catalog atomic.Pointer[wire.SnapshotCatalog] // as a sweep last read it
 
 	mu       sync.Mutex
-	retired  int       // how many disks were at the last round
-	policies int64     // when a policy was last set, as of the last round; 0 before the first
-	notified time.Time // when the last event was sent
+	blocking map[uint64]bool // the disks that were silent, and neither absent nor retired, at the last round
+	retired  int             // how many disks were retired or absent then
+	policies int64           // when a policy was last set, as of the last round; 0 before the first
+	notified time.Time       // when the last event was sent
 }
 
 // NewCollector returns a collector. Run or one of the Collect methods starts work.
@@ -131,21 +133,24 @@ func (g *Collector) notify(r Report) {
 	}
 }
 
-// refresh reads the cluster's facts. When a disk was retired or a policy was set since the last round, all pauses end:
-// what had to wait may go now. It reports whether a policy was set.
+// refresh reads the cluster's facts. When a disk has returned, become absent or been retired since the last round, or
+// a policy was set, all pauses end: what had to wait may go now. It reports whether a policy was set.
 func (g *Collector) refresh(ctx context.Context) (policies bool) {
 	f, err := g.facts.Get(ctx)
 	if err != nil {
 		return false // the round goes on without; files whose disks fail are left
 	}
-	retired := 0
+	retired, blocking := 0, map[uint64]bool{}
 	for _, d := range f.GetDisks() {
-		if d.Retired {
+		if d.Retired || d.Absent {
 			retired++
+		} else if d.SilentSince != 0 {
+			blocking[d.Id] = true
 		}
 	}
 	g.mu.Lock()
-	more := retired > g.retired
+	more := retired != g.retired || !maps.Equal(blocking, g.blocking)
+	g.blocking = blocking
 	policies = f.GetPolicies() != g.policies
 	if g.policies == 0 && time.Duration(g.cfg.Clock()-eggs.Time(f.GetPolicies())) > revisitAtLeast+time.Hour {
 		policies = false // a restart: each directory has had its daily visit since, or is due for it

@@ -115,15 +115,18 @@ func (g *Collector) destroy(ctx context.Context, ids []eggs.InodeID, t *tally) [
 func (g *Collector) advance(ctx context.Context, d *destruction, t *tally) error {
 	var verbs []*wire.Verb
 	if len(d.erases) > 0 {
-		proofs, err := g.proofsOf(ctx, d.erases)
+		proofs, deferred, err := g.proofsOf(ctx, d.erases)
 		if err != nil {
 			return err
 		}
-		remove := &wire.RemoveSpan{File: uint64(d.file), Offset: d.span.Offset, Proofs: proofs}
+		remove := &wire.RemoveSpan{
+			File: uint64(d.file), Offset: d.span.Offset, Proofs: proofs, DeferUnproven: deferred > 0,
+		}
 		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_RemoveSpan{RemoveSpan: remove}})
 		t.add(func(r *Report) {
 			r.Spans++
-			r.Blocks += len(proofs)
+			r.Blocks += len(proofs) - deferred
+			r.Deferred += deferred
 		})
 	}
 	wasFirst := d.span != nil && d.span.Offset == 0

@@ -18,6 +18,14 @@ type blockErase struct {
 	err   error
 }
 
+// unproven returns what stands for the proof of a disk that is retired or absent.
+func (e *blockErase) unproven() *wire.Proof {
+	return &wire.Proof{Disk: e.cert.Disk, Block: e.cert.Block}
+}
+
+// errAbsent is the result of an erase that was not sent.
+var errAbsent = eggs.E("gc.Erase", eggs.Unavailable, "the disk is absent")
+
 // eraseSpans erases the blocks of the condemned spans of some files, disk by disk.
 func (g *Collector) eraseSpans(ctx context.Context, files []*destruction) {
 	byDisk := map[uint64][]*blockErase{}
@@ -37,6 +45,9 @@ func (g *Collector) eraseSpans(ctx context.Context, files []*destruction) {
 // whole batch would wait for each timeout.
 func (g *Collector) eraseOnDisk(ctx context.Context, erases []*blockErase) {
 	var err error
+	if len(erases) > 0 && g.diskFact(ctx, erases[0].cert.Disk).GetAbsent() {
+		err = errAbsent
+	}
 	for group := range slices.Chunk(erases, erasesPerDisk) {
 		if err == nil {
 			err = g.eraseTogether(ctx, group)
@@ -66,10 +77,9 @@ func (g *Collector) eraseTogether(ctx context.Context, group []*blockErase) erro
 	return group[0].err
 }
 
-// proofsOf returns the proofs of a span's erases in order. When some blocks could not be erased it fails with Kind
-// BadDisk and the names of their disks.
-func (g *Collector) proofsOf(ctx context.Context, erases []blockErase) ([]*wire.Proof, error) {
-	var proofs []*wire.Proof
+// proofsOf returns the proofs of a span's erases in order, and how many of them absent disks have to give later. When
+// other blocks could not be erased it fails with Kind BadDisk and the names of their disks.
+func (g *Collector) proofsOf(ctx context.Context, erases []blockErase) (proofs []*wire.Proof, deferred int, _ error) {
 	var bad []eggs.DiskID
 	var cause error
 	for _, e := range erases {
@@ -77,26 +87,32 @@ func (g *Collector) proofsOf(ctx context.Context, erases []blockErase) ([]*wire.
 		case e.err == nil:
 			proofs = append(proofs, e.proof)
 		case ctx.Err() != nil:
-			return nil, &eggs.Error{Op: "gc.Erase", Kind: eggs.Canceled, Err: ctx.Err()}
-		case g.isRetired(ctx, disk): // the shard wants no proof of such a disk
-			proofs = append(proofs, &wire.Proof{Disk: e.cert.Disk, Block: e.cert.Block})
+			return nil, 0, &eggs.Error{Op: "gc.Erase", Kind: eggs.Canceled, Err: ctx.Err()}
+		case e.err == errAbsent:
+			proofs = append(proofs, e.unproven())
+			deferred++
+		case g.diskFact(ctx, e.cert.Disk).GetRetired(): // the shard wants no proof of such a disk
+			proofs = append(proofs, e.unproven())
 		default:
 			bad = append(bad, disk)
 			cause = e.err
 		}
 	}
 	if bad == nil {
-		return proofs, nil
+		return proofs, deferred, nil
 	}
 	slices.Sort(bad) // so that files with the same disks have the same reason
-	return nil, &eggs.Error{
+	return nil, 0, &eggs.Error{
 		Op: "gc.Erase", Kind: eggs.BadDisk, Disks: bad,
 		Err: fmt.Errorf("blocks could not be erased: %s", eggs.KindOf(cause)),
 	}
 }
 
-// isRetired reports whether a disk is permanently retired, so that its blocks need no erasing.
-func (g *Collector) isRetired(ctx context.Context, d eggs.DiskID) bool {
+// diskFact returns the coordinator's record of a disk, or nil if that is not known.
+func (g *Collector) diskFact(ctx context.Context, disk uint64) *wire.DiskFact {
 	f, err := g.facts.Get(ctx)
-	return err == nil && clusterfacts.LeavingDisks(f)[d] == clusterfacts.Retired
+	if err != nil {
+		return nil
+	}
+	return clusterfacts.Disk(f, disk)
 }

@@ -18,6 +18,8 @@ type Report struct {
 	Spans       int `json:"spans"`           // spans of blocks
 	Blocks      int `json:"blocks"`          // blocks erased
 	Links       int `json:"links,omitempty"` // hard links whose removal was finished
+	// Deferred counts the blocks that absent disks will erase when they return.
+	Deferred int `json:"deferred_blocks,omitempty"`
 
 	Left   int  `json:"left"`             // files whose blocks could not be erased now
 	Failed int  `json:"failed"`           // steps that failed for another reason
@@ -31,7 +33,7 @@ type Report struct {
 const maxReasons = 20
 
 // Any reports whether anything was collected.
-func (r Report) Any() bool { return r.Versions+r.Directories+r.Files+r.Spans+r.Links > 0 }
+func (r Report) Any() bool { return r.Versions+r.Directories+r.Files+r.Spans+r.Blocks+r.Links > 0 }
 
 // String is the report in words.
 func (r Report) String() string {
@@ -39,6 +41,9 @@ func (r Report) String() string {
 		display.Count(r.Directories, "directory"), display.Count(r.Files, "file"), display.Count(r.Blocks, "block"))
 	if r.Links > 0 {
 		s += "; finished the removal of " + display.Count(r.Links, "hard link")
+	}
+	if r.Deferred > 0 {
+		s += "; absent disks will erase " + display.Count(r.Deferred, "block") + " when they return"
 	}
 	if r.Left > 0 {
 		s += "; left " + display.Count(r.Left, "file") + " for later"
@@ -60,6 +65,7 @@ func (r *Report) Add(o Report) {
 	r.Spans += o.Spans
 	r.Blocks += o.Blocks
 	r.Links += o.Links
+	r.Deferred += o.Deferred
 	r.Left += o.Left
 	r.Failed += o.Failed
 	r.Locked, r.Retained = r.Locked || o.Locked, r.Retained || o.Retained

@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/progress"
@@ -39,6 +40,9 @@ func (f *Findings) addLeavingDisks(
 	for _, d := range all {
 		switch n := left[d]; {
 		case n.Blocks == 0:
+		case clusterfacts.Disk(m.Facts, uint64(d)).GetAbsent():
+			tell("disk-leaving", d.String(), doing+"; they count again if the disk returns",
+				"disk %s is absent and still has %d blocks of %d files", d, n.Blocks, n.Files)
 		case m.HasOnlyGarbage(ctx, d):
 			tell("disk-drained", d.String(), "run 'eggs disk retire "+d.String()+"'",
 				"disk %s is drained, but %d blocks that no file needs can't be erased", d, n.Blocks)

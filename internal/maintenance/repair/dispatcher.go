@@ -221,7 +221,7 @@ func (d *Dispatcher) find(routes *wire.Routes, s *client.BlockSpan, r replacemen
 	draw := r.repair && len(r.to) == 0
 	for range draws {
 		if draw {
-			r.to = d.destination(routes, s, r.at)
+			r.to = d.destination(routes, s, r)
 		}
 		if len(r.to) > 0 && take(r.to[0]) {
 			return sound, true
@@ -253,12 +253,13 @@ func tryTake(slot chan struct{}) bool {
 
 // destination draws a disk for each of the positions. It returns nil if there are too few; the shard then says why.
 // The caller holds d.mu.
-func (d *Dispatcher) destination(routes *wire.Routes, s *client.BlockSpan, at []int) []eggs.DiskID {
+func (d *Dispatcher) destination(routes *wire.Routes, s *client.BlockSpan, r replacement) []eggs.DiskID {
 	want := placement.Want{
-		File: s.File, Parity: eggs.Parity{D: uint8(len(at))}, BlockSize: uint32(s.BlockSize()), Class: s.Class(),
+		File: s.File, Parity: eggs.Parity{D: uint8(len(r.at))}, BlockSize: uint32(s.BlockSize()), Class: s.Class(),
+		Blacklist: slices.Clone(r.avoid),
 	}
 	for i, b := range s.Blocks {
-		if slices.Contains(at, i) {
+		if slices.Contains(r.at, i) {
 			want.Blacklist = append(want.Blacklist, eggs.DiskID(b.Disk))
 		} else {
 			want.Apart = append(want.Apart, eggs.DiskID(b.Disk))

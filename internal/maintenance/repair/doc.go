@@ -12,7 +12,7 @@
 //
 // [Scheduler.Run] does four kinds of work. The others wait while there are blocks to rebuild.
 //
-//	rebuild.go     rebuilds blocks that are damaged, or on disks that are retired or draining, the
+//	rebuild.go     rebuilds blocks that are damaged, or on disks that are absent, retired or draining, the
 //	               spans with the least remaining parity first (rebuild_order.go, docs/adr/0009)
 //	spread.go      moves blocks out of failure domains that hold more of a span than they must, as
 //	               after a node was down
@@ -23,6 +23,12 @@
 // The package persists nothing. The shards have indexes of the files on each disk and of damaged files
 // (rebuild_candidates.go), and of narrow and crowded spans (shapes.go). A reported block is verified by its disk
 // before the shard records it as damaged (reports.go).
+//
+// # Space
+//
+// Rebuilding leaves each disk's headroom to writers, except for the first parity block of a span that has none left
+// (rebuild_space.go). The scheduler judges by the cluster map, so that it reads no span in vain. That map lags, so the
+// disk checks again. Spans without a place are counted for the status (rebuild_waiting.go).
 //
 // # The swap
 //
@@ -45,7 +51,7 @@
 //	CostOf                counts the files that depend on some disks
 //	LeftOn, RemainingOn   count what is still on leaving disks
 //
-// The package is an ordinary user of client, without special privileges. It does not decide that a disk is retired,
+// The package is an ordinary user of client, without special privileges. It does not decide that a disk is absent,
 // which it reads from the coordinator's facts (package clusterfacts), and it is not the disks' continuous scrub
 // (package scrub). compat.go holds the fallbacks for clusters with an older protocol.
 package repair

@@ -97,7 +97,7 @@ func (p *Placement) missing(s *client.BlockSpan, leaving []eggs.DiskID) int {
 		}
 	}
 	for _, d := range p.open {
-		if !slices.Contains(leaving, eggs.DiskID(d.Id)) && p.takes(d, s) {
+		if !slices.Contains(leaving, eggs.DiskID(d.Id)) && p.takes(d, s) && spare(d) >= uint64(s.BlockSize()) {
 			n--
 		}
 	}

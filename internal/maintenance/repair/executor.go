@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -23,8 +24,10 @@ type replacement struct {
 	to     []eggs.DiskID // a disk for each; nil: the shard chooses
 	avoid  []eggs.DiskID // disks that the shard must not choose
 	repair bool          // also replace blocks that turn out to be bad, and take other disks if necessary
-	dead   int           // how many of at are damaged or on retired disks
+	dead   int           // how many of at are damaged or on absent or retired disks
 	widen  bool          // instead of the above: rewrite the span at the width of its policy
+
+	keepHeadroom bool // a disk must refuse a block rather than use its headroom
 }
 
 // outcome is the result of a replacement.
@@ -44,11 +47,17 @@ func (r replacement) cost(s *client.BlockSpan) (size, memory int64) {
 	return size, int64(s.Parity.D)*s.BlockSize() + size
 }
 
+// avoided returns a copy of as much of avoid as a shard accepts beside the span's own disks.
+func (r replacement) avoided() []eggs.DiskID {
+	return slices.Clone(r.avoid[:min(len(r.avoid), maxAvoid+1)])
+}
+
 // request returns r as a message.
 func (r replacement) request(s *client.BlockSpan) *wire.ReplaceBlocks {
 	return &wire.ReplaceBlocks{
 		File: uint64(s.File), Offset: uint64(s.Offset), Old: s.BlockIDs(), Positions: convert[uint32](r.at),
-		Disks: convert[uint64](r.to), Avoid: convert[uint64](r.avoid), Repair: r.repair, Widen: r.widen,
+		Disks: convert[uint64](r.to), Avoid: convert[uint64](r.avoided()), Repair: r.repair, Widen: r.widen,
+		KeepHeadroom: r.keepHeadroom,
 	}
 }
 
@@ -63,7 +72,7 @@ func parseReplacement(q *wire.ReplaceBlocks) (replacement, error) {
 	}
 	return replacement{
 		at: convert[int](q.Positions), to: convert[eggs.DiskID](q.Disks), avoid: convert[eggs.DiskID](q.Avoid),
-		repair: q.Repair, widen: q.Widen,
+		repair: q.Repair, widen: q.Widen, keepHeadroom: q.KeepHeadroom,
 	}, nil
 }
 

@@ -11,13 +11,15 @@ import (
 	"eggsfs/wire"
 )
 
-// maxAvoid is how many disks are refused at most when a block is moved; a shard takes 1024.
-const maxAvoid = 1000
+// maxAvoid is how many disks are refused at most when a block is moved. A shard takes 1024, including the
+// span's own disks and those that fail.
+const maxAvoid = 950
 
 // Placement judges where the blocks of spans are, by one cluster map.
 type Placement struct {
 	table *placement.Table
 	open  []*wire.RouteDisk // disks that can take blocks
+	space spaceIndex
 
 	mu      sync.Mutex
 	facts   *wire.Facts // from which limits follow
@@ -35,7 +37,7 @@ func NewPlacement(r *wire.Routes) *Placement {
 	t := tables.Table(r)
 	p := latest.Load()
 	if p == nil || p.table != t {
-		p = &Placement{table: t, open: t.Open()}
+		p = &Placement{table: t, open: t.Open(), space: newSpaceIndex(t.Open())}
 		latest.Store(p)
 	}
 	return p

@@ -52,10 +52,11 @@ type round struct {
 	queue     [eggs.Shards]queue // what the survey has counted
 	queued    int                // the sum of these
 	postponed [eggs.Shards]postponement
-	done      int   // spans that got new blocks
-	failed    error // why the last file that failed did
-	skipped   bool  // a file was left out, because it had failed before
-	err       error // why a shard could not be scanned
+	waiting   [eggs.Shards][]Waiting // by pass; nil: the shard was not surveyed
+	done      int                    // spans that got new blocks
+	failed    error                  // why the last file that failed did
+	skipped   bool                   // a file was left out, because it had failed before
+	err       error                  // why a shard could not be scanned
 }
 
 // queue is the files of a shard that are not done.
@@ -139,6 +140,7 @@ func (r *round) refresh(ctx context.Context) error {
 		return err
 	}
 	r.gate.resize(sc.window())
+	sc.waiting.observe(facts.GetVersion(), NewPlacement(sc.c.Routes()).space.roomy)
 	more := false
 	if before := r.leaving.Load(); before == nil || facts.GetVersion() != r.version {
 		leaving := clusterfacts.LeavingDisks(facts)

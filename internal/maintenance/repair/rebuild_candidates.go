@@ -18,9 +18,9 @@ import (
 
 // candidate is what a shard's indexes say about a file. They don't say which of its spans are affected.
 type candidate struct {
-	file              eggs.InodeID
-	retired, draining []uint64 // disks on which it has blocks
-	damaged           bool
+	file           eggs.InodeID
+	dead, draining []uint64 // disks on which it has blocks; see clusterfacts.Leaving
+	damaged        bool
 }
 
 // mayHave reports whether the file can have spans of a pass.
@@ -29,9 +29,9 @@ func (c candidate) mayHave(p pass) bool {
 	case p == drain:
 		return len(c.draining) > 0
 	case p.byParity():
-		return c.damaged || len(c.retired) > 0
+		return c.damaged || len(c.dead) > 0
 	}
-	return c.damaged || len(c.retired) > 1
+	return c.damaged || len(c.dead) > 1
 }
 
 // countedBy returns the pass that must be due for the file to count as queued.
@@ -50,9 +50,9 @@ func (c candidate) filter(p pass) (disks []uint64, least uint32) {
 	case c.damaged: // its shard may not have marked the blocks
 		return nil, 0
 	case p.byParity():
-		return c.retired, 1
+		return c.dead, 1
 	}
-	return c.retired, 2
+	return c.dead, 2
 }
 
 // index is a cursor in a sorted list of files: those on a disk, or those with damaged blocks.
@@ -84,6 +84,11 @@ func (r *round) indexes(ctx context.Context, p pass, shard eggs.ShardID) []*inde
 			return got.GetIds(), got.GetEnd(), err
 		}})
 	}
+	if sc.waiting.pauses(shard) {
+		r.postpone(p, shard)
+		return all
+	}
+	r.recount(p, shard)
 	leaving := *r.leaving.Load()
 	for _, d := range slices.Sorted(maps.Keys(leaving)) {
 		on := onDisk{shard, d}
@@ -170,8 +175,8 @@ func merge(all []*index) (merged []candidate) {
 			merged = append(merged, candidate{file: eggs.InodeID(e.file)})
 		}
 		switch c := &merged[len(merged)-1]; e.in.why {
-		case clusterfacts.Retired:
-			c.retired = append(c.retired, uint64(e.in.disk))
+		case clusterfacts.Absent, clusterfacts.Retired:
+			c.dead = append(c.dead, uint64(e.in.disk))
 		case clusterfacts.Draining:
 			c.draining = append(c.draining, uint64(e.in.disk))
 		default:

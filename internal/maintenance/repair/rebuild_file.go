@@ -101,30 +101,72 @@ func (f *fileRepair) suspect(s *client.BlockSpan, block uint64) bool {
 
 // needs returns which blocks of a span are on leaving disks, or bad.
 func (r *round) needs(s *client.BlockSpan, isBad func(position int) bool) replacement {
-	need, leaving := replacement{repair: true}, *r.leaving.Load()
+	need := replacement{repair: true}
 	for i, b := range s.Blocks {
-		why, bad := leaving[eggs.DiskID(b.Disk)], isBad(i)
+		why, bad := r.whyLeaves(eggs.DiskID(b.Disk)), isBad(i)
 		if why == clusterfacts.Stays && !bad {
 			continue
 		}
 		need.at = append(need.at, i)
-		if why == clusterfacts.Retired || bad {
+		if why.Dead() || bad {
 			need.dead++
 		}
 	}
 	return need
 }
 
-// span repairs one span.
+// whyLeaves returns why blocks leave a disk. The cluster map knows sooner than the facts that an absent disk is back.
+func (r *round) whyLeaves(disk eggs.DiskID) clusterfacts.Leaving {
+	why := (*r.leaving.Load())[disk]
+	if why == clusterfacts.Absent && NewPlacement(r.sched.c.Routes()).table.Alive(disk) {
+		return clusterfacts.Stays
+	}
+	return why
+}
+
+// sortNeed tells the reasons of the result of needs apart.
+func (r *round) sortNeed(s *client.BlockSpan, isBad func(position int) bool) (need spanNeed) {
+	missing, down := 0, *r.down.Load()
+	for i, b := range s.Blocks {
+		leaves := r.whyLeaves(eggs.DiskID(b.Disk)) != clusterfacts.Stays
+		lacks := isBad(i) || down[eggs.DiskID(b.Disk)]
+		switch {
+		case leaves && lacks:
+			need.dead = append(need.dead, i)
+		case leaves:
+			need.draining = append(need.draining, i)
+		case isBad(i):
+			need.damaged = append(need.damaged, i)
+		}
+		if lacks {
+			missing++
+		}
+	}
+	need.down = len(down)
+	need.noParity = missing > 0 && missing >= int(s.Parity.P)
+	return need
+}
+
+// span repairs one span, as far as there is space. The next round finds the rest.
 func (f *fileRepair) span(ctx context.Context, s *client.BlockSpan) error {
 	sc := f.r.sched
 	// A block may be back, as from a copy of its disk.
 	found := sc.check(ctx, s, func(block uint64) bool { return f.suspect(s, block) }, nil)
 	sc.tryRecord(ctx, s, found)
-	need := f.r.needs(s, func(i int) bool { return found[i] == damaged || found[i] == noAnswer })
-	if len(need.at) > 0 {
-		if err := sc.replace(ctx, s, need); err != nil {
+	isBad := func(i int) bool { return found[i] == damaged || found[i] == noAnswer }
+	if all := f.r.needs(s, isBad); len(all.at) > 0 {
+		need := f.r.sortNeed(s, isBad)
+		part := NewPlacement(sc.c.Routes()).fit(s, need)
+		if len(part.at) == 0 {
+			f.r.wait(f.fileInPass, s, need)
+			return nil
+		}
+		part.dead = all.dead
+		if err := sc.replace(ctx, s, part); err != nil {
 			return err
+		}
+		if len(need.damaged) == 0 {
+			sc.waiting.set(f.file.Shard(), nil) // there is space again, and the round may last for days
 		}
 		f.r.update(func() { f.r.done++ })
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // pass is one scan of a shard's indexes, which repairs the spans of one urgency. A block is dead if it is damaged or on
-// a retired disk. A span's remaining parity is how many more blocks it can lose.
+// an absent or retired disk. A span's remaining parity is how many more blocks it can lose.
 type pass int
 
 // The passes, most urgent first.
@@ -42,7 +42,7 @@ func (r *round) passOf(c candidate, s *client.BlockSpan, dead int, isBad func(po
 	if dead > 1 && left <= 0 && c.mayHave(survey) {
 		return survey
 	}
-	// A second failed disk is retired only after an hour or more, and its blocks protect nothing meanwhile.
+	// A second failed disk is absent only after an hour, and its blocks protect nothing meanwhile.
 	missing, down := 0, *r.down.Load()
 	for i, b := range s.Blocks {
 		if down[eggs.DiskID(b.Disk)] || isBad(i) {

@@ -89,6 +89,7 @@ type Scheduler struct {
 	empty     *backoff.List[onDisk]       // shards that had no block on a leaving disk
 	left      *backoff.List[fileInPass]   // files that could not be repaired
 	transient *backoff.List[eggs.InodeID] // files that were under construction or being destroyed
+	waiting   waitingShards
 
 	reports    reportTable
 	unverified *backoff.List[eggs.InodeID] // files whose reports could not be verified
@@ -178,6 +179,11 @@ func (sc *Scheduler) runRounds(ctx context.Context) {
 		r := &round{sched: sc, takes: sc.shards.Leads}
 		if err := r.run(ctx); err != nil && ctx.Err() == nil {
 			sc.log.Info("repair", "err", err)
+		}
+		for shard, found := range r.waiting {
+			if found != nil {
+				sc.waiting.set(eggs.ShardID(shard), found)
+			}
 		}
 		next = sc.cfg.Interval
 		if r.done > 0 {

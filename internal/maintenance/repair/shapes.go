@@ -200,7 +200,7 @@ func (sc *Scheduler) allOpen(ctx context.Context) *placement.Table {
 	return placement.NewTable(all)
 }
 
-// missingDisks counts the disks that no live node serves, and that may come back.
+// missingDisks counts the disks that no live node serves, and whose blocks are not being rebuilt.
 func missingDisks(facts *wire.Facts, t *placement.Table) int {
 	missing := map[uint64]bool{}
 	for d := range t.All() {
@@ -209,7 +209,7 @@ func missingDisks(facts *wire.Facts, t *placement.Table) int {
 		}
 	}
 	for _, d := range facts.GetDisks() {
-		if d.Retired {
+		if d.Retired || d.Absent {
 			delete(missing, d.Id)
 		} else if !t.Alive(eggs.DiskID(d.Id)) {
 			missing[d.Id] = true

@@ -11,6 +11,7 @@ import (
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/model/placement"
+	"eggsfs/internal/model/safety"
 	"eggsfs/wire"
 )
 
@@ -32,8 +33,8 @@ func DownProblems(facts *wire.Facts, view *gossip.View) []*wire.Problem {
 		}
 		for _, d := range facts.Disks {
 			if d.Node == f.Id && d.SilentSince != 0 && !d.Retired && facts.RetireAfterNs >= 0 {
-				doing += "; its disks are retired, and their blocks rebuilt, when they have been silent for " +
-					retireAfter(facts).String()
+				doing += "; the blocks of its disks are rebuilt when they have been silent for " +
+					safety.RetireAfter(facts).String()
 				break
 			}
 		}

@@ -26,7 +26,7 @@ type task struct {
 // maxLeaving is how many disks that blocks leave are listed; the others are summed.
 const maxLeaving = 8
 
-// tasks lists the tasks in progress. left is what the shards have on retired disks, as far as it is known.
+// tasks lists the tasks in progress. left is what the shards have on leaving disks, as far as it is known.
 func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]repair.Left) (all []task) {
 	for _, f := range m.facts.GetNodes() {
 		replicas := uint64(m.holds[f.Id])
@@ -61,7 +61,7 @@ func (m *members) leavingDisks(left map[eggs.DiskID]repair.Left) (all []task) {
 	for _, f := range m.facts.GetDisks() {
 		t := task{key: "disk " + display.ShortID(f.Id)}
 		switch on := left[eggs.DiskID(f.Id)]; {
-		case f.Retired && on.Blocks > 0:
+		case (f.Retired || f.Absent) && on.Blocks > 0:
 			t.left = on.Blocks
 			t.What = fmt.Sprintf("disk %s is leaving and still has %d blocks of %d files", eggs.DiskID(f.Id), on.Blocks,
 				on.Files)

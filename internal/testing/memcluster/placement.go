@@ -57,20 +57,28 @@ func (w *World) writable(d eggs.DiskID) bool {
 	return w.states[d] == ""
 }
 
-// SetDisk makes a disk "draining" or "retired", in the durable facts too. The state "" makes it usable again.
+// SetDisk makes a disk "draining", "absent" or "retired", in the durable facts too. The state "" makes it usable again.
 func (w *World) SetDisk(ctx context.Context, c client.Operator, d eggs.DiskID, state string) {
 	w.TB.Helper()
 	w.mu.Lock()
 	if w.states == nil {
 		w.states = make(map[eggs.DiskID]string)
 	}
+	was := w.states[d]
 	w.states[d] = state
 	w.mu.Unlock()
 	fact := &wire.DiskFact{
 		Id: uint64(d), Node: uint64(w.disks[d].Node.ID),
 		Draining: state == "draining", Retired: state == "retired",
 	}
-	for _, mask := range []uint32{0, 2 | 4} {
+	masks := []uint32{0, 2 | 4}
+	if state == "absent" {
+		fact.Absent, fact.SilentSince = true, 1
+	}
+	if state == "absent" || was == "absent" {
+		masks = append(masks, 16|64)
+	}
+	for _, mask := range masks {
 		if _, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutDisk{
 			PutDisk: &wire.PutDisk{Disk: fact, Mask: mask},
 		}}); err != nil {

@@ -21,6 +21,9 @@ func (w *World) Publish() {
 		})
 	}
 	for _, d := range w.order {
+		if w.states[d.ID] == "absent" {
+			continue
+		}
 		r.Disks = append(r.Disks, &wire.RouteDisk{
 			Id: uint64(d.ID), Node: uint64(d.Node.ID), Class: uint32(d.class),
 			Capacity: 1 << 40, Free: 1 << 39, Writable: w.states[d.ID] == "", Domain: d.Node.ID.String(),
