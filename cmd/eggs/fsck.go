@@ -23,7 +23,7 @@ const (
 )
 
 func fsckCommand(o *options) *cobra.Command {
-	var repair, metadata bool
+	var repair, metadata, ifDue bool
 	var checkpoint string
 	cmd := &cobra.Command{
 		Use: "fsck", Short: "check the consistency of the cluster while it is online", Args: args(cobra.NoArgs),
@@ -40,19 +40,34 @@ continues an interrupted check; the file is removed at the end. Shards of more t
 temporary files in $TMPDIR, which should be on a disk: about 50 bytes for each block of the largest shard, and 60 bytes
 for each directory.
 
+Faults that remain are reported by 'eggs status' until a complete check, without --metadata, no longer finds them.
+With --if-due it checks only if the cluster has had no complete check for a week, and no other --if-due has begun one.
+The systemd unit eggs-fsck.timer runs that on every node.
+
 Exit codes: 0 clean, 1 faults were found and all repaired, 4 faults remain, 8 it could not run or could not check
-everything, for example because a disk is unreachable.`,
+everything, for example because a node or disk is unreachable.`,
 		Example: "  eggs fsck\n  eggs fsck --repair\n  eggs fsck -o json | jq .faults\n" +
 			"  eggs fsck --checkpoint /var/tmp/eggs-fsck.json",
 		RunE: func(cmd *cobra.Command, a []string) error {
+			if ifDue && metadata {
+				return usageError{errors.New("fsck: --if-due can't be combined with --metadata")}
+			}
 			err := withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 				if err := checkMajority(ctx, c); err != nil {
 					return err
 				}
+				if ifDue {
+					if due, err := fsck.BeginScheduled(ctx, c, time.Now()); err != nil {
+						return err
+					} else if !due {
+						o.say("no check is due")
+						return nil
+					}
+				}
 				show, stop := fraction(o, "checking")
-				r, err := fsck.Run(ctx, fsck.Config{
+				r, err := fsck.RunAndRecord(ctx, fsck.Config{
 					Client: c, Repair: repair, Trees: metadata, Checkpoint: checkpoint, Progress: show,
-				})
+				}, ifDue)
 				stop()
 				if err != nil {
 					return err
@@ -72,6 +87,7 @@ everything, for example because a disk is unreachable.`,
 	cmd.Flags().BoolVar(&repair, "repair", false, "repair the faults that are safe to repair")
 	cmd.Flags().BoolVar(&metadata, "metadata", false, "check only the metadata, not the disks")
 	cmd.Flags().StringVar(&checkpoint, "checkpoint", "", "save the progress in this file, and continue from it")
+	cmd.Flags().BoolVar(&ifDue, "if-due", false, "do nothing unless the weekly check is due")
 	return cmd
 }
 

@@ -22,8 +22,8 @@ import (
 const notifyHelp = `--notify gives the status to a shell command on its standard input, and prints nothing. With
 --state, the command runs only when the problems have changed for two checks in a row, and daily
 while one lasts. Without it, the command always runs, which tests it. An unreachable cluster
-counts as a problem, and so do these warnings, unless --ignore names them: low-space (disks are
-85 % full), volume-near-limit and no-backups. The exit code is 0 unless the command fails or the
+counts as a problem, and so do warnings such as low-space, unless --ignore names them;
+docs/guide/monitor.md lists them. The exit code is 0 unless the command fails or the
 state can't be kept. The systemd unit eggs-alert.timer checks every five minutes.`
 
 // checkTimeout bounds a check, so that a cluster that hangs is reported before systemd ends the unit.
@@ -80,10 +80,9 @@ func (f *notifyFlags) complete(o *options, given func(flag string) bool) error {
 	case o.json() || given("exit-code"):
 		return errors.New("--notify can't be combined with --exit-code or --output json")
 	}
-	warnings := []string{health.CodeLowSpace, health.CodeVolumeNearLimit, health.CodeNoBackups}
 	for _, code := range f.ignored() {
-		if !slices.Contains(warnings, code) {
-			return fmt.Errorf("can't ignore %q: the warnings are %s", code, strings.Join(warnings, ", "))
+		if !slices.Contains(health.WarningCodes, code) {
+			return fmt.Errorf("can't ignore %q: the warnings are %s", code, strings.Join(health.WarningCodes, ", "))
 		}
 	}
 	return nil

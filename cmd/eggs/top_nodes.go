@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/metrics"
 	"eggsfs/wire"
@@ -98,37 +98,27 @@ func between(before, after *wire.Durations) metrics.Counts {
 
 // slowDisks returns the disks that are much slower than most of their class, by node.
 func slowDisks(before map[uint64]*wire.NodeStatus, nodes []*wire.NodeStatus) map[uint64][]topDisk {
-	calls := map[uint64]float64{}     // seconds, by disk
-	byClass := map[uint32][]float64{} // in order
-	for _, n := range nodes {
-		earlier := map[uint64]*wire.DiskWork{}
-		for _, d := range before[n.Id].GetDisks() {
-			earlier[d.Id] = d.Work
-		}
+	earlier := map[uint64]*wire.DiskWork{}
+	for _, n := range before {
 		for _, d := range n.Disks {
-			was := earlier[d.Id]
-			if was == nil || d.Work == nil || d.Work.Reads+d.Work.Writes <= was.Reads+was.Writes {
-				continue
+			if d.Work != nil {
+				earlier[d.Id] = d.Work
 			}
-			took := d.Work.ReadMicroseconds + d.Work.WriteMicroseconds - was.ReadMicroseconds - was.WriteMicroseconds
-			calls[d.Id] = float64(took) / 1e6 / float64(d.Work.Reads+d.Work.Writes-was.Reads-was.Writes)
-			byClass[d.Class] = append(byClass[d.Class], calls[d.Id])
 		}
+	}
+	call := func(d *wire.DiskStatus) (time.Duration, bool) {
+		was, is := earlier[d.Id], d.Work
+		if was == nil || is == nil || is.Reads+is.Writes <= was.Reads+was.Writes {
+			return 0, false
+		}
+		took := is.ReadMicroseconds + is.WriteMicroseconds - was.ReadMicroseconds - was.WriteMicroseconds
+		return time.Duration(took) * time.Microsecond / time.Duration(is.Reads+is.Writes-was.Reads-was.Writes), true
 	}
 	slow := map[uint64][]topDisk{}
-	for _, all := range byClass {
-		slices.Sort(all)
-	}
-	for _, n := range nodes {
-		for _, d := range n.Disks {
-			took, all := calls[d.Id], byClass[d.Class]
-			if took <= metrics.SlowCall.Seconds() || took <= metrics.SlowFactor*all[len(all)/2] {
-				continue
-			}
-			slow[n.Id] = append(slow[n.Id], topDisk{
-				ID: eggs.DiskID(d.Id).String(), Path: d.Path, Call: took, Typical: all[len(all)/2],
-			})
-		}
+	for _, s := range health.SlowDisks(nodes, call) {
+		slow[s.Node] = append(slow[s.Node], topDisk{
+			ID: eggs.DiskID(s.Disk.Id).String(), Path: s.Disk.Path, Call: s.Call.Seconds(), Typical: s.Median.Seconds(),
+		})
 	}
 	return slow
 }

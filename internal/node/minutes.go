@@ -20,11 +20,12 @@ type minutes struct {
 	over   []*wire.Minute // the latest last; none is changed any more
 }
 
-// watchMinutes ends each minute when it is over, and samples the space for the status page.
+// watchMinutes ends each minute when it is over, and samples the disks' calls and space.
 func (n *Node) watchMinutes(ctx context.Context) {
 	for {
 		now := n.clock.Now().Std()
 		n.stats.lastMinutes(now, n.blocks)
+		n.stats.calls.sample(time.Now(), n.blocks.Stats())
 		if n.web != nil && n.enrolment.done.Load() { // before that, the routes lack the other nodes
 			n.web.RecordSpace(time.Now(), n.router.Routes())
 		}

@@ -65,7 +65,7 @@ func (n *Node) openGroups() error {
 			}
 			return n.dial(ctx, addr, wire.ALPNRaft)
 		},
-		Fatal: n.cfg.Fatal, Event: n.events.add, Proposed: n.stats.countCommit,
+		Fatal: n.fatal, Event: n.events.add, Proposed: n.stats.countCommit,
 		Version: n.writes, Reserve: int64(n.cfg.Reserve), MinFree: n.dir.Space().MinFree(n.cfg.Reserve),
 	})
 	if err != nil {

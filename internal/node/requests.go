@@ -23,6 +23,7 @@ type stats struct {
 	requests requests
 	commits  commitStats // of entries that this node proposed
 	minutes  minutes
+	calls    callTimes
 	clients  atomic.Int64 // that follow the routes here
 
 	loads load.Store // as the clients report them
@@ -175,6 +176,7 @@ func (s *stats) addWork(st *wire.NodeStatus, blocks *blockd.Server) {
 	}
 	for _, d := range st.Disks {
 		d.Work = of[d.Id]
+		d.CallNs = int64(s.calls.mean(eggs.DiskID(d.Id)))
 	}
 }
 

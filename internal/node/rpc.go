@@ -107,6 +107,7 @@ func (n *Node) handle(s *wire.Server) {
 		return &wire.Empty{}, nil
 	}))
 	unary(s, wire.MethodReplaceBlocks, n.serveReplacement)
+	unary(s, wire.MethodRecordCheck, n.recordCheck)
 	unary(s, wire.MethodListClients, n.listClients)
 	s.Handle(wire.MethodReportLoad, n.reportLoad)
 	s.HandleStream(wire.MethodWatchRoutes, n.watchRoutes)

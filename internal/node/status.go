@@ -104,6 +104,8 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	st.Lineage, st.Backup, st.Snapshots = id.Lineage.Message(), n.backupStatus(), n.snapshotSummary()
 	st.Mirrors = abridgeMirrors(n.mirrorSummary())
 	st.Problems, st.DataStalled = n.problems(st), n.replicas.stalled()
+	st.Warnings = n.warnings()
+	st.Check = id.Check
 	st.Notes = dataNotes(n.id.String()[:8], n.cfg.Data, n.replicas.host.LogHealth())
 	return st
 }
@@ -124,6 +126,9 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	me := n.id.String()[:8]
 	if st.Lineage.GetDrill() {
 		all = append(all, restore.DrillProblem())
+	}
+	if damage := n.dir.Identity().Damage; damage != nil {
+		all = append(all, damage.Problem(me))
 	}
 	if p := n.searchProblem(me); p != nil {
 		all = append(all, p)

@@ -87,12 +87,19 @@ func (e *diagnosis) run() {
 	e.lowSpace()
 	e.missingBackups()
 	e.fullVolumes()
+	e.slowDisks()
+	e.failingRequests()
+	e.abandonedMirrors()
+	e.checkFindings()
 	e.undeclaredHardDisks()
 	e.rebalancing()
 	e.restoreHold()
 	e.oldMounts()
 	for _, n := range e.Nodes {
 		e.Notes = append(e.Notes, n.Notes...)
+		for _, w := range n.Warnings {
+			e.warn(problemKey{w.Code, w.Subject}, w.Doing, w.What)
+		}
 	}
 	slices.SortStableFunc(e.Problems, func(a, b *wire.Problem) int {
 		switch {

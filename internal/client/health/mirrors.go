@@ -20,6 +20,13 @@ func Mirrors(nodes []*wire.NodeStatus) *wire.MirrorSummary {
 	return nil
 }
 
+func (e *diagnosis) abandonedMirrors() {
+	if n := Mirrors(e.Nodes).GetAbandoned(); n > 0 {
+		e.warn(ofCluster(CodeMirrorAbandoned), "they retain space (docs/runbook/mirror-abandoned.md)",
+			"mirrors have abandoned "+display.Count(int(n), "snapshot"))
+	}
+}
+
 // IsLagging reports whether a mirror has a limit, and its lag is above that.
 func IsLagging(m *wire.MirrorStatus) bool { return m.MaxLagNs > 0 && m.LagNs > m.MaxLagNs }
 

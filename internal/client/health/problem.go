@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
@@ -14,7 +15,20 @@ const (
 	CodeLowSpace        = "low-space"
 	CodeNoBackups       = "no-backups"
 	CodeVolumeNearLimit = "volume-near-limit"
+	CodeDisksFillUp     = "disks-fill-up"
+	CodeDiskSlow        = "disk-slow"
+	CodeRequestsFail    = "requests-fail"
+	CodeMirrorAbandoned = "mirror-abandoned"
+	CodeStoreCopyStale  = "store-copy-stale"
+	CodeFsckIncomplete  = "fsck-incomplete"
+	CodeLeakedBlocks    = "leaked-blocks"
 )
+
+// WarningCodes lists the codes of all warnings.
+var WarningCodes = []string{
+	CodeLowSpace, CodeVolumeNearLimit, CodeNoBackups, CodeDisksFillUp, CodeDiskSlow, CodeRequestsFail,
+	CodeMirrorAbandoned, CodeStoreCopyStale, CodeFsckIncomplete, CodeLeakedBlocks,
+}
 
 // problemKey is the code and the subject of a wire.Problem.
 type problemKey struct{ code, subject string }
@@ -39,8 +53,11 @@ func (e *diagnosis) problem(key problemKey, unavailable bool, action, what strin
 	})
 }
 
-// warn adds a warning, and its note.
+// warn adds a warning, and its note. Of several with one key, the first counts.
 func (e *diagnosis) warn(key problemKey, action, what string) {
+	if slices.ContainsFunc(e.Warnings, func(w *wire.Problem) bool { return key == problemKey{w.Code, w.Subject} }) {
+		return
+	}
 	w := &wire.Problem{Code: key.code, Subject: key.subject, What: what, Doing: action}
 	e.Warnings = append(e.Warnings, w)
 	e.Notes = append(e.Notes, NoteOf(w))
@@ -67,9 +84,17 @@ func (e *diagnosis) nameDrives() {
 	for i, p := range e.Problems {
 		if drive := drives[p.Subject]; drive != "" {
 			e.Problems[i] = &wire.Problem{ // p may be part of the input
-				Code: p.Code, Subject: p.Subject, What: p.What + "; last seen as " + drive, Doing: p.Doing,
+				Code: p.Code, Subject: p.Subject, What: p.What + lastSeen(drive), Doing: p.Doing,
 				Unavailable: p.Unavailable,
 			}
 		}
 	}
+}
+
+// lastSeen returns the end of a sentence about a disk, which names its drive if that is known.
+func lastSeen(drive string) string {
+	if drive == "" {
+		return ""
+	}
+	return "; last seen as " + drive
 }

@@ -188,6 +188,13 @@ func (k *check) stillInUse(ctx context.Context, s eggs.ShardID, absent, missing 
 	return k.temp.Err()
 }
 
+// The faults of blocks.
+const (
+	missingBlocks = "missing or cut-off blocks"
+	contentLost   = "content lost"
+	leakedBlocks  = "leaked blocks"
+)
+
 // reportMissing reports blocks that are not on their disks, and spans that lack too many.
 func (d *disks) reportMissing(ctx context.Context, h *shardBlocks, missing *spill.Sorter) {
 	if missing.Len() == 0 {
@@ -204,7 +211,7 @@ func (d *disks) reportMissing(ctx context.Context, h *shardBlocks, missing *spil
 				d.k.reportBad(ctx, &wire.BadBlock{File: file, Offset: offset, Disk: disk, Block: id})
 			}
 			if count++; count == parity+1 {
-				lost := d.k.report.fault(26, "content lost", "more blocks are gone than parity makes up for")
+				lost := d.k.report.fault(26, contentLost, "more blocks are gone than parity makes up for")
 				lost.add(file, "file %v at %d: more than %d of %d blocks are missing",
 					eggs.InodeID(file), offset, parity, n)
 			}
@@ -216,7 +223,7 @@ func (d *disks) reportMissing(ctx context.Context, h *shardBlocks, missing *spil
 }
 
 func (k *check) missingFault() *Fault {
-	return k.report.fault(21, "missing or cut-off blocks", "--repair rebuilds them from parity")
+	return k.report.fault(21, missingBlocks, "--repair rebuilds them from parity")
 }
 
 // maxRepairing is how many missing blocks are gathered before they are rebuilt.
@@ -252,7 +259,7 @@ const maxErase = 2000
 // reportLeaked reports blocks that no span has, and erases them with Config.Repair. The shard confirms each one.
 func (k *check) reportLeaked(ctx context.Context, s eggs.ShardID, leaked *spill.Sorter) {
 	for r := leaked.Sorted(); r.Valid; {
-		f := k.report.fault(24, "leaked blocks", "--repair erases them")
+		f := k.report.fault(24, leakedBlocks, "--repair erases them")
 		var on, blocks []uint64
 		for ; r.Valid && len(blocks) < maxErase; r.Next() {
 			on, blocks = append(on, r.Record[0]), append(blocks, r.Record[1])

@@ -33,9 +33,13 @@
 // cdc.Check check those of one group, and this package the others.
 //
 // Notes are no faults: blocks on disks that are leaving, and spans with too many blocks in a failure domain, which the
-// nodes repair by themselves; and replicas that were not compared, since their node does not answer or they were
-// never seen at the same entry. The report also lists what could not be checked, such as an unreachable disk,
-// since then the check is incomplete.
+// nodes repair by themselves. The report also lists what could not be checked, such as an unreachable disk or a replica
+// that was not compared, since then the check is incomplete.
+//
+// # The record
+//
+// RunAndRecord gives the remaining faults to every node, as a wire.CheckRecord, and package health reports the newest
+// record. It is outside the replicated state, whose damage it describes. It also schedules the weekly check.
 //
 // # Replicas
 //

@@ -46,6 +46,10 @@ type Fault struct {
 	Advice    string   `json:"advice,omitempty"`
 
 	about []uint64 // the inode of each example, 0: none
+
+	// Of replicas that differ.
+	outvoted []eggs.NodeID // they differ from the majority of some group
+	tied     bool          // some group has no such majority
 }
 
 // Report is what a check found.
@@ -56,7 +60,7 @@ type Report struct {
 	Blocks      uint64   `json:"blocks"`
 	Disks       int      `json:"disks"` // that were checked
 	Faults      []*Fault `json:"faults"`
-	Notes       []string `json:"notes"`     // no faults: the nodes are repairing it, or are down
+	Notes       []string `json:"notes"`     // no faults: the nodes are repairing it
 	Unchecked   []string `json:"unchecked"` // what could not be checked, in words
 	Seconds     float64  `json:"seconds"`
 }
@@ -234,11 +238,11 @@ func (k *check) shards(ctx context.Context) error {
 	}
 	var disks *disks
 	if !k.cfg.Trees {
-		a, err := k.c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+		facts, err := k.facts(ctx)
 		if err != nil {
 			return err
 		}
-		parts, disks = parts|partBlocks, k.openDisks(a.GetFacts(), k.c.Routes())
+		parts, disks = parts|partBlocks, k.openDisks(facts, k.c.Routes())
 	}
 	err := k.eachShard(ctx, k.snapshot, k.state.Next, parts, func(s eggs.ShardID, p *shardSurvey) error {
 		if k.tree != nil {
@@ -261,6 +265,11 @@ func (k *check) shards(ctx context.Context) error {
 		disks.finish(ctx)
 	}
 	return err
+}
+
+func (k *check) facts(ctx context.Context) (*wire.Facts, error) {
+	a, err := k.c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	return a.GetFacts(), err
 }
 
 // ahead is how many shards are read before it is their turn. More would only cost memory and temporary space.

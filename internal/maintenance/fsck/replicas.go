@@ -36,7 +36,8 @@ type replicas struct {
 // difference is the outcome of a comparison that found several checksums.
 type difference struct {
 	text     string
-	replicas int // how many were compared
+	replicas int           // how many were compared
+	outvoted []eggs.NodeID // none unless a majority agrees
 }
 
 // sum is what one replica answers.
@@ -48,8 +49,19 @@ type sum struct {
 // replicas compares the checksums of all replicas, in each group as of one entry of its log.
 func (k *check) replicas(ctx context.Context) error {
 	r := &replicas{k: k, left: map[uint32]uint64{}, differ: map[uint32]difference{}}
-	for _, n := range k.c.Routes().Nodes {
-		r.nodes = append(r.nodes, eggs.NodeID(n.Id))
+	facts, err := k.facts(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range facts.GetNodes() {
+		holds := func(g *wire.PutReplicas) bool {
+			return slices.Contains(g.Voters, n.Id) || slices.Contains(g.Learners, n.Id)
+		}
+		// A new cluster has not recorded its groups yet.
+		hasReplicas := len(facts.Groups) < eggs.Groups || slices.ContainsFunc(facts.Groups, holds)
+		if hasReplicas && !n.Lost && !n.Removed {
+			r.nodes = append(r.nodes, eggs.NodeID(n.Id))
+		}
 	}
 	for g := range uint32(eggs.Groups) {
 		r.left[g] = 0
@@ -72,18 +84,22 @@ func (k *check) replicas(ctx context.Context) error {
 // report adds the outcome of all tries to the report.
 func (r *replicas) report() {
 	for _, g := range slices.Sorted(maps.Keys(r.differ)) {
-		r.k.report.fault(32, "groups whose replicas differ", "stop the node that differs from the others, "+
-			"move its data directory away, --join as a new node, and 'eggs node remove --lost' the old one").
-			add(0, "%s", r.differ[g].text)
+		f := r.k.report.fault(32, "groups whose replicas differ", "stop the node that differs from the others, "+
+			"move its data directory away, --join as a new node, and 'eggs node remove --lost' the old one")
+		d := r.differ[g]
+		f.add(0, "%s", d.text)
+		f.outvoted = append(f.outvoted, d.outvoted...)
+		f.tied = f.tied || len(d.outvoted) == 0
 		delete(r.left, g)
 	}
 	if len(r.left) > 0 {
-		r.k.note("the replicas of %d groups, such as %s, were not compared: they were never seen at the same entry",
+		r.k.unchecked(
+			"the replicas of %d groups, such as %s, were not compared: they were never seen at the same entry",
 			len(r.left), eggs.GroupID(slices.Min(slices.Collect(maps.Keys(r.left)))))
 	}
 }
 
-// each calls f for all nodes at the same time. A node that does not answer gets a note, and is left out from then on.
+// each calls f for all nodes at the same time. A node that does not answer is reported, and left out from then on.
 func (r *replicas) each(f func(eggs.NodeID) error) {
 	errs := make([]error, len(r.nodes))
 	var all sync.WaitGroup
@@ -97,7 +113,7 @@ func (r *replicas) each(f func(eggs.NodeID) error) {
 			answer = append(answer, n)
 			continue
 		}
-		r.k.note("the replicas of node %s were not compared: %v", n, errs[i])
+		r.k.unchecked("the replicas of node %s were not compared: %v", n, errs[i])
 	}
 	r.nodes = answer
 }
@@ -157,7 +173,7 @@ func (r *replicas) compare(g uint32) {
 		if n < len(r.held[g]) {
 			text += fmt.Sprintf("; only %d of %d replicas were compared, so run fsck again", n, len(r.held[g]))
 		}
-		r.differ[g] = difference{text, n}
+		r.differ[g] = difference{text, n, r.outvoted(g, same)}
 	}
 	switch {
 	case n == len(r.held[g]) || len(r.held[g]) == 1:
@@ -167,4 +183,16 @@ func (r *replicas) compare(g uint32) {
 	default: // a replica has not reached the entry, so the group may have become idle
 		r.left[g] = 0
 	}
+}
+
+// outvoted returns the nodes that differ from a majority of a group's replicas. same has the nodes by checksum.
+func (r *replicas) outvoted(g uint32, same map[uint32][]string) (nodes []eggs.NodeID) {
+	for hash, agreeing := range same {
+		for _, s := range r.sums[g] {
+			if 2*len(agreeing) > len(r.held[g]) && s.Index == r.entry[g] && s.Hash != hash {
+				nodes = append(nodes, s.node)
+			}
+		}
+	}
+	return nodes
 }

@@ -37,7 +37,7 @@ func TestCompareWaitsForAllReplicas(t *testing.T) {
 		r.report()
 		got := r.k.report
 		if len(got.Faults) != 1 || got.Faults[0].Count != 1 || !strings.HasSuffix(got.Faults[0].Examples[0], want) ||
-			len(got.Notes) > 0 {
+			len(got.Notes)+len(got.Unchecked) > 0 || got.Faults[0].tied != strings.HasSuffix(want, partial) {
 			t.Errorf("faults %+v, notes %q; want %q", got.Faults, got.Notes, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/fsck"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/wait"
@@ -52,7 +53,8 @@ func (w *world) spread(n int) {
 
 // TestReplicas: replicas with the same log must have the same state, or a change of leader would change files. While
 // clients write, all replicas are compared and none differs. A replica that was changed without raft is reported
-// with its node. A node that is down is no fault.
+// with its node. A node that is down makes the check incomplete. The status has the finding, also after a
+// restart; it used to stay healthy.
 func TestReplicas(t *testing.T) {
 	needs.Time(t)
 	w := start(t)
@@ -75,8 +77,8 @@ func TestReplicas(t *testing.T) {
 		})
 	}
 	for range 3 {
-		if r := w.check(false); r.Found() > 0 || strings.Contains(fmt.Sprint(r.Notes), "compared") {
-			t.Errorf("while clients write: %v %q", faults(r), r.Notes)
+		if r := w.check(false); r.Found() > 0 || strings.Contains(fmt.Sprint(r.Unchecked), "compared") {
+			t.Errorf("while clients write: %v %q", faults(r), r.Unchecked)
 		}
 	}
 	cancel()
@@ -89,15 +91,26 @@ func TestReplicas(t *testing.T) {
 		}
 	}
 	third.Close()
-	if r := w.check(false); r.Found() > 0 || !strings.Contains(fmt.Sprint(r.Notes), "the replicas of node "+id) {
-		t.Errorf("a node is down: %v %q", faults(r), r.Notes)
+	if r := w.check(false); r.Found() > 0 || !strings.Contains(fmt.Sprint(r.Unchecked), "the replicas of node "+id) {
+		t.Errorf("a node is down: %v %q", faults(r), r.Unchecked)
 	}
 	if n := (&world{TB: t, data: data}).damageSpans(file); n != 1 {
 		t.Fatalf("%d spans", n)
 	}
-	w.join(data)
+	third = w.join(data)
 	w.spread(3)
-	r := w.check(false)
+	r, err := fsck.RunAndRecord(w.ctx, fsck.Config{Client: w.c}, false)
+	w.must(err)
+	third.Close()
+	if got := w.join(data).NodeStatus().Check; len(got.GetFindings()) == 0 {
+		t.Errorf("after a restart the record is %v", got)
+	}
+	st, err := w.c.ClusterStatus(w.ctx)
+	w.must(err)
+	got := fmt.Sprint(st.Problems)
+	if strings.Count(got, "replicas-differ") != 1 || !strings.Contains(got, id[:8]+" differ") {
+		t.Errorf("the problems are %s", got)
+	}
 	for _, f := range r.Faults {
 		if f.Invariant == 32 && f.Count == 1 && strings.HasSuffix(f.Examples[0], " at node "+id) {
 			return
@@ -106,5 +119,5 @@ func TestReplicas(t *testing.T) {
 	for _, f := range r.Faults {
 		t.Log(f.Examples)
 	}
-	t.Errorf("a replica of node %s was changed: %v %q", id, faults(r), r.Notes)
+	t.Errorf("a replica of node %s was changed: %v %q", id, faults(r), r.Unchecked)
 }

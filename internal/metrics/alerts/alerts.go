@@ -21,9 +21,6 @@ type Alert struct {
 // diskSeconds is what a rule records: how long each disk takes for a call.
 const diskSeconds = "eggsfs:disk_call_seconds"
 
-// daysLeft is how early the alert warns that the disks will be full: time to buy some.
-const daysLeft = 3
-
 var sum = "sum by (job) "
 
 // callSeconds returns how long a call to each disk takes.
@@ -217,7 +214,7 @@ func causeAlerts() []Alert {
 		{
 			"EggsDisksFillUp", "warning", "1h",
 			fmt.Sprintf("(%s(%s) / %s(-deriv(%s[6h])) > 0)\n< %d * 86400",
-				sum, metrics.DiskFree, sum, metrics.DiskFree, daysLeft),
+				sum, metrics.DiskFree, sum, metrics.DiskFree, metrics.FullInDays),
 			"The disks will be full in {{ $value | humanizeDuration }}.", "disk-full",
 		},
 		{
@@ -260,8 +257,9 @@ func causeAlerts() []Alert {
 		},
 		{
 			"EggsRequestsFail", "warning", "10m",
-			fmt.Sprintf("%s(rate(%s[5m])) / %s(rate(%s_count[5m])) > 0.01\nand %s(rate(%s[5m])) > 0.05\nunless %s",
-				sum, metrics.RequestFailures, sum, metrics.RequestTime, sum, metrics.RequestFailures, noMajority),
+			fmt.Sprintf("%s(rate(%s[5m])) / %s(rate(%s_count[5m])) > %v\nand %s(rate(%s[5m])) > %v\nunless %s",
+				sum, metrics.RequestFailures, sum, metrics.RequestTime, metrics.FailingShare,
+				sum, metrics.RequestFailures, metrics.FailingRate, noMajority),
 			"{{ $value | humanizePercentage }} of metadata requests fail.", "requests-fail",
 		},
 		{

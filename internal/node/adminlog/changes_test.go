@@ -17,7 +17,7 @@ import (
 var withoutEvents = map[string]string{
 	// Reads, containers of verbs and operations, and what nodes ask of each other.
 	"": `Shard ShardQuery Cdc CdcQuery WatchRoutes NodeStatus HostGroup ChangeMembers Ping Quiet HoldViews SurveyGroup
-		CopyGroup HashGroups WatchRecalls KeepLeases RenewKey ListClients Heartbeat ReplaceBlocks ReportLoad`,
+		CopyGroup HashGroups WatchRecalls KeepLeases RenewKey ListClients Heartbeat ReplaceBlocks RecordCheck ReportLoad`,
 	// The use of files, and the steps of maintenance and of transactions.
 	"Verb_": `OpenSession LeaseIds Construct AddInline InitiateSpan CertifySpan LinkFile Reserve Release Scrap SetAttr
 		Symlink Unlink Rename SetXattr Undelete AdoptSpan JoinFile OrderNames Register Unregister SetLocks LeaseBlocks

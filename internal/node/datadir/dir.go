@@ -57,7 +57,7 @@ func (d *Dir) AdvanceEpoch(least int64) (int64, error) {
 	return id.Epoch, nil
 }
 
-// clone returns a copy that shares only the lineage, which never changes.
+// clone returns a copy that shares only the lineage, the damage and the check, which are never modified.
 func (id *Identity) clone() *Identity {
 	c := *id
 	c.Disks, c.Absent = slices.Clone(id.Disks), slices.Clone(id.Absent)

@@ -2,7 +2,7 @@
 // remembers its settings, disks and replicas.
 //
 //	lock               held (flock) while a process uses the directory
-//	node.json          the [Identity]: cluster, node id, addresses, disks, groups
+//	node.json          the [Identity]: cluster, node id, addresses, disks, groups, [Damage], the findings of fsck
 //	cluster.key        the cluster's key, made by the first node or copied from --key-from
 //	raft.log           the shared Raft log of all groups
 //	raft.log.journal/  what was committed to it and is not in it yet

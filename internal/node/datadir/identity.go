@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/node/probe"
+	"eggsfs/wire"
 )
 
 const identityFormat = 1
@@ -55,6 +56,9 @@ type Identity struct {
 
 	Backup  *backup.Schedule `json:"backup,omitempty"`
 	Lineage *Lineage         `json:"lineage,omitempty"` // only from protocol 7 on, so no released binary drops it
+
+	Damage *Damage           `json:"damage,omitempty"`
+	Check  *wire.CheckRecord `json:"check,omitempty"`
 
 	movedFrom string // the former location, if the directory has moved since the last start
 }

@@ -1,11 +1,16 @@
 package web
 
 import (
+	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sync"
 	"time"
 
+	"eggsfs/internal/client/health"
+	"eggsfs/internal/display"
+	"eggsfs/internal/metrics"
 	"eggsfs/wire"
 )
 
@@ -24,6 +29,7 @@ type spaceHistory struct {
 	mu      sync.Mutex
 	disks   map[uint64]*wire.RouteDisk // of the last sample
 	classes map[uint32][]spaceSample   // the latest last
+	present []uint32                   // the classes in the last sample
 }
 
 // RecordSpace adds the disks of a cluster map to the history of space. The node calls it once a minute.
@@ -52,6 +58,7 @@ func (h *spaceHistory) record(now time.Time, routes *wire.Routes) {
 	if h.classes == nil {
 		h.classes = map[uint32][]spaceSample{}
 	}
+	h.present = slices.Sorted(maps.Keys(sums))
 	for class, sum := range sums {
 		sum.at = now
 		all := since(h.classes[class], now.Add(-spaceKept))
@@ -82,4 +89,28 @@ func (h *spaceHistory) of(class uint32) []spaceSample {
 func since(all []spaceSample, from time.Time) []spaceSample {
 	i, _ := slices.BinarySearchFunc(all, from, func(s spaceSample, t time.Time) int { return s.at.Compare(t) })
 	return all[i:]
+}
+
+// SpaceWarnings warns of the storage classes that will soon be full, at the rate of the last six hours and also at that
+// of the last hour. So the warning ends soon after an import.
+func (s *Server) SpaceWarnings() (all []*wire.Problem) {
+	h := &s.space
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, class := range h.present {
+		samples := h.classes[class]
+		long, short := trendOf(samples, 6*time.Hour), trendOf(samples, time.Hour)
+		rate := min(long.rate, short.rate)
+		if long.over < time.Hour || rate <= 0 {
+			continue
+		}
+		if seconds := float64(samples[len(samples)-1].free) / rate; seconds < metrics.FullInDays*86400 {
+			all = append(all, &wire.Problem{
+				Code: health.CodeDisksFillUp, Subject: display.Class(class),
+				What:  fmt.Sprintf("disks will be full in %s", display.Age(time.Duration(seconds)*time.Second)),
+				Doing: "the status page has the forecast; free space or add disks (docs/runbook/disk-full.md)",
+			})
+		}
+	}
+	return all
 }

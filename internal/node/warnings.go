@@ -1,0 +1,99 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"eggsfs/blockd"
+	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/client/health"
+	"eggsfs/internal/display"
+	"eggsfs/wire"
+)
+
+// warnings returns the warnings that the rest of this node's status does not show.
+func (n *Node) warnings() (all []*wire.Problem) {
+	if n.web != nil {
+		all = n.web.SpaceWarnings()
+	}
+	if c := n.replicas.cdc.Load(); c != nil && n.replicas.leadsCDC() {
+		snapshots, _ := c.LocalSnapshots()
+		all = append(all, staleCopies(snapshots, n.clock.Now())...)
+	}
+	return all
+}
+
+const (
+	// maxCopyAge is the age at which a copy in an object store is stale. A daily job may fail once.
+	maxCopyAge = 3 * 24 * time.Hour
+	// staleCopiesShown bounds the status, since any client key can create such snapshots.
+	staleCopiesShown = 20
+)
+
+// copySnapshot matches the snapshots of package storecopy, and captures the job's name.
+var copySnapshot = regexp.MustCompile(`^rclone-(.+)-\d{8}T\d{6}\.\d{9}Z$`)
+
+// staleCopies warns of jobs of 'eggs store copy' that have stopped or keep failing, the oldest first. A job holds the
+// snapshot of its last finished run until the next one has finished.
+func staleCopies(snapshots []*wire.NamedSnapshot, now eggs.Time) (all []*wire.Problem) {
+	age := func(s *wire.NamedSnapshot) time.Duration { return time.Duration(int64(now) - s.Time) }
+	old := slices.DeleteFunc(slices.Clone(snapshots), func(s *wire.NamedSnapshot) bool {
+		return s.Hold == wire.NamedSnapshot_NONE || age(s) <= maxCopyAge || !copySnapshot.MatchString(s.Name)
+	})
+	slices.SortFunc(old, func(a, b *wire.NamedSnapshot) int { return cmp.Compare(a.Time, b.Time) })
+	for _, s := range old[:min(len(old), staleCopiesShown)] {
+		job := display.Quote(copySnapshot.FindStringSubmatch(s.Name)[1])
+		all = append(all, &wire.Problem{
+			Code: health.CodeStoreCopyStale, Subject: eggs.InodeID(s.Root).String() + ":" + job,
+			What: fmt.Sprintf("the copy of job %s in an object store is %s behind", job, display.Age(age(s))),
+			Doing: "check that 'eggs store copy' runs and succeeds; if the job has ended, release and remove its " +
+				"snapshot " + display.Quote(s.Name),
+		})
+	}
+	return all
+}
+
+const (
+	// callInterval is the time over which a disk's calls are averaged, so that a burst does not make it slow.
+	callInterval = 15 * time.Minute
+	// minCalls is the fewest calls in an interval that give a mean. An idle disk may have to spin up for one.
+	minCalls = 100
+)
+
+// callTimes measures how long the calls of each disk take. One goroutine samples, and any may read.
+type callTimes struct {
+	began  time.Time
+	before map[eggs.DiskID]disk.Calls
+	means  atomic.Pointer[map[eggs.DiskID]time.Duration] // of the last interval
+}
+
+// sample ends the interval if it is over.
+func (c *callTimes) sample(now time.Time, disks []blockd.DiskStats) {
+	if now.Sub(c.began) < callInterval {
+		return
+	}
+	totals, means := map[eggs.DiskID]disk.Calls{}, map[eggs.DiskID]time.Duration{}
+	for _, d := range disks {
+		was, known := c.before[d.Disk]
+		is := d.Calls
+		if calls := int64(is.Reads + is.Writes - was.Reads - was.Writes); known && calls >= minCalls {
+			means[d.Disk] = (is.ReadTime + is.WriteTime - was.ReadTime - was.WriteTime) / time.Duration(calls)
+		}
+		totals[d.Disk] = is
+	}
+	c.began = now
+	c.before = totals
+	c.means.Store(&means)
+}
+
+func (c *callTimes) mean(d eggs.DiskID) time.Duration {
+	if means := c.means.Load(); means != nil {
+		return (*means)[d]
+	}
+	return 0
+}
