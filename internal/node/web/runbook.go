@@ -19,9 +19,13 @@ import (
 	"eggsfs/docs/runbook"
 )
 
+// mergedPages keeps the addresses of released pages working.
+var mergedPages = map[string]string{"disk-missing.md": "disk-dead.md", "disk-retired.md": "disk-dead.md"}
+
 // runbookPage serves a page of the runbook. It asks no other node, so it works during an outage.
 func (s *Server) runbookPage(w http.ResponseWriter, r *http.Request) {
 	name := cmp.Or(r.PathValue("page"), "README.md")
+	name = cmp.Or(mergedPages[name], name)
 	v := view{Title: "Runbook · EggsFS", Top: "../", Taken: taken(time.Now())}
 	markdown, err := fs.ReadFile(runbook.Pages, name)
 	if err != nil {

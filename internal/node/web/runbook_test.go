@@ -23,7 +23,7 @@ func TestRunbook(t *testing.T) {
 		t.Fatal(pages, err)
 	}
 	links := regexp.MustCompile(`href="([^"#]+\.md)`)
-	for _, name := range pages {
+	for _, name := range append(pages, "disk-missing.md", "disk-retired.md") {
 		w := ask(s, "/runbook/"+name, t.Context())
 		if w.Code != http.StatusOK || strings.Contains(w.Body.String(), "raw HTML omitted") {
 			t.Errorf("%s: status %d: %s", name, w.Code, w.Body)
