@@ -85,7 +85,7 @@ func fullAgain(t *testing.T, c *cluster.Cluster, limit time.Duration) time.Durat
 }
 
 // TestRepair: after a drain nothing is left on a disk. The scrub finds and repairs damaged blocks that nobody has read. A
-// disk whose folder was emptied is retired after the set time, and its blocks are rebuilt, though a node that repairs is
+// disk whose folder was emptied is absent after the set time, and its blocks are rebuilt, though a node that repairs is
 // killed meanwhile. Then `eggs explain` says that every file has its full redundancy, and no block is left over.
 func TestRepair(t *testing.T) {
 	t.Parallel()
@@ -130,19 +130,20 @@ func TestRepair(t *testing.T) {
 	n = len(blocksBelow(t, folder))
 	began = time.Now()
 	sh(t, "find %s -mindepth 1 -delete", folder)
-	waitOutput(t, c, "is retired permanently", "events")
-	t.Logf("the disk was retired %s after it was emptied", time.Since(began).Round(time.Millisecond))
-	retireAfter(time.Hour) // or a slow restart retires the node's disks
+	waitOutput(t, c, "is absent", "events")
+	t.Logf("the disk was absent %s after it was emptied", time.Since(began).Round(time.Millisecond))
+	retireAfter(time.Hour) // or a slow restart rebuilds the node's disks
 	c.Node(1).Kill()
 	require.NoError(t, c.Start(t.Context()))
 	fullAgain(t, c, wait.Limit)
 	t.Logf("full redundancy of %d lost blocks %s after the disk was emptied", n, time.Since(began).Round(time.Millisecond))
-	waitFile(t, c.Node(2).Data+"/node.json", `"retired": true`) // a starting node knows it from there only
+	waitFile(t, c.Node(2).Data+"/node.json", `"absent": true`) // a starting node knows it from there only
 	require.NoError(t, c.Node(2).Stop())
 	require.NoError(t, c.Start(t.Context()))
 	if d, _ := aDisk(t, o, c.Node(2), name); d == emptied {
-		t.Errorf("no new disk took the place of disk %s, which is retired and empty", emptied)
+		t.Errorf("no new disk took the place of disk %s, which is absent and empty", emptied)
 	}
+	waitOutput(t, c, "replaced by a new disk", "disk", "list", "--all")
 	sh(t, "diff -r %s %s", src, mnt)
 	run(t, c, "check")
 	nothingIsLeft(t, c, mnt)

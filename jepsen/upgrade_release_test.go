@@ -57,7 +57,7 @@ func readReleases(t *testing.T) []release {
 //
 // A release without hard links, volumes or named snapshots has one more upgrade for each, after which its programs meet
 // the feature: see linksDuringUpgrade, volumesDuringUpgrade and snapshotsDuringUpgrade. A release with these features
-// uses them before and during an upgrade: see featuresDuringUpgrade.
+// uses them before and during an upgrade: see featuresDuringUpgrade. It also retires a disk: see disksDuringUpgrade.
 //
 // It starts from each release in turn. If EGGS_UPGRADE_FROM names a release, no other is built or mounted.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -81,6 +81,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 		part("sharing-", func(t *testing.T, r release) { shareDuringUpgrade(t, r, chosen) })
 		if r.protocol >= wire.MirrorsVersion {
 			part("features-", featuresDuringUpgrade)
+			part("disks-", disksDuringUpgrade)
 			continue
 		}
 		part("links-", linksDuringUpgrade)

@@ -318,9 +318,16 @@ func (s *script) sweepVerb(a *args) *wire.Verb {
 			File: a.id(1),
 		}}}
 	case "remove-span":
-		v := &wire.RemoveSpan{File: a.id(1), Offset: a.num("at", 0)}
+		v := &wire.RemoveSpan{File: a.id(1), Offset: a.num("at", 0), DeferUnproven: a.has("defer")}
 		v.Proofs = s.proofs(a, v.File, v.Offset, s.key.Blocks().EraseProof)
 		return &wire.Verb{Verb: &wire.Verb_RemoveSpan{RemoveSpan: v}}
+	case "settle":
+		v := &wire.SettleErases{}
+		fmt.Sscan(a.word(1), &v.Disk)
+		if file := a.keys["file"]; file != "" {
+			v.Proofs = s.proofs(a, s.id(file), 0, s.key.Blocks().EraseProof)[v.Disk-1 : v.Disk]
+		}
+		return &wire.Verb{Verb: &wire.Verb_SettleErases{SettleErases: v}}
 	case "remove-file":
 		return &wire.Verb{Verb: &wire.Verb_RemoveFile{RemoveFile: &wire.RemoveFile{File: a.id(1)}}}
 	case "release-dir":

@@ -75,7 +75,7 @@ func (w *World) SetDisk(ctx context.Context, c client.Operator, d eggs.DiskID, s
 	if state == "absent" {
 		fact.Absent, fact.SilentSince = true, 1
 	}
-	if state == "absent" || was == "absent" {
+	if state == "absent" || state == "" && was == "absent" {
 		masks = append(masks, 16|64)
 	}
 	for _, mask := range masks {
