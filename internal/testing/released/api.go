@@ -15,6 +15,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/auth"
 	"eggsfs/internal/model/erasure"
@@ -33,6 +34,7 @@ func _(x *eggsfs.Config, value func() eggsfs.Config) {
 	is[*string](&x.KeyFile)
 	is[*time.Duration](&x.Timeout)
 	is[**slog.Logger](&x.Logger)
+	is[*bool](&x.NoAtime)
 	compares(x)
 	is[func(ctx context.Context, address string) (*eggsfs.FS, error)](value().Open)
 }
@@ -207,6 +209,7 @@ func _(x *client.Charge, value func() client.Charge) {
 	is[func(size int64)](x.Rebase)
 	is[func()](x.Release)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, size int64) error](x.Resize)
+	is[func(anchor eggs.InodeID)](x.SetAnchor)
 	is[func(size int64)](x.Shrink)
 }
 
@@ -277,7 +280,7 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context) (all []*wire.Mirror, err error)](x.Mirrors)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (client.Attr, error)](x.Mkdir)
 	is[func(ctx context.Context, m client.Move) error](x.Move)
-	is[func(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (_ bool, _ error)](x.Moved)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error)](x.Moved)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) (hold client.NameHold, err error)](x.NameHold)
 	is[func(ctx context.Context, at string) (dir eggs.InodeID, name string, err error)](x.NameOf)
 	is[func(ctx context.Context, roots ...eggs.InodeID) ([]client.NamedSnapshot, error)](x.NamedSnapshots)
@@ -290,6 +293,7 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)](x.Policies)
 	is[func(ctx context.Context, root eggs.InodeID, name string) (client.SnapshotPoll, error)](x.PollSnapshot)
 	is[func(dir eggs.InodeID)](x.Prepare)
+	is[func(ctx context.Context, dir eggs.InodeID, p *wire.Policies, clear uint32) (eggs.Policies, error)](x.PreviewPolicy)
 	is[func(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error)](x.Query)
 	is[func(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, error)](x.QueryCDC)
 	is[func(ctx context.Context, dir eggs.InodeID) ([]client.Quota, error)](x.Quotas)
@@ -377,6 +381,7 @@ func _(x *client.ClusterStatus, value func() client.ClusterStatus) {
 	is[*string](&x.Health)
 	is[**wire.Safety](&x.Safety)
 	is[*[]string](&x.Notes)
+	is[*[]*wire.Problem](&x.Warnings)
 	is[func() map[eggs.NodeID]string](x.Hosts)
 	is[func() *wire.Facts](x.NewestFacts)
 	is[func() bool](x.NoMajority)
@@ -391,7 +396,9 @@ func _(x *client.Config, value func() client.Config) {
 	is[*wire.Network](&x.Network)
 	is[*bool](&x.Lease)
 	is[*bool](&x.WriteBehind)
+	is[*bool](&x.NoAtime)
 	is[*string](&x.MountPoint)
+	is[*int64](&x.StreamMemory)
 }
 
 func _(x *client.ConnectedClient, value func() client.ConnectedClient) {
@@ -402,6 +409,7 @@ func _(x *client.ConnectedClient, value func() client.ConnectedClient) {
 	is[*string](&x.Version)
 	is[*uint32](&x.Protocol)
 	is[*string](&x.MountPoint)
+	is[*bool](&x.NoAtime)
 	is[*string](&x.KeyID)
 	is[*string](&x.KeyName)
 	is[*string](&x.Role)
@@ -421,6 +429,7 @@ func _(x *client.Counters, value func() client.Counters) {
 	is[*uint64](&x.BytesPut)
 	is[*uint64](&x.BytesGot)
 	is[*uint64](&x.LostChanges)
+	is[*uint64](&x.LostReads)
 	compares(x)
 }
 
@@ -432,6 +441,7 @@ func _(x *client.CreateOptions, value func() client.CreateOptions) {
 	is[*bool](&x.Exclusive)
 	is[*uint32](&x.Umask)
 	is[*bool](&x.NoInherit)
+	is[*client.Groups](&x.Groups)
 	is[*bool](&x.IfAbsent)
 	is[*eggs.Time](&x.FreeSince)
 	is[*bool](&x.Unregistered)
@@ -549,6 +559,12 @@ func _(x *client.Freeze, value func() client.Freeze) {
 	compares(x)
 }
 
+func _(x *client.Groups, value func() client.Groups) {
+	_ = (*interface {
+		Contains(gid uint32) bool
+	})(x)
+}
+
 func _(x *client.Hole, value func() client.Hole) {
 	is[*int64](&x.Offset)
 	is[*int64](&x.Size)
@@ -638,6 +654,8 @@ func _(x *client.LockRange, value func() client.LockRange) {
 	is[*uint64](&x.End)
 	is[*bool](&x.Write)
 	is[*uint32](&x.PID)
+	is[*uint32](&x.UID)
+	is[*bool](&x.HasUID)
 	compares(x)
 }
 
@@ -703,6 +721,8 @@ func _(x *client.NamedSnapshot, value func() client.NamedSnapshot) {
 	is[*string](&x.Key)
 	is[*string](&x.Period)
 	is[*eggs.InodeID](&x.Volume)
+	is[*eggs.Time](&x.AsOf)
+	is[*bool](&x.MidRound)
 	compares(x)
 }
 
@@ -761,6 +781,8 @@ func _(x *client.Options, value func() client.Options) {
 	is[*wire.Network](&x.Network)
 	is[*bool](&x.Lease)
 	is[*bool](&x.WriteBehind)
+	is[*bool](&x.NoAtime)
+	is[*int64](&x.StreamMemory)
 	is[*func() uint64](&x.Random)
 	is[*func() time.Duration](&x.Clock)
 	is[*func(ctx context.Context, addr string, alpn string) (net.Conn, error)](&x.Dial)
@@ -776,6 +798,7 @@ func _(x *client.Part, value func() client.Part) {
 func _(x *client.Permissions, value func() client.Permissions) {
 	is[*uint32](&x.Mode)
 	is[*map[string][]byte](&x.ACLs)
+	is[*uint32](&x.GID)
 }
 
 func _(x *client.Pinner, value func() client.Pinner) {
@@ -935,6 +958,7 @@ func _(x *client.SnapshotSchedule, value func() client.SnapshotSchedule) {
 	is[*eggs.InodeID](&x.Root)
 	is[*[]client.SnapshotPeriod](&x.Periods)
 	is[*bool](&x.Suspended)
+	is[*string](&x.Path)
 }
 
 func _(x *client.SpanTarget, value func() client.SpanTarget) {
@@ -965,6 +989,7 @@ func _(x *client.Succession, value func() client.Succession) {
 	is[*bool](&x.Rewrites)
 	is[*bool](&x.SharedLocks)
 	is[*uint64](&x.Number)
+	is[**private.Link[client.Attr]](&x.Private)
 	compares(x)
 	is[func(id eggs.InodeID) client.Lineage](value().Lineage)
 }
@@ -1040,6 +1065,7 @@ func _(x *client.Version, value func() client.Version) {
 	is[*eggs.ObjectLock](&x.ObjectLock)
 	is[*eggs.InodeID](&x.Anchor)
 	is[*bool](&x.Shared)
+	is[**wire.Actor](&x.Actor)
 	compares(x)
 	is[func() bool](value().Removed)
 	is[func() bool](value().Unfinished)
@@ -1323,6 +1349,7 @@ func _() {
 	is[*protoreflect.FileDescriptor](&wire.File_wire_registration_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_shard_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_snapshot_proto)
+	is[*protoreflect.FileDescriptor](&wire.File_wire_write_lease_proto)
 	is[func(ctx context.Context) wire.Guard](wire.GuardOf)
 	is[*map[int32]string](&wire.GuardVolume_Stage_name)
 	is[*map[string]int32](&wire.GuardVolume_Stage_value)
@@ -1345,6 +1372,7 @@ func _() {
 	is[func(cfg wire.ServerConfig) *wire.Server](wire.NewServer)
 	is[func(edges []*wire.SnapshotEdge) []int](wire.NewerVersions)
 	is[func(l eggs.ObjectLock) *wire.ObjectLock](wire.ObjectLockOf)
+	is[func(ctx context.Context) *wire.Origin](wire.OriginOf)
 	is[func(ctx context.Context) bool](wire.PeerLost)
 	is[func(p eggs.Policies) *wire.Policies](wire.PoliciesOf)
 	is[*map[int32]string](&wire.PutCluster_Rebalance_name)
@@ -1368,8 +1396,36 @@ func _() {
 	is[*map[int32]string](&wire.SurveyLink_Kind_name)
 	is[*map[string]int32](&wire.SurveyLink_Kind_value)
 	is[func(ctx context.Context, g wire.Guard) context.Context](wire.WithGuard)
+	is[func(ctx context.Context, o *wire.Origin) context.Context](wire.WithOrigin)
 	is[func(w io.Writer, m wire.Message) error](wire.WriteBlockFrame)
+	is[*map[int32]string](&wire.WriteLease_Kind_name)
+	is[*map[string]int32](&wire.WriteLease_Kind_value)
+	is[*map[int32]string](&wire.WriteMode_name)
+	is[*map[string]int32](&wire.WriteMode_value)
 	is[func(cluster uint32) uint32](wire.Writes)
+}
+
+func _(x *wire.Actor, value func() wire.Actor) {
+	is[*uint64](&x.Key)
+	is[*string](&x.Host)
+	is[**uint32](&x.Uid)
+	is[*string](&x.Program)
+	is[*string](&x.Job)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetHost)
+	is[func() string](x.GetJob)
+	is[func() uint64](x.GetKey)
+	is[func() string](x.GetProgram)
+	is[func() uint32](x.GetUid)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
 func _(x *wire.AddDeleteMarker, value func() wire.AddDeleteMarker) {
@@ -1574,14 +1630,22 @@ func _(x *wire.Attr, value func() wire.Attr) {
 	is[*uint64](&x.Stored)
 	is[*[]*wire.Presence](&x.Presences)
 	is[*bool](&x.Replica)
+	is[*[]uint64](&x.LinkDirs)
+	is[*int64](&x.AccessChanged)
+	is[**wire.AttrHistory](&x.History)
+	is[*uint64](&x.Successor)
+	is[*bool](&x.Sealed)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetAccessChanged)
 	is[func() uint64](x.GetAnchor)
 	is[func() int64](x.GetAtime)
 	is[func() int64](x.GetCtime)
 	is[func() uint32](x.GetGid)
+	is[func() *wire.AttrHistory](x.GetHistory)
 	is[func() uint64](x.GetId)
 	is[func() uint64](x.GetLastOwner)
 	is[func() int64](x.GetLastTime)
+	is[func() []uint64](x.GetLinkDirs)
 	is[func() bool](x.GetLinking)
 	is[func() uint64](x.GetLinks)
 	is[func() uint32](x.GetMode)
@@ -1593,14 +1657,37 @@ func _(x *wire.Attr, value func() wire.Attr) {
 	is[func() bool](x.GetReleased)
 	is[func() bool](x.GetRemoved)
 	is[func() bool](x.GetReplica)
+	is[func() bool](x.GetSealed)
 	is[func() uint64](x.GetSize)
 	is[func() uint64](x.GetStored)
+	is[func() uint64](x.GetSuccessor)
 	is[func() []byte](x.GetSymlink)
 	is[func() bool](x.GetTransient)
 	is[func() uint32](x.GetUid)
 	is[func() *wire.Usage](x.GetUsage)
 	is[func() uint64](x.GetVolume)
 	is[func() map[string][]byte](x.GetXattrs)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.AttrHistory, value func() wire.AttrHistory) {
+	is[*uint64](&x.Origin)
+	is[*uint64](&x.Mode)
+	is[*uint64](&x.Uid)
+	is[*uint64](&x.Gid)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetGid)
+	is[func() uint64](x.GetMode)
+	is[func() uint64](x.GetOrigin)
+	is[func() uint64](x.GetUid)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1675,9 +1762,13 @@ func _(x *wire.BeginLink, value func() wire.BeginLink) {
 	is[*uint64](&x.File)
 	is[*uint64](&x.Size)
 	is[*uint64](&x.Volume)
+	is[**wire.Inheritance](&x.Inherit)
+	is[*uint64](&x.Successor)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetFile)
+	is[func() *wire.Inheritance](x.GetInherit)
 	is[func() uint64](x.GetSize)
+	is[func() uint64](x.GetSuccessor)
 	is[func() uint64](x.GetVolume)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1766,7 +1857,9 @@ func _(x *wire.BlockReply, value func() wire.BlockReply) {
 func _(x *wire.BlockRequest, value func() wire.BlockRequest) {
 	_ = &x.Op
 	is[*wire.BlockRequest_Priority](&x.Priority)
+	is[*bool](&x.AcceptsQueued)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAcceptsQueued)
 	is[func() *wire.CheckBlock](x.GetCheck)
 	is[func() *wire.EraseBlock](x.GetErase)
 	is[func() *wire.GetBlock](x.GetGet)
@@ -1949,12 +2042,14 @@ func _(x *wire.Browsed, value func() wire.Browsed) {
 	is[*bool](&x.Only)
 	is[*bool](&x.End)
 	is[**wire.Lease](&x.Lease)
+	is[*bool](&x.OthersWrite)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Attr](x.GetDir)
 	is[func() bool](x.GetEnd)
 	is[func() []*wire.Entry](x.GetEntries)
 	is[func() *wire.Lease](x.GetLease)
 	is[func() bool](x.GetOnly)
+	is[func() bool](x.GetOthersWrite)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2154,12 +2249,14 @@ func _(x *wire.CdcReply, value func() wire.CdcReply) {
 	is[*[]*wire.EndedLink](&x.EndedLinks)
 	is[**wire.NamedSnapshot](&x.Snapshot)
 	is[**wire.Mirror](&x.Mirror)
+	is[*[]*wire.Link](&x.NewPlaces)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetDelegated)
 	is[func() []*wire.EndedLink](x.GetEndedLinks)
 	is[func() *wire.Error](x.GetError)
 	is[func() uint64](x.GetId)
 	is[func() *wire.Mirror](x.GetMirror)
+	is[func() []*wire.Link](x.GetNewPlaces)
 	is[func() uint64](x.GetReplaced)
 	is[func() uint64](x.GetSession)
 	is[func() *wire.NamedSnapshot](x.GetSnapshot)
@@ -2189,7 +2286,9 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	is[**wire.Confinement](&x.Confinement)
 	is[*uint64](&x.Key)
 	is[*uint64](&x.MirrorToken)
+	is[**wire.Actor](&x.Actor)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Actor](x.GetActor)
 	is[func() *wire.AddLink](x.GetAddLink)
 	is[func() *wire.AnchorFile](x.GetAnchorFile)
 	is[func() uint64](x.GetClient)
@@ -2467,12 +2566,14 @@ func _(x *wire.CdcState, value func() wire.CdcState) {
 	is[*uint32](&x.Protocol)
 	is[*uint32](&x.Volumes)
 	is[**wire.SnapshotState](&x.Snapshots)
+	is[*int64](&x.ReadsSince)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDirectories)
 	is[func() uint64](x.GetFacts)
 	is[func() uint64](x.GetNextDirectory)
 	is[func() uint64](x.GetNextTransaction)
 	is[func() uint32](x.GetProtocol)
+	is[func() int64](x.GetReadsSince)
 	is[func() *wire.SnapshotState](x.GetSnapshots)
 	is[func() int64](x.GetTime)
 	is[func() uint32](x.GetVersion)
@@ -2661,9 +2762,13 @@ func _(x *wire.ChangedDir, value func() wire.ChangedDir) {
 func _(x *wire.ChangedDirs, value func() wire.ChangedDirs) {
 	is[*[]*wire.ChangedDir](&x.Dirs)
 	is[*bool](&x.End)
+	is[*[]*wire.Link](&x.Links)
+	is[*bool](&x.Scan)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []*wire.ChangedDir](x.GetDirs)
 	is[func() bool](x.GetEnd)
+	is[func() []*wire.Link](x.GetLinks)
+	is[func() bool](x.GetScan)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2750,13 +2855,17 @@ func _(x *wire.ClientConnection, value func() wire.ClientConnection) {
 	is[*int64](&x.LastRequest)
 	is[*bool](&x.Watches)
 	is[*uint32](&x.Protocol)
+	is[*uint64](&x.Requests)
+	is[**wire.LoadReport](&x.Load)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
 	is[func() uint64](x.GetKey)
 	is[func() string](x.GetKeyName)
 	is[func() int64](x.GetLastRequest)
+	is[func() *wire.LoadReport](x.GetLoad)
 	is[func() *wire.Process](x.GetProcess)
 	is[func() uint32](x.GetProtocol)
+	is[func() uint64](x.GetRequests)
 	is[func() string](x.GetRole)
 	is[func() int64](x.GetSince)
 	is[func() string](x.GetSoftware)
@@ -2927,6 +3036,21 @@ func _(x *wire.CopyGroup, value func() wire.CopyGroup) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.CountLink, value func() wire.CountLink) {
+	is[**wire.Link](&x.Link)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Link](x.GetLink)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.CountSafety, value func() wire.CountSafety) {
 	is[*[]uint64](&x.Down)
 	is[*[]uint64](&x.Gone)
@@ -2992,12 +3116,14 @@ func _(x *wire.CreateEdge, value func() wire.CreateEdge) {
 	is[**wire.ObjectLock](&x.ObjectLock)
 	is[*uint64](&x.Anchor)
 	is[*[]*wire.Presence](&x.Presences)
+	is[*uint64](&x.Moves)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAnchor)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetFrom)
 	is[func() bool](x.GetFromBelow)
 	is[func() bool](x.GetLock)
+	is[func() uint64](x.GetMoves)
 	is[func() string](x.GetName)
 	is[func() *wire.ObjectLock](x.GetObjectLock)
 	is[func() []*wire.Presence](x.GetPresences)
@@ -3019,8 +3145,10 @@ func _(x *wire.CreateEdge, value func() wire.CreateEdge) {
 func _(x *wire.Delegate, value func() wire.Delegate) {
 	is[*uint64](&x.Number)
 	is[**wire.Process](&x.Process)
+	is[*bool](&x.Postpones)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetNumber)
+	is[func() bool](x.GetPostpones)
 	is[func() *wire.Process](x.GetProcess)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3132,12 +3260,16 @@ func _(x *wire.DiskFact, value func() wire.DiskFact) {
 	is[*int64](&x.SilentSince)
 	is[*int64](&x.RetiredAt)
 	is[*string](&x.Why)
+	is[*string](&x.Path)
+	is[*string](&x.Drive)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint32](x.GetClass)
 	is[func() bool](x.GetDraining)
+	is[func() string](x.GetDrive)
 	is[func() uint64](x.GetId)
 	is[func() bool](x.GetNoWrite)
 	is[func() uint64](x.GetNode)
+	is[func() string](x.GetPath)
 	is[func() bool](x.GetRetired)
 	is[func() int64](x.GetRetiredAt)
 	is[func() int64](x.GetSilentSince)
@@ -3189,13 +3321,18 @@ func _(x *wire.DiskStatus, value func() wire.DiskStatus) {
 	is[**wire.ScrubStatus](&x.Scrub)
 	is[*string](&x.ReadOnly)
 	is[*bool](&x.LostBlocks)
+	is[*bool](&x.Seeks)
+	is[*int64](&x.HungNs)
+	is[*string](&x.Drive)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBlocks)
 	is[func() uint64](x.GetCapacity)
 	is[func() uint32](x.GetClass)
 	is[func() string](x.GetDevice)
+	is[func() string](x.GetDrive)
 	is[func() string](x.GetError)
 	is[func() uint64](x.GetFree)
+	is[func() int64](x.GetHungNs)
 	is[func() uint64](x.GetId)
 	is[func() bool](x.GetLostBlocks)
 	is[func() bool](x.GetNoInodes)
@@ -3204,6 +3341,7 @@ func _(x *wire.DiskStatus, value func() wire.DiskStatus) {
 	is[func() string](x.GetPath)
 	is[func() string](x.GetReadOnly)
 	is[func() *wire.ScrubStatus](x.GetScrub)
+	is[func() bool](x.GetSeeks)
 	is[func() *wire.DiskWork](x.GetWork)
 	is[func() bool](x.GetWritable)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -3302,8 +3440,10 @@ func _(x *wire.EdgeSeen, value func() wire.EdgeSeen) {
 	is[**wire.Usage](&x.Usage)
 	is[*uint64](&x.Anchor)
 	is[*[]*wire.Presence](&x.Presences)
+	is[*uint64](&x.Moves)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAnchor)
+	is[func() uint64](x.GetMoves)
 	is[func() []*wire.Presence](x.GetPresences)
 	is[func() uint64](x.GetReplaced)
 	is[func() uint64](x.GetTarget)
@@ -3355,11 +3495,17 @@ func _(x *wire.EndLink, value func() wire.EndLink) {
 	is[*bool](&x.Refused)
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
+	is[**wire.Inheritance](&x.Inherit)
+	is[**wire.FileAttrs](&x.Restore)
+	is[*uint64](&x.Successor)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
 	is[func() uint64](x.GetFile)
+	is[func() *wire.Inheritance](x.GetInherit)
 	is[func() string](x.GetName)
 	is[func() bool](x.GetRefused)
+	is[func() *wire.FileAttrs](x.GetRestore)
+	is[func() uint64](x.GetSuccessor)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3549,7 +3695,11 @@ func _(x *wire.Event, value func() wire.Event) {
 	is[*int64](&x.Time)
 	is[*string](&x.Level)
 	is[*string](&x.Text)
+	is[**wire.Actor](&x.Actor)
+	is[*string](&x.KeyName)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Actor](x.GetActor)
+	is[func() string](x.GetKeyName)
 	is[func() string](x.GetLevel)
 	is[func() string](x.GetText)
 	is[func() int64](x.GetTime)
@@ -3657,6 +3807,7 @@ func _(x *wire.Facts, value func() wire.Facts) {
 	is[*uint32](&x.Protocol)
 	is[*int64](&x.Policies)
 	is[*bool](&x.NoRebalance)
+	is[*int64](&x.ReadsSince)
 	is[func() eggs.SpanPolicy](x.DefaultSpans)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCluster)
@@ -3666,6 +3817,7 @@ func _(x *wire.Facts, value func() wire.Facts) {
 	is[func() []*wire.NodeFact](x.GetNodes)
 	is[func() int64](x.GetPolicies)
 	is[func() uint32](x.GetProtocol)
+	is[func() int64](x.GetReadsSince)
 	is[func() uint32](x.GetReplicas)
 	is[func() int64](x.GetRetireAfterNs)
 	is[func() uint64](x.GetVersion)
@@ -3757,6 +3909,33 @@ func _(x *wire.Fence, value func() wire.Fence) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.FileAttrs, value func() wire.FileAttrs) {
+	is[*uint32](&x.Mode)
+	is[*uint32](&x.Uid)
+	is[*uint32](&x.Gid)
+	is[*[]*wire.NamedValue](&x.Xattrs)
+	is[**wire.AttrHistory](&x.History)
+	is[*int64](&x.Read)
+	is[*bool](&x.AtimeSet)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAtimeSet)
+	is[func() uint32](x.GetGid)
+	is[func() *wire.AttrHistory](x.GetHistory)
+	is[func() uint32](x.GetMode)
+	is[func() int64](x.GetRead)
+	is[func() uint32](x.GetUid)
+	is[func() []*wire.NamedValue](x.GetXattrs)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Files, value func() wire.Files) {
 	is[*[]uint64](&x.Ids)
 	is[*bool](&x.End)
@@ -3825,14 +4004,35 @@ func _(x *wire.ForgetLink, value func() wire.ForgetLink) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.FormerPolicy, value func() wire.FormerPolicy) {
+	is[*int64](&x.Until)
+	is[*uint64](&x.Dir)
+	is[**wire.SnapshotPolicy](&x.Snapshot)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetDir)
+	is[func() *wire.SnapshotPolicy](x.GetSnapshot)
+	is[func() int64](x.GetUntil)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.GetBlock, value func() wire.GetBlock) {
 	is[**wire.Certificate](&x.Certificate)
 	is[*uint32](&x.Offset)
 	is[*uint32](&x.Length)
+	is[*bool](&x.Stream)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Certificate](x.GetCertificate)
 	is[func() uint32](x.GetLength)
 	is[func() uint32](x.GetOffset)
+	is[func() bool](x.GetStream)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3888,7 +4088,9 @@ func _(x *wire.GetNodeStatus, value func() wire.GetNodeStatus) {
 	is[*bool](&x.GroupsOnly)
 	is[**wire.GetFacts](&x.Facts)
 	is[*[]byte](&x.Members)
+	is[*bool](&x.AdminEvents)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAdminEvents)
 	is[func() *wire.GetFacts](x.GetFacts)
 	is[func() bool](x.GetGroupsOnly)
 	is[func() []byte](x.GetMembers)
@@ -4144,8 +4346,10 @@ func _(x *wire.Hello, value func() wire.Hello) {
 	is[**wire.Error](&x.Error)
 	is[**wire.Process](&x.Process)
 	is[*int64](&x.Start)
+	is[**wire.Actor](&x.Actor)
 	is[func(peer *wire.Hello) uint32](x.Common)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Actor](x.GetActor)
 	is[func() uint64](x.GetCluster)
 	is[func() *wire.Error](x.GetError)
 	is[func() uint32](x.GetMaxVersion)
@@ -4243,6 +4447,38 @@ func _(x *wire.IdsLeased, value func() wire.IdsLeased) {
 	is[*[]uint64](&x.Ids)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []uint64](x.GetIds)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.IfCurrent, value func() wire.IfCurrent) {
+	is[*uint64](&x.FormerSuccessor)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetFormerSuccessor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Inheritance, value func() wire.Inheritance) {
+	is[**wire.FileAttrs](&x.Base)
+	is[**wire.FileAttrs](&x.Replaced)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.FileAttrs](x.GetBase)
+	is[func() *wire.FileAttrs](x.GetReplaced)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4584,6 +4820,35 @@ func _(x *wire.Lineage, value func() wire.Lineage) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Link, value func() wire.Link) {
+	is[*uint64](&x.Stub)
+	is[*uint64](&x.Anchor)
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[*uint64](&x.Moves)
+	is[*uint64](&x.Size)
+	is[*int64](&x.Stamp)
+	is[*bool](&x.Announced)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAnchor)
+	is[func() bool](x.GetAnnounced)
+	is[func() uint64](x.GetDir)
+	is[func() uint64](x.GetMoves)
+	is[func() string](x.GetName)
+	is[func() uint64](x.GetSize)
+	is[func() int64](x.GetStamp)
+	is[func() uint64](x.GetStub)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[*uint64](&x.File)
 	is[*[]byte](&x.Cookie)
@@ -4601,9 +4866,12 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[*int64](&x.Origin)
 	is[*uint64](&x.Size)
 	is[*int64](&x.DirTime)
+	is[**wire.LinkLease](&x.Lease)
+	is[**wire.FileAttrs](&x.Base)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetArchive)
 	is[func() bool](x.GetAssumesFree)
+	is[func() *wire.FileAttrs](x.GetBase)
 	is[func() []byte](x.GetCookie)
 	is[func() int64](x.GetCtime)
 	is[func() uint64](x.GetDir)
@@ -4613,11 +4881,35 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[func() int64](x.GetFreeSince)
 	is[func() bool](x.GetIfAbsent)
 	is[func() bool](x.GetKeepReserved)
+	is[func() *wire.LinkLease](x.GetLease)
 	is[func() string](x.GetName)
 	is[func() *wire.ObjectLock](x.GetObjectLock)
 	is[func() int64](x.GetOrigin)
 	is[func() uint64](x.GetReplaces)
 	is[func() uint64](x.GetSize)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.LinkLease, value func() wire.LinkLease) {
+	is[*uint64](&x.Registration)
+	is[*uint64](&x.Number)
+	is[*uint64](&x.First)
+	is[*bool](&x.InPlace)
+	is[*bool](&x.Deferred)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDeferred)
+	is[func() uint64](x.GetFirst)
+	is[func() bool](x.GetInPlace)
+	is[func() uint64](x.GetNumber)
+	is[func() uint64](x.GetRegistration)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4635,6 +4927,27 @@ func _(x *wire.Linked, value func() wire.Linked) {
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetReplaced)
 	is[func() int64](x.GetTime)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Links, value func() wire.Links) {
+	is[*[]*wire.Link](&x.Links)
+	is[*bool](&x.End)
+	is[*bool](&x.Incomplete)
+	is[*[]*wire.FormerPolicy](&x.Former)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetEnd)
+	is[func() []*wire.FormerPolicy](x.GetFormer)
+	is[func() bool](x.GetIncomplete)
+	is[func() []*wire.Link](x.GetLinks)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4689,7 +5002,9 @@ func _(x *wire.ListChanges, value func() wire.ListChanges) {
 }
 
 func _(x *wire.ListClients, value func() wire.ListClients) {
+	is[*bool](&x.Load)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetLoad)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4703,8 +5018,10 @@ func _(x *wire.ListClients, value func() wire.ListClients) {
 
 func _(x *wire.ListClientsReply, value func() wire.ListClientsReply) {
 	is[*[]*wire.ClientConnection](&x.Connections)
+	is[*bool](&x.CountsLoad)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []*wire.ClientConnection](x.GetConnections)
+	is[func() bool](x.GetCountsLoad)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4790,6 +5107,25 @@ func _(x *wire.ListKeys, value func() wire.ListKeys) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ListLinks, value func() wire.ListLinks) {
+	is[*uint64](&x.Anchor)
+	is[*uint64](&x.After)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() uint64](x.GetAnchor)
+	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.ListMirrors, value func() wire.ListMirrors) {
 	is[*uint64](&x.After)
 	is[*uint32](&x.Limit)
@@ -4817,6 +5153,23 @@ func _(x *wire.ListNamedSnapshots, value func() wire.ListNamedSnapshots) {
 	is[func() []uint64](x.GetRoots)
 	is[func() uint32](x.GetSkip)
 	is[func() uint64](x.GetUnlessVersion)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListNameless, value func() wire.ListNameless) {
+	is[*uint64](&x.After)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() uint32](x.GetLimit)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4877,7 +5230,9 @@ func _(x *wire.ListSnapshots, value func() wire.ListSnapshots) {
 	is[*bool](&x.Back)
 	is[*int64](&x.Since)
 	is[*bool](&x.Presences)
+	is[*bool](&x.Actors)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetActors)
 	is[func() uint64](x.GetAfter)
 	is[func() bool](x.GetBack)
 	is[func() int64](x.GetBefore)
@@ -4963,8 +5318,10 @@ func _(x *wire.ListUnsafe_Class, value func() wire.ListUnsafe_Class) {
 func _(x *wire.ListUsage, value func() wire.ListUsage) {
 	is[*uint64](&x.After)
 	is[*uint32](&x.Limit)
+	is[*uint64](&x.AfterStub)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
+	is[func() uint64](x.GetAfterStub)
 	is[func() uint32](x.GetLimit)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4994,6 +5351,63 @@ func _(x *wire.Listener, value func() wire.Listener) {
 	is[func(name string) net.Listener](x.ALPN)
 	is[func() net.Addr](x.Addr)
 	is[func() error](x.Close)
+}
+
+func _(x *wire.LoadReport, value func() wire.LoadReport) {
+	is[*int64](&x.IntervalNs)
+	is[*[]*wire.LoadRow](&x.Rows)
+	is[*uint64](&x.Sequence)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetIntervalNs)
+	is[func() []*wire.LoadRow](x.GetRows)
+	is[func() uint64](x.GetSequence)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.LoadReportReply, value func() wire.LoadReportReply) {
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.LoadRow, value func() wire.LoadRow) {
+	is[**wire.Actor](&x.Actor)
+	is[*uint64](&x.Volume)
+	is[*uint64](&x.Ops)
+	is[*uint64](&x.ReadBytes)
+	is[*uint64](&x.WrittenBytes)
+	is[*uint64](&x.BusyNs)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Actor](x.GetActor)
+	is[func() uint64](x.GetBusyNs)
+	is[func() uint64](x.GetOps)
+	is[func() uint64](x.GetReadBytes)
+	is[func() uint64](x.GetVolume)
+	is[func() uint64](x.GetWrittenBytes)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
 func _(x *wire.Location, value func() wire.Location) {
@@ -5085,10 +5499,12 @@ func _(x *wire.LockRange, value func() wire.LockRange) {
 	is[*uint64](&x.End)
 	is[*bool](&x.Write)
 	is[*uint32](&x.Pid)
+	is[**uint32](&x.Uid)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetEnd)
 	is[func() uint32](x.GetPid)
 	is[func() uint64](x.GetStart)
+	is[func() uint32](x.GetUid)
 	is[func() bool](x.GetWrite)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5428,6 +5844,25 @@ func _(x *wire.Mkdir, value func() wire.Mkdir) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.MoveCharge, value func() wire.MoveCharge) {
+	is[*uint64](&x.File)
+	is[*uint64](&x.From)
+	is[*uint64](&x.To)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetFrom)
+	is[func() uint64](x.GetTo)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.NameLocks, value func() wire.NameLocks) {
 	is[*string](&x.Name)
 	is[*wire.NameLocks_Kind](&x.Kind)
@@ -5471,12 +5906,18 @@ func _(x *wire.NamedSnapshot, value func() wire.NamedSnapshot) {
 	is[*uint64](&x.Key)
 	is[*string](&x.KeyName)
 	is[*uint64](&x.Volume)
+	is[*int64](&x.AsOf)
+	is[*bool](&x.MidRound)
+	is[*bool](&x.Monthly)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetAsOf)
 	is[func() uint64](x.GetEpoch)
 	is[func() int64](x.GetExpires)
 	is[func() wire.NamedSnapshot_Hold](x.GetHold)
 	is[func() uint64](x.GetKey)
 	is[func() string](x.GetKeyName)
+	is[func() bool](x.GetMidRound)
+	is[func() bool](x.GetMonthly)
 	is[func() string](x.GetName)
 	is[func() uint64](x.GetRoot)
 	is[func() int64](x.GetTime)
@@ -5508,6 +5949,50 @@ func _(x *wire.NamedValue, value func() wire.NamedValue) {
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetName)
 	is[func() []byte](x.GetValue)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.NamelessUse, value func() wire.NamelessUse) {
+	is[*uint64](&x.File)
+	is[*uint64](&x.Volume)
+	is[*bool](&x.Transient)
+	is[*uint64](&x.Holder)
+	is[*uint64](&x.HolderBytes)
+	is[*uint64](&x.ChargedTo)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetChargedTo)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetHolder)
+	is[func() uint64](x.GetHolderBytes)
+	is[func() bool](x.GetTransient)
+	is[func() uint64](x.GetVolume)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.NamelessUses, value func() wire.NamelessUses) {
+	is[*[]*wire.NamelessUse](&x.Uses)
+	is[*uint64](&x.Next)
+	is[*bool](&x.End)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetEnd)
+	is[func() uint64](x.GetNext)
+	is[func() []*wire.NamelessUse](x.GetUses)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -5631,6 +6116,8 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[**wire.VolumeList](&x.Volumes)
 	is[**wire.SnapshotSummary](&x.Snapshots)
 	is[**wire.MirrorSummary](&x.Mirrors)
+	is[*[]string](&x.Notes)
+	is[*bool](&x.DataStalled)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
 	is[func() uint64](x.GetAnchors)
@@ -5638,6 +6125,7 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[func() *wire.CdcStatAnswer](x.GetCdc)
 	is[func() uint64](x.GetCluster)
 	is[func() float64](x.GetCpuSeconds)
+	is[func() bool](x.GetDataStalled)
 	is[func() []*wire.DiskStatus](x.GetDisks)
 	is[func() string](x.GetDomain)
 	is[func() []*wire.Event](x.GetEvents)
@@ -5654,6 +6142,7 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[func() []*wire.Minute](x.GetMinutes)
 	is[func() *wire.MirrorSummary](x.GetMirrors)
 	is[func() uint64](x.GetNarrowSpans)
+	is[func() []string](x.GetNotes)
 	is[func() *wire.OldClients](x.GetOldClients)
 	is[func() []*wire.Problem](x.GetProblems)
 	is[func() bool](x.GetReady)
@@ -5664,6 +6153,38 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[func() string](x.GetVersion)
 	is[func() *wire.VolumeList](x.GetVolumes)
 	is[func() *wire.Work](x.GetWork)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.NoteReads, value func() wire.NoteReads) {
+	is[*[]uint64](&x.Files)
+	is[*int64](&x.Time)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetFiles)
+	is[func() int64](x.GetTime)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Notice, value func() wire.Notice) {
+	is[*string](&x.Text)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetText)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -5746,6 +6267,12 @@ func _(x *wire.OrderNames, value func() wire.OrderNames) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Origin, value func() wire.Origin) {
+	is[**wire.Hello](&x.Hello)
+	is[*net.Addr](&x.Addr)
+	compares(x)
+}
+
 func _(x *wire.OwnerRemoved, value func() wire.OwnerRemoved) {
 	is[*uint64](&x.Owner)
 	is[func() ([]byte, []int)](x.Descriptor)
@@ -5783,10 +6310,26 @@ func _(x *wire.Peer, value func() wire.Peer) {
 	is[**wire.Hello](&x.Hello)
 	is[*time.Time](&x.Since)
 	is[*map[wire.Method]time.Time](&x.LastRequests)
+	is[*uint64](&x.Requests)
 }
 
 func _(x *wire.Ping, value func() wire.Ping) {
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.PlaceLink, value func() wire.PlaceLink) {
+	is[**wire.Link](&x.Link)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Link](x.GetLink)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -5868,8 +6411,12 @@ func _(x *wire.Problem, value func() wire.Problem) {
 	is[*string](&x.What)
 	is[*string](&x.Doing)
 	is[*bool](&x.Unavailable)
+	is[*string](&x.Code)
+	is[*string](&x.Subject)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetCode)
 	is[func() string](x.GetDoing)
+	is[func() string](x.GetSubject)
 	is[func() bool](x.GetUnavailable)
 	is[func() string](x.GetWhat)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -5889,10 +6436,12 @@ func _(x *wire.Process, value func() wire.Process) {
 	is[*string](&x.Program)
 	is[*uint32](&x.Pid)
 	is[*[]byte](&x.MountPoint)
+	is[*bool](&x.Noatime)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetHost)
 	is[func() uint64](x.GetId)
 	is[func() []byte](x.GetMountPoint)
+	is[func() bool](x.GetNoatime)
 	is[func() uint32](x.GetPid)
 	is[func() string](x.GetProgram)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -6188,6 +6737,21 @@ func _(x *wire.ReadDir, value func() wire.ReadDir) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ReadsNoted, value func() wire.ReadsNoted) {
+	is[*[]uint64](&x.Successors)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetSuccessors)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.RebalanceStatus, value func() wire.RebalanceStatus) {
 	is[*wire.RebalanceStatus_State](&x.State)
 	is[*string](&x.Reason)
@@ -6227,10 +6791,12 @@ func _(x *wire.Recall, value func() wire.Recall) {
 	is[*uint64](&x.Number)
 	is[*[]uint64](&x.Inodes)
 	is[**wire.RegistrationState](&x.Registration)
+	is[*int64](&x.Read)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint32](x.GetGroup)
 	is[func() []uint64](x.GetInodes)
 	is[func() uint64](x.GetNumber)
+	is[func() int64](x.GetRead)
 	is[func() *wire.RegistrationState](x.GetRegistration)
 	is[func() uint64](x.GetTerm)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -6252,6 +6818,21 @@ func _(x *wire.RecallReason, value func() wire.RecallReason) {
 	is[func() protoreflect.EnumNumber](value().Number)
 	is[func() string](value().String)
 	is[func() protoreflect.EnumType](value().Type)
+}
+
+func _(x *wire.RecheckLink, value func() wire.RecheckLink) {
+	is[**wire.Link](&x.Link)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Link](x.GetLink)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
 func _(x *wire.RecordSearch, value func() wire.RecordSearch) {
@@ -6309,12 +6890,20 @@ func _(x *wire.Register, value func() wire.Register) {
 	is[*[]string](&x.Writing)
 	is[*[]string](&x.Release)
 	is[*[]*wire.NameLocks](&x.Locks)
+	is[*[]*wire.WriteLease](&x.Leases)
+	is[*[]uint64](&x.EndedLeases)
+	is[*[]*wire.WriteRefusal](&x.Refusals)
+	is[*bool](&x.Postpones)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetCreate)
 	is[func() wire.Register_Delegation](x.GetDelegation)
+	is[func() []uint64](x.GetEndedLeases)
 	is[func() *wire.RegistrationId](x.GetId)
+	is[func() []*wire.WriteLease](x.GetLeases)
 	is[func() []*wire.NameLocks](x.GetLocks)
+	is[func() bool](x.GetPostpones)
 	is[func() *wire.Process](x.GetProcess)
+	is[func() []*wire.WriteRefusal](x.GetRefusals)
 	is[func() []string](x.GetRelease)
 	is[func() []*wire.ReservedName](x.GetReserve)
 	is[func() []string](x.GetWriting)
@@ -6342,8 +6931,12 @@ func _(x *wire.Register_Delegation, value func() wire.Register_Delegation) {
 func _(x *wire.Registered, value func() wire.Registered) {
 	is[*bool](&x.Delegated)
 	is[*[]string](&x.Taken)
+	is[*[]*wire.WriteLeaseState](&x.Leases)
+	is[*bool](&x.Postpones)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetDelegated)
+	is[func() []*wire.WriteLeaseState](x.GetLeases)
+	is[func() bool](x.GetPostpones)
 	is[func() []string](x.GetTaken)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -6366,9 +6959,11 @@ func _(x *wire.Registration, value func() wire.Registration) {
 	is[*[]*wire.NameLocks](&x.Locks)
 	is[*uint32](&x.SilentSeconds)
 	is[*wire.RecallReason](&x.Recall)
+	is[*[]string](&x.Leased)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetDelegated)
 	is[func() *wire.RegistrationId](x.GetId)
+	is[func() []string](x.GetLeased)
 	is[func() []*wire.NameLocks](x.GetLocks)
 	is[func() *wire.Process](x.GetProcess)
 	is[func() wire.RecallReason](x.GetRecall)
@@ -6412,12 +7007,14 @@ func _(x *wire.RegistrationState, value func() wire.RegistrationState) {
 	is[*bool](&x.Delegated)
 	is[*wire.RecallReason](&x.Recall)
 	is[*bool](&x.Evicting)
+	is[**wire.WriteRecall](&x.WriteRecall)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetDelegated)
 	is[func() uint64](x.GetDir)
 	is[func() bool](x.GetEvicting)
 	is[func() uint64](x.GetNumber)
 	is[func() wire.RecallReason](x.GetRecall)
+	is[func() *wire.WriteRecall](x.GetWriteRecall)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -6754,6 +7351,21 @@ func _(x *wire.RenameFile, value func() wire.RenameFile) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Renamed, value func() wire.Renamed) {
+	is[*[]uint64](&x.Untouched)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetUntouched)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.RenewKey, value func() wire.RenewKey) {
 	is[*[]byte](&x.Certificate)
 	is[func() ([]byte, []int)](x.Descriptor)
@@ -6928,10 +7540,12 @@ func _(x *wire.ResizeLink, value func() wire.ResizeLink) {
 	is[*string](&x.Name)
 	is[*uint64](&x.Anchor)
 	is[*uint64](&x.Size)
+	is[*bool](&x.Published)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAnchor)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetName)
+	is[func() bool](x.GetPublished)
 	is[func() uint64](x.GetSize)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -6969,12 +7583,15 @@ func _(x *wire.Result, value func() wire.Result) {
 	is[func() *wire.EdgeSeen](x.GetEdgeSeen)
 	is[func() *wire.Empty](x.GetEmpty)
 	is[func() *wire.Evicted](x.GetEvicted)
+	is[func() *wire.FileAttrs](x.GetFileAttrs)
 	is[func() *wire.IdsLeased](x.GetIdsLeased)
 	is[func() *wire.Linked](x.GetLinked)
 	is[func() *wire.LocksSet](x.GetLocksSet)
 	is[func() *wire.NamesOrdered](x.GetNamesOrdered)
 	is[func() *wire.OwnerRemoved](x.GetOwnerRemoved)
+	is[func() *wire.ReadsNoted](x.GetReadsNoted)
 	is[func() *wire.Registered](x.GetRegistered)
+	is[func() *wire.Renamed](x.GetRenamed)
 	_ = x.GetResult
 	is[func() *wire.SessionOpened](x.GetSessionOpened)
 	is[func() *wire.SpanCondemned](x.GetSpanCondemned)
@@ -7033,6 +7650,14 @@ func _(x *wire.Result_Evicted, value func() wire.Result_Evicted) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Result_FileAttrs, value func() wire.Result_FileAttrs) {
+	is[**wire.FileAttrs](&x.FileAttrs)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Result_IdsLeased, value func() wire.Result_IdsLeased) {
 	is[**wire.IdsLeased](&x.IdsLeased)
 	compares(x)
@@ -7073,8 +7698,24 @@ func _(x *wire.Result_OwnerRemoved, value func() wire.Result_OwnerRemoved) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Result_ReadsNoted, value func() wire.Result_ReadsNoted) {
+	is[**wire.ReadsNoted](&x.ReadsNoted)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Result_Registered, value func() wire.Result_Registered) {
 	is[**wire.Registered](&x.Registered)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Result_Renamed, value func() wire.Result_Renamed) {
+	is[**wire.Renamed](&x.Renamed)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -7223,6 +7864,7 @@ func _(x *wire.RouteDisk, value func() wire.RouteDisk) {
 	is[*uint64](&x.Free)
 	is[*bool](&x.Writable)
 	is[*string](&x.Domain)
+	is[*bool](&x.Seeks)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCapacity)
 	is[func() uint32](x.GetClass)
@@ -7230,6 +7872,7 @@ func _(x *wire.RouteDisk, value func() wire.RouteDisk) {
 	is[func() uint64](x.GetFree)
 	is[func() uint64](x.GetId)
 	is[func() uint64](x.GetNode)
+	is[func() bool](x.GetSeeks)
 	is[func() bool](x.GetWritable)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -7387,6 +8030,19 @@ func _(x *wire.SafetyPage, value func() wire.SafetyPage) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ScanLinks, value func() wire.ScanLinks) {
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.ScheduledPeriod, value func() wire.ScheduledPeriod) {
 	is[*string](&x.Name)
 	is[*uint32](&x.Keep)
@@ -7494,12 +8150,14 @@ func _(x *wire.SetAttr, value func() wire.SetAttr) {
 	is[*int64](&x.Mtime)
 	is[*int64](&x.Atime)
 	is[*int64](&x.Ctime)
+	is[**wire.IfCurrent](&x.IfCurrent)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetAtime)
 	is[func() []byte](x.GetCookie)
 	is[func() int64](x.GetCtime)
 	is[func() uint32](x.GetGid)
 	is[func() uint64](x.GetId)
+	is[func() *wire.IfCurrent](x.GetIfCurrent)
 	is[func() uint32](x.GetMode)
 	is[func() int64](x.GetMtime)
 	is[func() uint32](x.GetSet)
@@ -7603,10 +8261,12 @@ func _(x *wire.SetXattr, value func() wire.SetXattr) {
 	is[*bool](&x.Create)
 	is[*bool](&x.Replace)
 	is[*[]byte](&x.Cookie)
+	is[**wire.IfCurrent](&x.IfCurrent)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []byte](x.GetCookie)
 	is[func() bool](x.GetCreate)
 	is[func() uint64](x.GetId)
+	is[func() *wire.IfCurrent](x.GetIfCurrent)
 	is[func() string](x.GetName)
 	is[func() bool](x.GetRemove)
 	is[func() bool](x.GetReplace)
@@ -7661,6 +8321,8 @@ func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	is[func() *wire.ColocatedSpans](x.GetListColocated)
 	is[func() *wire.Dirs](x.GetListDirs)
 	is[func() *wire.Files](x.GetListFiles)
+	is[func() *wire.Links](x.GetListLinks)
+	is[func() *wire.NamelessUses](x.GetListNameless)
 	is[func() *wire.NarrowSpans](x.GetListNarrow)
 	is[func() *wire.Registrations](x.GetListRegistrations)
 	is[func() *wire.SnapshotEdges](x.GetListSnapshots)
@@ -7673,6 +8335,7 @@ func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	is[func() uint64](x.GetRemovals)
 	is[func() *wire.ShardStatAnswer](x.GetShardStat)
 	is[func() *wire.Attrs](x.GetStat)
+	is[func() *wire.Links](x.GetStatLinks)
 	is[func() *wire.VolumeList](x.GetStatVolumes)
 	is[func() *wire.LocksSet](x.GetTestLock)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -7774,6 +8437,22 @@ func _(x *wire.ShardAnswer_ListFiles, value func() wire.ShardAnswer_ListFiles) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardAnswer_ListLinks, value func() wire.ShardAnswer_ListLinks) {
+	is[**wire.Links](&x.ListLinks)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardAnswer_ListNameless, value func() wire.ShardAnswer_ListNameless) {
+	is[**wire.NamelessUses](&x.ListNameless)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardAnswer_ListNarrow, value func() wire.ShardAnswer_ListNarrow) {
 	is[**wire.NarrowSpans](&x.ListNarrow)
 	compares(x)
@@ -7862,6 +8541,14 @@ func _(x *wire.ShardAnswer_Stat, value func() wire.ShardAnswer_Stat) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardAnswer_StatLinks, value func() wire.ShardAnswer_StatLinks) {
+	is[**wire.Links](&x.StatLinks)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardAnswer_StatVolumes, value func() wire.ShardAnswer_StatVolumes) {
 	is[**wire.VolumeList](&x.StatVolumes)
 	compares(x)
@@ -7926,10 +8613,12 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	_ = &x.Query
 	is[*uint64](&x.Holder)
 	is[**wire.Confinement](&x.Confinement)
+	is[*uint64](&x.Client)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.BlocksOnDisk](x.GetBlocksOnDisk)
 	is[func() *wire.Browse](x.GetBrowse)
 	is[func() *wire.CheckShard](x.GetCheckShard)
+	is[func() uint64](x.GetClient)
 	is[func() *wire.Confinement](x.GetConfinement)
 	is[func() *wire.CountSafety](x.GetCountSafety)
 	is[func() *wire.FilesOnDisk](x.GetFilesOnDisk)
@@ -7940,6 +8629,8 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[func() *wire.ListColocated](x.GetListColocated)
 	is[func() *wire.ListDirs](x.GetListDirs)
 	is[func() *wire.ListFiles](x.GetListFiles)
+	is[func() *wire.ListLinks](x.GetListLinks)
+	is[func() *wire.ListNameless](x.GetListNameless)
 	is[func() *wire.ListNarrow](x.GetListNarrow)
 	is[func() *wire.ListRegistrations](x.GetListRegistrations)
 	is[func() *wire.ListSnapshots](x.GetListSnapshots)
@@ -7954,6 +8645,7 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[func() uint32](x.GetShard)
 	is[func() *wire.ShardStat](x.GetShardStat)
 	is[func() *wire.Stat](x.GetStat)
+	is[func() *wire.StatLinks](x.GetStatLinks)
 	is[func() *wire.StatVolumes](x.GetStatVolumes)
 	is[func() *wire.TestLock](x.GetTestLock)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -8049,6 +8741,22 @@ func _(x *wire.ShardQuery_ListDirs, value func() wire.ShardQuery_ListDirs) {
 
 func _(x *wire.ShardQuery_ListFiles, value func() wire.ShardQuery_ListFiles) {
 	is[**wire.ListFiles](&x.ListFiles)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardQuery_ListLinks, value func() wire.ShardQuery_ListLinks) {
+	is[**wire.ListLinks](&x.ListLinks)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardQuery_ListNameless, value func() wire.ShardQuery_ListNameless) {
+	is[**wire.ListNameless](&x.ListNameless)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -8151,6 +8859,14 @@ func _(x *wire.ShardQuery_Stat, value func() wire.ShardQuery_Stat) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardQuery_StatLinks, value func() wire.ShardQuery_StatLinks) {
+	is[**wire.StatLinks](&x.StatLinks)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardQuery_StatVolumes, value func() wire.ShardQuery_StatVolumes) {
 	is[**wire.StatVolumes](&x.StatVolumes)
 	compares(x)
@@ -8176,11 +8892,13 @@ func _(x *wire.ShardReply, value func() wire.ShardReply) {
 	is[*[]*wire.EndedLink](&x.EndedLinks)
 	is[*bool](&x.MoreToPrune)
 	is[*[]*wire.Process](&x.Unflushed)
+	is[*[]*wire.Link](&x.NewPlaces)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []*wire.EndedLink](x.GetEndedLinks)
 	is[func() *wire.Error](x.GetError)
 	is[func() *wire.Lease](x.GetLease)
 	is[func() bool](x.GetMoreToPrune)
+	is[func() []*wire.Link](x.GetNewPlaces)
 	is[func() []*wire.Result](x.GetResults)
 	is[func() []*wire.ShardReply](x.GetSteps)
 	is[func() int64](x.GetTime)
@@ -8353,7 +9071,10 @@ func _(x *wire.SnapshotEdge, value func() wire.SnapshotEdge) {
 	is[*bool](&x.Hidden)
 	is[*uint64](&x.Anchor)
 	is[*[]*wire.Presence](&x.Presences)
+	is[*string](&x.RenamedTo)
+	is[**wire.Actor](&x.Actor)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Actor](x.GetActor)
 	is[func() uint64](x.GetAnchor)
 	is[func() bool](x.GetCurrent)
 	is[func() bool](x.GetHidden)
@@ -8362,6 +9083,7 @@ func _(x *wire.SnapshotEdge, value func() wire.SnapshotEdge) {
 	is[func() int64](x.GetOrigin)
 	is[func() bool](x.GetOwned)
 	is[func() []*wire.Presence](x.GetPresences)
+	is[func() string](x.GetRenamedTo)
 	is[func() uint64](x.GetTarget)
 	is[func() bool](x.GetThin)
 	is[func() int64](x.GetTime)
@@ -8427,7 +9149,9 @@ func _(x *wire.SnapshotSchedule, value func() wire.SnapshotSchedule) {
 	is[*[]*wire.ScheduledPeriod](&x.Periods)
 	is[*uint64](&x.Volume)
 	is[*bool](&x.Suspended)
+	is[*string](&x.Path)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetPath)
 	is[func() []*wire.ScheduledPeriod](x.GetPeriods)
 	is[func() uint64](x.GetRoot)
 	is[func() bool](x.GetSuspended)
@@ -8627,7 +9351,9 @@ func _(x *wire.Spans, value func() wire.Spans) {
 	is[*[]*wire.Spans](&x.Neighbors)
 	is[*uint64](&x.File)
 	is[*uint64](&x.Next)
+	is[*int64](&x.Atime)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetAtime)
 	is[func() uint64](x.GetFile)
 	is[func() []*wire.Spans](x.GetNeighbors)
 	is[func() uint64](x.GetNext)
@@ -8655,6 +9381,21 @@ func _(x *wire.Stat, value func() wire.Stat) {
 	is[func() uint64](x.GetEpoch)
 	is[func() []uint64](x.GetIds)
 	is[func() bool](x.GetPresences)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.StatLinks, value func() wire.StatLinks) {
+	is[*[]uint64](&x.Stubs)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetStubs)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -9234,7 +9975,9 @@ func _(x *wire.UsageReported, value func() wire.UsageReported) {
 
 func _(x *wire.Verb, value func() wire.Verb) {
 	_ = &x.Verb
+	is[**wire.Actor](&x.Actor)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Actor](x.GetActor)
 	is[func() *wire.AddDeleteMarker](x.GetAddDeleteMarker)
 	is[func() *wire.AddInline](x.GetAddInline)
 	is[func() *wire.AddLeasedSpan](x.GetAddLeasedSpan)
@@ -9247,6 +9990,7 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.CompleteFile](x.GetCompleteFile)
 	is[func() *wire.CondemnSpan](x.GetCondemnSpan)
 	is[func() *wire.Construct](x.GetConstruct)
+	is[func() *wire.CountLink](x.GetCountLink)
 	is[func() *wire.CreateDirectory](x.GetCreateDirectory)
 	is[func() *wire.CreateEdge](x.GetCreateEdge)
 	is[func() *wire.DeleteVersion](x.GetDeleteVersion)
@@ -9267,8 +10011,12 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.MakeStub](x.GetMakeStub)
 	is[func() *wire.MakeTransient](x.GetMakeTransient)
 	is[func() *wire.MarkDamaged](x.GetMarkDamaged)
+	is[func() *wire.MoveCharge](x.GetMoveCharge)
+	is[func() *wire.NoteReads](x.GetNoteReads)
 	is[func() *wire.OpenSession](x.GetOpenSession)
 	is[func() *wire.OrderNames](x.GetOrderNames)
+	is[func() *wire.PlaceLink](x.GetPlaceLink)
+	is[func() *wire.RecheckLink](x.GetRecheckLink)
 	is[func() *wire.RecordSearch](x.GetRecordSearch)
 	is[func() *wire.RecountUsage](x.GetRecountUsage)
 	is[func() *wire.Register](x.GetRegister)
@@ -9289,6 +10037,7 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.RestoreOwner](x.GetRestoreOwner)
 	is[func() *wire.Retarget](x.GetRetarget)
 	is[func() *wire.RewriteSpan](x.GetRewriteSpan)
+	is[func() *wire.ScanLinks](x.GetScanLinks)
 	is[func() *wire.Scrap](x.GetScrap)
 	is[func() *wire.SetAttr](x.GetSetAttr)
 	is[func() *wire.SetLocks](x.GetSetLocks)
@@ -9410,6 +10159,14 @@ func _(x *wire.Verb_CondemnSpan, value func() wire.Verb_CondemnSpan) {
 
 func _(x *wire.Verb_Construct, value func() wire.Verb_Construct) {
 	is[**wire.Construct](&x.Construct)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_CountLink, value func() wire.Verb_CountLink) {
+	is[**wire.CountLink](&x.CountLink)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -9576,6 +10333,22 @@ func _(x *wire.Verb_MarkDamaged, value func() wire.Verb_MarkDamaged) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_MoveCharge, value func() wire.Verb_MoveCharge) {
+	is[**wire.MoveCharge](&x.MoveCharge)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_NoteReads, value func() wire.Verb_NoteReads) {
+	is[**wire.NoteReads](&x.NoteReads)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_OpenSession, value func() wire.Verb_OpenSession) {
 	is[**wire.OpenSession](&x.OpenSession)
 	compares(x)
@@ -9586,6 +10359,22 @@ func _(x *wire.Verb_OpenSession, value func() wire.Verb_OpenSession) {
 
 func _(x *wire.Verb_OrderNames, value func() wire.Verb_OrderNames) {
 	is[**wire.OrderNames](&x.OrderNames)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_PlaceLink, value func() wire.Verb_PlaceLink) {
+	is[**wire.PlaceLink](&x.PlaceLink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_RecheckLink, value func() wire.Verb_RecheckLink) {
+	is[**wire.RecheckLink](&x.RecheckLink)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -9746,6 +10535,14 @@ func _(x *wire.Verb_Retarget, value func() wire.Verb_Retarget) {
 
 func _(x *wire.Verb_RewriteSpan, value func() wire.Verb_RewriteSpan) {
 	is[**wire.RewriteSpan](&x.RewriteSpan)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_ScanLinks, value func() wire.Verb_ScanLinks) {
+	is[**wire.ScanLinks](&x.ScanLinks)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -10059,6 +10856,207 @@ func _(x *wire.Work, value func() wire.Work) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.WriteLease, value func() wire.WriteLease) {
+	is[*uint64](&x.Number)
+	is[*wire.WriteLease_Kind](&x.Kind)
+	is[*string](&x.Name)
+	is[*uint64](&x.File)
+	is[*bool](&x.Creates)
+	is[*bool](&x.ByName)
+	is[*bool](&x.Reserved)
+	is[**wire.WriteRights](&x.Rights)
+	is[**wire.WriteRequest](&x.Request)
+	is[*int64](&x.Begun)
+	is[*uint64](&x.Update)
+	is[*uint64](&x.Version)
+	is[*bool](&x.Unleased)
+	is[*uint32](&x.InPlace)
+	is[*bool](&x.Superseded)
+	is[*uint32](&x.Refusal)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetBegun)
+	is[func() bool](x.GetByName)
+	is[func() bool](x.GetCreates)
+	is[func() uint64](x.GetFile)
+	is[func() uint32](x.GetInPlace)
+	is[func() wire.WriteLease_Kind](x.GetKind)
+	is[func() string](x.GetName)
+	is[func() uint64](x.GetNumber)
+	is[func() uint32](x.GetRefusal)
+	is[func() *wire.WriteRequest](x.GetRequest)
+	is[func() bool](x.GetReserved)
+	is[func() *wire.WriteRights](x.GetRights)
+	is[func() bool](x.GetSuperseded)
+	is[func() bool](x.GetUnleased)
+	is[func() uint64](x.GetUpdate)
+	is[func() uint64](x.GetVersion)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.WriteLeaseState, value func() wire.WriteLeaseState) {
+	is[**wire.WriteLease](&x.Lease)
+	is[**wire.WriteRights](&x.Granted)
+	is[*uint64](&x.Target)
+	is[*bool](&x.Recorded)
+	is[*bool](&x.Rivals)
+	is[*bool](&x.Outranked)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.WriteRights](x.GetGranted)
+	is[func() *wire.WriteLease](x.GetLease)
+	is[func() bool](x.GetOutranked)
+	is[func() bool](x.GetRecorded)
+	is[func() bool](x.GetRivals)
+	is[func() uint64](x.GetTarget)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.WriteLease_Kind, value func() wire.WriteLease_Kind) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.WriteLease_Kind](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
+func _(x *wire.WriteMode, value func() wire.WriteMode) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.WriteMode](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
+func _(x *wire.WriteRange, value func() wire.WriteRange) {
+	is[*int64](&x.Start)
+	is[*int64](&x.End)
+	is[*bool](&x.Write)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetEnd)
+	is[func() int64](x.GetStart)
+	is[func() bool](x.GetWrite)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.WriteRecall, value func() wire.WriteRecall) {
+	is[*uint64](&x.Lease)
+	is[*uint64](&x.Client)
+	is[*uint64](&x.Waiting)
+	is[**wire.WriteRequest](&x.Request)
+	is[*uint64](&x.Update)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetClient)
+	is[func() uint64](x.GetLease)
+	is[func() *wire.WriteRequest](x.GetRequest)
+	is[func() uint64](x.GetUpdate)
+	is[func() uint64](x.GetWaiting)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.WriteRefusal, value func() wire.WriteRefusal) {
+	is[**wire.WriteRecall](&x.Recall)
+	is[*uint32](&x.Kind)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetKind)
+	is[func() *wire.WriteRecall](x.GetRecall)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.WriteRequest, value func() wire.WriteRequest) {
+	is[*uint64](&x.Number)
+	is[*wire.WriteMode](&x.Mode)
+	is[*int64](&x.Start)
+	is[*int64](&x.End)
+	is[*int64](&x.Limit)
+	is[*uint32](&x.Uid)
+	is[*uint64](&x.ToDir)
+	is[*string](&x.ToName)
+	is[*int64](&x.Since)
+	is[*bool](&x.ReadOnly)
+	is[*bool](&x.Continues)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetContinues)
+	is[func() int64](x.GetEnd)
+	is[func() int64](x.GetLimit)
+	is[func() wire.WriteMode](x.GetMode)
+	is[func() uint64](x.GetNumber)
+	is[func() bool](x.GetReadOnly)
+	is[func() int64](x.GetSince)
+	is[func() int64](x.GetStart)
+	is[func() uint64](x.GetToDir)
+	is[func() string](x.GetToName)
+	is[func() uint32](x.GetUid)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.WriteRights, value func() wire.WriteRights) {
+	is[*[]*wire.WriteRange](&x.Ranges)
+	is[*wire.WriteMode](&x.Shared)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.WriteRange](x.GetRanges)
+	is[func() wire.WriteMode](x.GetShared)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 var constants = []constant{
 	{"client.AccessACL", client.AccessACL, string("system.posix_acl_access")},
 	{"client.DefaultACL", client.DefaultACL, string("system.posix_acl_default")},
@@ -10156,6 +11154,8 @@ var constants = []constant{
 	{"wire.ALPNGossip", wire.ALPNGossip, string("eggs-gossip/1")},
 	{"wire.ALPNRPC", wire.ALPNRPC, string("eggs-rpc/1")},
 	{"wire.ALPNRaft", wire.ALPNRaft, string("eggs-raft/1")},
+	{"wire.AccessChangeVersion", wire.AccessChangeVersion, int(19)},
+	{"wire.ActorVersion", wire.ActorVersion, int(22)},
 	{"wire.AddDiskVersion", wire.AddDiskVersion, int(7)},
 	{"wire.BetweenVolumes", wire.BetweenVolumes, string("files and directories cannot move between volumes")},
 	{"wire.BlockRequest_CLIENT", wire.BlockRequest_CLIENT, wire.BlockRequest_Priority(0)},
@@ -10166,10 +11166,12 @@ var constants = []constant{
 	{"wire.ChangeMembers_REMOVE", wire.ChangeMembers_REMOVE, wire.ChangeMembers_Change(2)},
 	{"wire.ChangeMembers_TRANSFER", wire.ChangeMembers_TRANSFER, wire.ChangeMembers_Change(3)},
 	{"wire.ChangeableVersion", wire.ChangeableVersion, int(6)},
+	{"wire.ChargeVersion", wire.ChargeVersion, int(22)},
 	{"wire.DefaultMaxConns", wire.DefaultMaxConns, int(32768)},
 	{"wire.DefaultPing", wire.DefaultPing, time.Duration(2000000000)},
 	{"wire.DirGroupsVersion", wire.DirGroupsVersion, int(4)},
 	{"wire.DirTimesVersion", wire.DirTimesVersion, int(13)},
+	{"wire.DriveVersion", wire.DriveVersion, int(22)},
 	{"wire.EpochStep_CONFIRM", wire.EpochStep_CONFIRM, wire.EpochStep_Kind(2)},
 	{"wire.EpochStep_FLUSH", wire.EpochStep_FLUSH, wire.EpochStep_Kind(0)},
 	{"wire.EpochStep_START", wire.EpochStep_START, wire.EpochStep_Kind(1)},
@@ -10180,6 +11182,7 @@ var constants = []constant{
 	{"wire.HeartbeatInterval", wire.HeartbeatInterval, time.Duration(5000000000)},
 	{"wire.HostNamesVersion", wire.HostNamesVersion, int(7)},
 	{"wire.IdleCollectorVersion", wire.IdleCollectorVersion, int(2)},
+	{"wire.InheritVersion", wire.InheritVersion, int(20)},
 	{"wire.IsReplica", wire.IsReplica, string("the volume is the replica of a mirror")},
 	{"wire.JoinedPutsVersion", wire.JoinedPutsVersion, int(14)},
 	{"wire.JoinedSyncBytes", wire.JoinedSyncBytes, int(2097152)},
@@ -10191,10 +11194,13 @@ var constants = []constant{
 	{"wire.LinkCurrent", wire.LinkCurrent, int(0)},
 	{"wire.LinkLocked", wire.LinkLocked, int(2)},
 	{"wire.LinkPast", wire.LinkPast, int(1)},
+	{"wire.LinkPlacesVersion", wire.LinkPlacesVersion, int(18)},
 	{"wire.LinksVersion", wire.LinksVersion, int(14)},
 	{"wire.ListUnsafe_CROWDED", wire.ListUnsafe_CROWDED, wire.ListUnsafe_Class(1)},
 	{"wire.ListUnsafe_DAMAGED", wire.ListUnsafe_DAMAGED, wire.ListUnsafe_Class(0)},
+	{"wire.LoadVersion", wire.LoadVersion, int(22)},
 	{"wire.LockFilesVersion", wire.LockFilesVersion, int(13)},
+	{"wire.LockUserVersion", wire.LockUserVersion, int(22)},
 	{"wire.MaxBlockFrame", wire.MaxBlockFrame, int(65536)},
 	{"wire.MaxBody", wire.MaxBody, int(16777216)},
 	{"wire.MaxHello", wire.MaxHello, int(4096)},
@@ -10223,10 +11229,12 @@ var constants = []constant{
 	{"wire.MethodKeepLeases", wire.MethodKeepLeases, wire.Method(17)},
 	{"wire.MethodListClients", wire.MethodListClients, wire.Method(20)},
 	{"wire.MethodNodeStatus", wire.MethodNodeStatus, wire.Method(6)},
+	{"wire.MethodNotice", wire.MethodNotice, wire.Method(25)},
 	{"wire.MethodPing", wire.MethodPing, wire.Method(9)},
 	{"wire.MethodQuiet", wire.MethodQuiet, wire.Method(10)},
 	{"wire.MethodRenewKey", wire.MethodRenewKey, wire.Method(19)},
 	{"wire.MethodReplaceBlocks", wire.MethodReplaceBlocks, wire.Method(23)},
+	{"wire.MethodReportLoad", wire.MethodReportLoad, wire.Method(24)},
 	{"wire.MethodShard", wire.MethodShard, wire.Method(1)},
 	{"wire.MethodShardQuery", wire.MethodShardQuery, wire.Method(2)},
 	{"wire.MethodSurveyGroup", wire.MethodSurveyGroup, wire.Method(12)},
@@ -10238,6 +11246,7 @@ var constants = []constant{
 	{"wire.Mirror_PROMOTING", wire.Mirror_PROMOTING, wire.Mirror_State(2)},
 	{"wire.Mirror_STARTING", wire.Mirror_STARTING, wire.Mirror_State(0)},
 	{"wire.MirrorsVersion", wire.MirrorsVersion, int(17)},
+	{"wire.MonthlyVersion", wire.MonthlyVersion, int(22)},
 	{"wire.NameLocks_FLOCK", wire.NameLocks_FLOCK, wire.NameLocks_Kind(0)},
 	{"wire.NameLocks_POSIX", wire.NameLocks_POSIX, wire.NameLocks_Kind(1)},
 	{"wire.NameOrderVersion", wire.NameOrderVersion, int(5)},
@@ -10258,6 +11267,7 @@ var constants = []constant{
 	{"wire.PutMirror_REMOVE", wire.PutMirror_REMOVE, wire.PutMirror_Change(3)},
 	{"wire.PutMirror_TAKE_OVER", wire.PutMirror_TAKE_OVER, wire.PutMirror_Change(1)},
 	{"wire.PutMirror_UPDATE", wire.PutMirror_UPDATE, wire.PutMirror_Change(2)},
+	{"wire.ReadTimesVersion", wire.ReadTimesVersion, int(22)},
 	{"wire.RebalanceStatus_MOVING", wire.RebalanceStatus_MOVING, wire.RebalanceStatus_State(0)},
 	{"wire.RebalanceStatus_OFF", wire.RebalanceStatus_OFF, wire.RebalanceStatus_State(1)},
 	{"wire.RebalanceStatus_STUCK", wire.RebalanceStatus_STUCK, wire.RebalanceStatus_State(3)},
@@ -10275,7 +11285,10 @@ var constants = []constant{
 	{"wire.RegistrationOverdue", wire.RegistrationOverdue, time.Duration(30000000000)},
 	{"wire.RegistrationTrust", wire.RegistrationTrust, time.Duration(20000000000)},
 	{"wire.RegistrationVersion", wire.RegistrationVersion, int(8)},
+	{"wire.RenameCtimeVersion", wire.RenameCtimeVersion, int(19)},
+	{"wire.ReplicaSnapshotVersion", wire.ReplicaSnapshotVersion, int(21)},
 	{"wire.SafetyVersion", wire.SafetyVersion, int(7)},
+	{"wire.SchedulePathVersion", wire.SchedulePathVersion, int(21)},
 	{"wire.SharedRewriteVersion", wire.SharedRewriteVersion, int(13)},
 	{"wire.SharingVersion", wire.SharingVersion, int(12)},
 	{"wire.SmallFilesVersion", wire.SmallFilesVersion, int(9)},
@@ -10290,4 +11303,15 @@ var constants = []constant{
 	{"wire.SurveyLink_PENDING_STUB", wire.SurveyLink_PENDING_STUB, wire.SurveyLink_Kind(1)},
 	{"wire.SurveyLink_STUB", wire.SurveyLink_STUB, wire.SurveyLink_Kind(0)},
 	{"wire.VolumesVersion", wire.VolumesVersion, int(15)},
+	{"wire.WriteLeaseVersion", wire.WriteLeaseVersion, int(20)},
+	{"wire.WriteLease_CHANGEABLE", wire.WriteLease_CHANGEABLE, wire.WriteLease_Kind(0)},
+	{"wire.WriteLease_TURN", wire.WriteLease_TURN, wire.WriteLease_Kind(2)},
+	{"wire.WriteLease_WRITE_ONCE", wire.WriteLease_WRITE_ONCE, wire.WriteLease_Kind(1)},
+	{"wire.WriteMode_WRITE_MODE_APPEND", wire.WriteMode_WRITE_MODE_APPEND, wire.WriteMode(3)},
+	{"wire.WriteMode_WRITE_MODE_FOLLOW", wire.WriteMode_WRITE_MODE_FOLLOW, wire.WriteMode(5)},
+	{"wire.WriteMode_WRITE_MODE_NONE", wire.WriteMode_WRITE_MODE_NONE, wire.WriteMode(0)},
+	{"wire.WriteMode_WRITE_MODE_OPEN", wire.WriteMode_WRITE_MODE_OPEN, wire.WriteMode(6)},
+	{"wire.WriteMode_WRITE_MODE_READ", wire.WriteMode_WRITE_MODE_READ, wire.WriteMode(1)},
+	{"wire.WriteMode_WRITE_MODE_REPLACE", wire.WriteMode_WRITE_MODE_REPLACE, wire.WriteMode(4)},
+	{"wire.WriteMode_WRITE_MODE_WRITE", wire.WriteMode_WRITE_MODE_WRITE, wire.WriteMode(2)},
 }
