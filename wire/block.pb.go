@@ -640,7 +640,7 @@ type BlockReply struct {
 	Bytes         uint32                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`                          // get: size of the pages that follow, after 4 bytes of checksum per page
 	Blocks        []*BlockInfo           `protobuf:"bytes,5,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	End           bool                   `protobuf:"varint,6,opt,name=end,proto3" json:"end,omitempty"`
-	Queued        bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"` // see BlockRequest.priority, also for the next
+	Queued        bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"` // see BlockRequest.priority, also for the next; with bytes: so many of a put have arrived
 	Admitted      bool                   `protobuf:"varint,8,opt,name=admitted,proto3" json:"admitted,omitempty"`
 	Puts          []*BlockReply          `protobuf:"bytes,9,rep,name=puts,proto3" json:"puts,omitempty"` // puts: a proof or an error for each block, unless the whole request has failed
 	unknownFields protoimpl.UnknownFields
