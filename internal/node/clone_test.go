@@ -277,7 +277,8 @@ func checkCopiedDisk(t *testing.T, remedy string) {
 	}
 	_, err := n.disks.attach(t.Context(), datadir.Disk{Path: path, Added: true})
 	require.NoError(t, err)
-	if d := n.dir.Identity().Disks[1]; servedIDs(n)[1] != copied || d != (datadir.Disk{Path: path, ID: copied}) {
+	want := datadir.Disk{Path: path, ID: copied, MountPoint: n.blocks.Backing(eggs.DiskID(disk)).MountPoint}
+	if d := n.dir.Identity().Disks[1]; servedIDs(n)[1] != copied || d != want {
 		t.Errorf("after it was added: %v, %+v", n.blocks.Disks()[1], d)
 	}
 }
