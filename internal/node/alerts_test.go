@@ -25,6 +25,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -60,7 +61,11 @@ var counterparts = map[string]struct {
 	"EggsLinkSlow":        {"link-slow", alertScene.slowLink},
 	"EggsClockWrong":      {"clock-behind", alertScene.wrongClock},
 	"EggsNodeNotReady": {"node-not-ready", func(s alertScene) {
-		s.node.enrolment.done.Store(false)
+		wait.Until(s.t, "it is not enrolled", func() bool { // the node may enrol again at any time
+			s.node.enrolment.done.Store(false)
+			s.Problems = s.node.problems(s.NodeStatus)
+			return !s.node.enrolment.done.Load()
+		})
 		s.t.Cleanup(func() { s.node.enrolment.done.Store(true) })
 	}},
 	"EggsNodeLost": {"node-irreplaceable", func(s alertScene) {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"eggsfs/eggs"
@@ -33,7 +34,8 @@ func (d *Dir) RecordDamage(cause error) error {
 	}
 	return d.Update(func(id *Identity) bool {
 		if id.Damage == nil || !id.Damage.Corrupt {
-			id.Damage = &Damage{Cause: display.ErrorText(cause), Corrupt: corrupt}
+			firstLine, _, _ := strings.Cut(display.ErrorText(cause), "\n")
+			id.Damage = &Damage{Cause: firstLine, Corrupt: corrupt}
 		}
 		return true
 	})
