@@ -88,6 +88,14 @@ systemctl stop eggs-alert.timer
 await has eggs-alert.service ActiveState=inactive Result=success
 rm /etc/eggsfs/alert.conf
 
+say "the node has started the fsck timer, whose check counts for a week"
+has eggs-fsck.timer ActiveState=active
+key_owner=$(stat -c %U /etc/eggsfs/cluster.key)
+chown eggsfs /etc/eggsfs/cluster.key
+systemctl start eggs-fsck
+chown "$key_owner" /etc/eggsfs/cluster.key
+eggs fsck --if-due 2>&1 | grep 'no check is due'
+
 say "a mount by fstab: mount -a, and systemd"
 mkdir /mnt/eggs
 echo "127.0.0.1:3447 /mnt/eggs eggs _netdev,nofail,x-systemd.mount-timeout=6min 0 0" >>/etc/fstab

@@ -25,7 +25,7 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 	}
 	for _, unit := range []string{
 		"eggsnode.service", "eggsfuse@.service", "eggss3.service", "eggs-mirror@.service", "eggs-alert.service",
-		"eggs-alert.timer",
+		"eggs-alert.timer", "eggs-fsck.service", "eggs-fsck.timer",
 	} {
 		b, readErr := os.ReadFile("../../packaging/" + unit)
 		text := strings.ReplaceAll(string(b), "@BIN@", bin)
@@ -52,7 +52,7 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 func loadUnits(t *testing.T, dir string) func(unit, property string) []string {
 	verify := exec.Command("systemd-analyze", "--man=no", "verify", "multi-user.target", "remote-fs.target",
 		"eggsnode.service", "eggss3.service", "eggsfuse@mnt-eggs.service", "eggs-mirror@mnt-eggs.service",
-		"eggs-alert.service", "eggs-alert.timer")
+		"eggs-alert.service", "eggs-alert.timer", "eggs-fsck.service", "eggs-fsck.timer")
 	verify.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL=debug") // debug dumps the units
 	var log bytes.Buffer
 	verify.Stderr = &log
@@ -101,6 +101,8 @@ func TestUnitOrder(t *testing.T) {
 		{"eggsfuse@mnt-eggs.service", "After", "eggsnode.service", true}, // so it stops first
 		{"eggs-mirror@mnt-eggs.service", "After", "eggsnode.service", true},
 		{"eggs-mirror@mnt-eggs.service", "Type", "exec", true}, // so the boot does not wait for a cluster
+		{"eggsnode.service", "Wants", "eggs-fsck.timer", true},
+		{"eggs-fsck.timer", "Triggers", "eggs-fsck.service", true},
 		{"eggs-alert.timer", "Triggers", "eggs-alert.service", true},
 		{"eggs-alert.service", "After", "eggsnode.service", false}, // it must report a node that can't start
 		{"eggs-alert.service", "KillMode", "process", true},        // mail is delivered in the background
