@@ -103,8 +103,8 @@
 //	blocks/SS/ID    a block; SS is its shard, ID its id, in hexadecimal
 //	scrub           the state of package scrub, from cluster version 10 on
 //	counts          of a disk with many block files, from cluster version 10 on
-//	bad-blocks      up to 16 × (8 id of a corrupt or unreadable block   8 when it was found). With 16, the disk reports
-//	                Corrupting. The length alone decides that, so damage to this file does not hide it
+//	bad-blocks      up to 16 × (8 id of a corrupt or unreadable block   8 when it was found). With 16, the disk
+//	                reports Corrupting. The length alone decides that, so damage to this file does not hide it
 //
 // # Counts, version 1
 //

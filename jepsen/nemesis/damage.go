@@ -142,7 +142,8 @@ func (t *Target) waitDisksMoved(ctx context.Context, disks []string, old string)
 	return t.waitFor(ctx, "disk", "the disks are at the new node", func(all []member) bool {
 		served := 0
 		for _, m := range all {
-			if slices.Contains(disks, m.Path) && m.State == "ok" && m.Node != old {
+			serves := m.State == "ok" || m.State == "corrupting" // after the fault rot-blocks
+			if slices.Contains(disks, m.Path) && serves && m.Node != old {
 				served++
 			}
 		}
