@@ -62,8 +62,9 @@ type Dir struct {
 
 // Open locks a disk directory and reads its identity, formatting it if it is
 // empty and o.Want is zero. Kinds: NotExist when the directory or the disk wanted is not there,
-// Conflict when it is another disk's or not a disk's, WrongCluster, InUse, Version, Corrupt, IO.
-func Open(o Options) (*Dir, error) {
+// Conflict when it is another disk's or not a disk's, WrongCluster, InUse, Version, Corrupt, Permission, IO.
+func Open(o Options) (_ *Dir, err error) {
+	defer func() { err = explainDenial(o.Path, err) }()
 	if o.Want == 0 {
 		if err := mkdirAll(o.Path, 0o755, o.Fault); err != nil {
 			return nil, err
@@ -123,7 +124,10 @@ func (f *Dir) open(o Options) error {
 	if err = f.emptyTemps(); IsShortage(err) {
 		return err
 	}
-	f.writeErr = err
+	if err == nil && unix.Faccessat(f.fd, tempName, unix.W_OK, unix.AT_EACCESS) == unix.EACCES {
+		err = unix.EACCES
+	}
+	f.writeErr = explainDenial(f.path, err)
 	return nil
 }
 

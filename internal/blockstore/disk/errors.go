@@ -2,7 +2,9 @@ package disk
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 
 	"golang.org/x/sys/unix"
 
@@ -33,6 +35,15 @@ func wrap(op, name string, err error) error {
 		err = path.Err
 	}
 	return &eggs.Error{Op: op, Name: name, Kind: kind, Err: err}
+}
+
+// explainDenial replaces an error that is due to the owner of a disk's files, which is no fault of the drive.
+func explainDenial(path string, err error) error {
+	if !errors.Is(err, unix.EACCES) {
+		return err
+	}
+	return &eggs.Error{Op: "disk.Open", Name: path, Kind: eggs.Permission, Err: fmt.Errorf(
+		"the node's user must own it; run 'chown -R %d:%d %s', and restart the node", os.Geteuid(), os.Getegid(), path)}
 }
 
 // IsShortage reports whether err only says that space, memory or descriptors are short, which is no fault of the disk.
