@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"eggsfs/cdc"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/backup"
@@ -22,6 +24,7 @@ import (
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/probe"
 	"eggsfs/internal/raft/raftgroup"
+	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/spill"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
@@ -29,6 +32,13 @@ import (
 
 // maxRestoreFaults bounds the broken invariants that are reported. The first ones show what is wrong.
 const maxRestoreFaults = 20
+
+const (
+	// checksAtOnce is how many groups are checked while the next is loaded. Each takes a processor and temporary files.
+	checksAtOnce = 4
+	// progressEvery is the time between the lines that show the progress of a long restore.
+	progressEvery = 10 * time.Second
+)
 
 // Options are the choices of a restore besides the node's settings.
 type Options struct {
@@ -229,8 +239,8 @@ func (r *restorer) checkUnused() error {
 		if _, err := os.Stat(filepath.Join(r.cfg.Data, name)); err == nil {
 			return &eggs.Error{
 				Op: "node.Restore", Name: r.cfg.Data, Kind: eggs.Exist,
-				Err: fmt.Errorf("%s is there, so the folder is a node's: nothing was changed; move node.json, "+
-					"raft.log, raft.log.journal and state aside and keep them; leave blocks where it is", name),
+				Err: fmt.Errorf("%s is there, so the folder is a node's: nothing was changed; move its metadata "+
+					"aside with 'eggsnode --data %s --set-aside old'", name, r.cfg.Data),
 			}
 		}
 	}
@@ -258,18 +268,7 @@ func (r *restorer) seed(from io.Reader, gen cdc.Generation) (*Restored, error) {
 		return nil, err
 	}
 	out := &Restored{Header: in.Header}
-	for {
-		var g eggs.GroupID
-		if g, err = in.NextGroup(); err != nil {
-			break
-		}
-		if err = r.seedGroup(s, g, gen, in, out); err != nil {
-			break
-		}
-	}
-	if err == io.EOF {
-		err = nil
-	}
+	out.Faults, err = r.seedGroups(s, gen, in)
 	if err == nil && len(out.Faults) == 0 && salvage.HasLinks(s) { // damaged records are left for fsck to report
 		err = salvage.ReconcileLinks(r.ctx, s, spill.New(r.ctx, spill.Config{Path: r.cfg.Data}))
 	}
@@ -277,9 +276,41 @@ func (r *restorer) seed(from io.Reader, gen cdc.Generation) (*Restored, error) {
 	return out, errors.Join(err, s.Close())
 }
 
+// seedGroups loads all groups, checks each while the next ones are loaded, and returns the first broken invariants.
+func (r *restorer) seedGroups(s *raftgroup.Seed, gen cdc.Generation, in *backup.Reader) ([]string, error) {
+	var faults [eggs.Groups][]string
+	checks, ctx := errgroup.WithContext(r.ctx)
+	checks.SetLimit(checksAtOnce)
+	for reported := time.Now(); ctx.Err() == nil; {
+		g, err := in.NextGroup()
+		if err == io.EOF {
+			break
+		}
+		var view statestore.View
+		if err == nil {
+			view, err = r.seedGroup(s, g, gen, in)
+		}
+		if err != nil {
+			return nil, errors.Join(err, checks.Wait())
+		}
+		checks.Go(func() (err error) {
+			defer view.Close()
+			faults[g], err = r.checkGroup(ctx, g, view)
+			return err
+		})
+		if time.Since(reported) >= progressEvery {
+			reported = time.Now()
+			r.event("info", fmt.Sprintf("restored %d of %d groups, %d records", g+1, eggs.Groups, in.Totals.Pairs))
+		}
+	}
+	err := cmp.Or(checks.Wait(), r.ctx.Err())
+	all := slices.Concat(faults[:]...)
+	return all[:min(len(all), maxRestoreFaults)], err
+}
+
 func (r *restorer) seedGroup(
-	s *raftgroup.Seed, g eggs.GroupID, gen cdc.Generation, in *backup.Reader, out *Restored,
-) error {
+	s *raftgroup.Seed, g eggs.GroupID, gen cdc.Generation, in *backup.Reader,
+) (statestore.View, error) {
 	now := eggs.TimeOf(time.Now())
 	next := raftshard.Revived(eggs.ShardID(g), now, in.Next)
 	if g == eggs.CDCGroup {
@@ -287,26 +318,22 @@ func (r *restorer) seedGroup(
 			Id: uint64(r.identity.NodeID()), Address: r.identity.Advertised(), Domain: r.identity.Domain,
 			Roles: r.identity.Roles, Joined: int64(now), Placed: true, Protocol: wire.MaxVersion,
 		}
-		next = cdc.Revive(gen, now, in.Next)
+		// A reinstalled machine's clock may be years behind. The hold must not end when it is set.
+		next = cdc.Revive(gen, max(now, eggs.TimeOf(in.Header.Taken)), in.Next)
 	}
-	view, err := s.Add(g, next)
-	if err != nil {
-		return err
-	}
-	defer view.Close()
+	return s.Add(g, next)
+}
+
+// checkGroup returns the first invariants that a group breaks.
+func (r *restorer) checkGroup(ctx context.Context, g eggs.GroupID, view statestore.View) (texts []string, err error) {
 	var faults []*wire.Fault
 	if g == eggs.CDCGroup {
 		faults = cdc.Check(view)
 	} else {
-		temp := spill.New(r.ctx, spill.Config{Path: r.cfg.Data})
-		if faults, err = raftshard.CheckWith(r.ctx, view, eggs.ShardID(g), temp); err != nil {
-			return err
-		}
+		faults, err = raftshard.CheckWith(ctx, view, eggs.ShardID(g), spill.New(ctx, spill.Config{Path: r.cfg.Data}))
 	}
-	for _, f := range faults {
-		if len(out.Faults) < maxRestoreFaults {
-			out.Faults = append(out.Faults, fmt.Sprintf("group %v: invariant %d: %s", g, f.Invariant, f.Text))
-		}
+	for _, f := range faults[:min(len(faults), maxRestoreFaults)] {
+		texts = append(texts, fmt.Sprintf("group %v: invariant %d: %s", g, f.Invariant, f.Text))
 	}
-	return nil
+	return texts, err
 }

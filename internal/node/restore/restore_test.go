@@ -1,7 +1,9 @@
 package restore
 
 import (
+	"bytes"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ import (
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/probe"
+	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
@@ -176,5 +179,41 @@ func TestRestoreUnreadableBackup(t *testing.T) {
 		if !errors.Is(err, cause) || (eggs.KindOf(err) == eggs.NotExist) != (cause == syscall.ENOENT) {
 			t.Errorf("restore from %s: %v", file, err)
 		}
+	}
+}
+
+// TestHoldWithSlowClock: after a restore on a machine whose clock was behind, setting the clock ended the hold.
+func TestHoldWithSlowClock(t *testing.T) {
+	taken := time.Now().AddDate(1, 0, 0)
+	var file bytes.Buffer
+	pairs := func(g eggs.GroupID, put func(k, v []byte) error) error {
+		if g != eggs.CDCGroup {
+			return nil
+		}
+		return put([]byte{4}, nil) // the cluster's record
+	}
+	_, err := backup.WriteGroups(&file, backup.Header{Taken: taken}, pairs)
+	require.NoError(t, err)
+	in, err := backup.NewReader(&file)
+	require.NoError(t, err)
+	defer in.Close()
+	r := &restorer{
+		ctx: t.Context(), cfg: &config.Config{Data: t.TempDir()}, event: func(string, string) {},
+		identity: &datadir.Identity{Node: eggs.NodeID(9).String()},
+	}
+	s, err := raftgroup.NewSeed(r.cfg.Data, 9, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	defer s.Close()
+	_, err = r.seedGroups(s, cdc.Generation{Cluster: 2, Lineage: &wire.Lineage{}}, in)
+	require.NoError(t, err)
+	view := s.View(eggs.CDCGroup)
+	defer view.Close()
+	var records cdc.Records
+	view.Scan([]byte{0}, []byte{0xff}, false, func(k, v []byte) bool {
+		records.Add(k, v)
+		return true
+	})
+	if until := eggs.Time(-records.Cluster.RetireAfterNs).Std(); !until.After(taken) {
+		t.Errorf("the hold ends at %v, before the backup's time", until)
 	}
 }
