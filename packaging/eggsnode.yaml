@@ -67,13 +67,13 @@
 # scrub bandwidth per node for detecting bit rot, in bytes per second; 0: no limit (default: each disk is read within a month)
 #scrub-rate: 100 MiB
 
-# existing folder for automatic backups of all metadata; "off" for none
+# existing folder for automatic backups of all metadata; "auto" for a data disk on another drive than DATA, "off" for none
 #backup-dir: /mnt/safe
 
-# time between automatic backups
+# time between backups in that folder; unless it is given, at least ten times a backup's duration
 #backup-interval: 1h
 
-# number of automatic backups to keep
+# number of backups to keep in that folder
 #backup-keep: 24
 
 # HOST:PORT for Go's profiler (default: none)

@@ -88,9 +88,11 @@ func addFlags(f *pflag.FlagSet) {
 		"repair bandwidth per node, in bytes per second; 0: no limit; by default each disk limits its share")
 	add("string", "scrub-rate", "", "scrub bandwidth per node for detecting bit rot, in bytes per second; 0: no limit "+
 		"(default: each disk is read within a month)")
-	add("string", "backup-dir", "", `existing folder for automatic backups of all metadata; "off" for none`)
-	add("duration", "backup-interval", display.Duration(node.DefaultBackupInterval), "time between automatic backups")
-	add("int", "backup-keep", strconv.Itoa(node.DefaultBackupKeep), "number of automatic backups to keep")
+	add("string", "backup-dir", "auto", `existing folder for automatic backups of all metadata; "auto" for a `+
+		`data disk on another drive than DATA, "off" for none`)
+	add("duration", "backup-interval", display.Duration(node.DefaultBackupInterval),
+		"time between backups in that folder; unless it is given, at least ten times a backup's duration")
+	add("int", "backup-keep", strconv.Itoa(node.DefaultBackupKeep), "number of backups to keep in that folder")
 	add("string", "pprof", "", "HOST:PORT for Go's profiler (default: none)")
 	add("string", "test-clock-file", "", "for tests: file with the clock offset, in ns")
 	add("bool", "unsafe-test-knobs", "", "for tests: allow settings that can lose data")

@@ -71,7 +71,7 @@ var (
 	BackupAge = ofNode.gauge("backup_age_seconds",
 		"age of the newest automatic backup in this node's backup folder; absent while there is none")
 	BackupFailing = ofNode.gauge("backup_failing",
-		"1 when this node's automatic backup has failed or is overdue; absent without --backup-dir")
+		"1 when this node's automatic backup has failed or is overdue; absent if it makes none")
 	NodesDown = ofNode.gauge("nodes_down", "cluster members that are unreachable from this node")
 	NodesLost = ofNode.gauge("nodes_lost", "nodes that were declared lost and whose replicas are not replaced yet")
 	Health    = ofNode.gauge("cluster_health",

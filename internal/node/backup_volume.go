@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"eggsfs/internal/blockstore/disk"
 )
 
 // backupVolume checks which file system the automatic backups go to. Its method may hang with that file system.
@@ -24,13 +26,13 @@ func (v *backupVolume) check() error {
 	if err != nil {
 		return err
 	}
-	mountPoint, device, err := mountPointOf(dir)
+	mountPoint, err := mountPointOf(dir)
 	if err != nil {
 		return err
 	}
 	if was := v.mountPoint; was != "" && isWithin(dir, was) && !isWithin(mountPoint, was) {
 		return fmt.Errorf("%s is not mounted, and %s was on it: mount it again, or start the node once with "+
-			"--backup-dir off if it is gone for good", was, v.dir)
+			"--backup-dir auto if it is gone for good", was, v.dir)
 	}
 	if mountPoint != v.mountPoint {
 		if err := v.remember(mountPoint); err != nil {
@@ -38,7 +40,7 @@ func (v *backupVolume) check() error {
 		}
 		v.mountPoint = mountPoint
 	}
-	if data, err := deviceNumber(v.data); err == nil && data == device && !v.warned {
+	if !v.warned && disk.BackingOf(dir).Pool == disk.BackingOf(v.data).Pool {
 		v.warned = true
 		v.event("warn", fmt.Sprintf("the automatic backups in %s are on the same file system as the data directory, "+
 			"and would be lost with it: mount their volume, or choose another --backup-dir", v.dir))
@@ -47,16 +49,17 @@ func (v *backupVolume) check() error {
 }
 
 // mountPointOf returns the topmost directory of the file system that has dir, which is absolute and has no symlinks.
-func mountPointOf(dir string) (mountPoint string, device uint64, err error) {
-	if device, err = deviceNumber(dir); err != nil {
-		return "", 0, err
+func mountPointOf(dir string) (string, error) {
+	device, err := deviceNumber(dir)
+	if err != nil {
+		return "", err
 	}
 	for ; dir != "/"; dir = filepath.Dir(dir) {
 		if above, err := deviceNumber(filepath.Dir(dir)); err != nil || above != device {
-			return dir, device, err
+			return dir, err
 		}
 	}
-	return dir, device, nil
+	return dir, nil
 }
 
 func deviceNumber(path string) (uint64, error) {

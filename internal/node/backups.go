@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"eggsfs/internal/blockstore/disk"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/metrics"
@@ -17,27 +18,41 @@ import (
 // the folder's file system hangs.
 const backupStopTime = 2 * time.Second
 
-// openBackups makes the scheduler of automatic backups, if the node has a directory for them.
+// openBackups makes the scheduler of automatic backups, unless they are turned off.
 func (n *Node) openBackups() error {
-	if s := n.dir.Identity().Backup; s != nil {
-		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock.Now().Std() }, Temp: s.Dir}
-		n.tasks.backups = backup.NewScheduler(*s, source, n.dir.Identity().ClusterID(), n.id, n.events.add)
-		remember := func(mountPoint string) error {
-			var stopped error
-			err := n.dir.Update(func(id *datadir.Identity) bool {
-				// After a stop the data folder may have another owner; see runBackups.
-				if stopped = n.ctx.Err(); stopped == nil {
-					id.Backup.MountPoint = mountPoint
-				}
-				return stopped == nil
-			})
-			return cmp.Or(stopped, err)
-		}
-		n.tasks.backups.CheckFolder = (&backupVolume{
-			dir: s.Dir, data: n.cfg.Data, mountPoint: s.MountPoint, remember: remember, event: n.events.add,
+	id := n.dir.Identity()
+	if id.BackupsOff {
+		return nil
+	}
+	s := id.BackupSchedule()
+	source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock.Now().Std() }}
+	b := backup.NewScheduler(s, source, id.ClusterID(), n.id, n.events.add)
+	b.Paced = !s.Fixed && s.Interval == DefaultBackupInterval // released nodes do not record Fixed
+	if s.Dir == "" {
+		data := disk.BackingOf(n.cfg.Data)
+		b.Disks = func() []backup.Disk { return n.backupDisks(data) }
+		b.Turn = n.backupTurn
+	} else {
+		b.CheckFolder = (&backupVolume{
+			dir: s.Dir, data: n.cfg.Data, mountPoint: s.MountPoint, remember: n.rememberBackupMount,
+			event: n.events.add,
 		}).check
 	}
+	n.tasks.backups = b
 	return nil
+}
+
+// rememberBackupMount stores the mount point of the backup directory.
+func (n *Node) rememberBackupMount(mountPoint string) error {
+	var stopped error
+	err := n.dir.Update(func(id *datadir.Identity) bool {
+		// After a stop the data folder may have another owner; see runBackups.
+		if stopped = n.ctx.Err(); stopped == nil {
+			id.Backup.MountPoint = mountPoint
+		}
+		return stopped == nil
+	})
+	return cmp.Or(stopped, err)
 }
 
 // runBackups makes automatic backups from when the node is ready. It returns after ctx has ended even if the scheduler
@@ -60,7 +75,7 @@ func (n *Node) runBackups(ctx context.Context) {
 	select {
 	case <-done:
 	case <-time.After(backupStopTime):
-		n.log.Warn("stopping although the backup folder does not respond", "dir", n.backupStatus().Dir)
+		n.log.Warn("stopping although the backup folder does not respond", "dir", n.backupStatus().GetDir())
 	}
 }
 
@@ -93,8 +108,9 @@ func backupProblem(node string, b *wire.BackupStatus, now time.Time) *wire.Probl
 	case b.GetError() != "":
 		return &wire.Problem{
 			Code: "backup-failing", Subject: node,
-			What:  fmt.Sprintf("automatic backups of node %s fail: %s", node, b.Error),
-			Doing: last + "; the node retries every minute: check that the folder is mounted, writable and not full",
+			What: fmt.Sprintf("automatic backups of node %s fail: %s", node, b.Error),
+			Doing: last + "; the node retries: check that the folder is mounted, writable and not full, " +
+				"or choose another with --backup-dir",
 		}
 	case b.GetOverdue():
 		return &wire.Problem{

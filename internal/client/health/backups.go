@@ -35,5 +35,6 @@ func LastBackup(nodes []*wire.NodeStatus, now time.Time) string {
 		return "none yet"
 	}
 	age := max(now.Sub(time.Unix(0, newest.Backup.Last)), 0).Truncate(time.Second)
-	return fmt.Sprintf("%s ago, in %s on node %s", age, display.Quote(newest.Backup.Dir), eggs.NodeID(newest.Id))
+	return fmt.Sprintf("%s ago, in %s on node %s, every %s", age, display.Quote(newest.Backup.Dir),
+		eggs.NodeID(newest.Id), display.Duration(time.Duration(newest.Backup.IntervalNs)))
 }

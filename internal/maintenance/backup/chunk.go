@@ -91,7 +91,7 @@ func (u *chunkReader) next() ([]byte, error) {
 		return nil, damaged("piece %d has %d bytes", u.n, n)
 	}
 	if cap(u.buf) < int(n) {
-		u.buf = make([]byte, n, maxChunk)
+		u.buf = make([]byte, n)
 	}
 	u.buf = u.buf[:n]
 	if err := readWhole(u.from, u.buf); err != nil {

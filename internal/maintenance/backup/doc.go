@@ -20,6 +20,10 @@
 // removes only files that have such a name and a header of its own cluster. Manual backups, those of other clusters
 // and all other files stay.
 //
+// By default the folder is "backups" on one of the node's data disks. The files on all those disks count as one series,
+// so a change of the disk needs no stored state. There the oldest backups also give way to a new one and to blocks; the
+// newest never does.
+//
 // # Format
 //
 // Integers are big-endian. The file is "EGGSBAK1" and then chunks:

@@ -16,6 +16,7 @@ import (
 // File is a backup in a folder. Only its header was read.
 type File struct {
 	Path string
+	Size int64
 	Header
 }
 
@@ -26,12 +27,9 @@ func ReadHeader(path string) (Header, error) {
 		return Header{}, err
 	}
 	defer f.Close()
-	r, err := NewReader(f)
-	if err != nil {
-		return Header{}, err
-	}
-	r.Close()
-	return r.Header, nil
+	var h Header
+	_, err = readHeader(f, &h)
+	return h, err
 }
 
 // List returns the backups in dir whose names begin with prefix, oldest first. It leaves out files that are not
@@ -47,13 +45,19 @@ func List(dir, prefix string) ([]File, error) {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
-		if h, err := ReadHeader(path); err == nil {
-			files = append(files, File{path, h})
+		h, err := ReadHeader(path)
+		if err != nil {
+			continue
+		}
+		if info, err := e.Info(); err == nil {
+			files = append(files, File{path, info.Size(), h})
 		}
 	}
-	slices.SortStableFunc(files, func(a, b File) int { return a.Taken.Compare(b.Taken) })
+	slices.SortStableFunc(files, byAge)
 	return files, nil
 }
+
+func byAge(a, b File) int { return a.Taken.Compare(b.Taken) }
 
 // CheckReplace fails with Kind Exist unless a backup of the cluster may be written to path. It may replace an empty
 // file or a backup of the same cluster, and be written to a device or a pipe.
@@ -80,7 +84,7 @@ func CheckReplace(path, cluster string) error {
 // WriteFile has write make a backup in the file temp, reads it back, and renames it to path if CheckReplace allows
 // that. The file and its name are durable when it returns. Only the owner can read the file.
 func WriteFile(path, temp string, write func(io.Writer) error) error {
-	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a crash
+	if err := remove(temp); err != nil { // left by a crash
 		return err
 	}
 	f, err := os.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
@@ -108,6 +112,19 @@ func WriteFile(path, temp string, write func(io.Writer) error) error {
 	if err := os.Rename(temp, path); err != nil {
 		return err
 	}
+	return syncName(path)
+}
+
+// makeDir durably creates a directory that only its owner can enter, unless it exists.
+func makeDir(path string) error {
+	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return syncName(path)
+}
+
+// syncName syncs the directory that contains path.
+func syncName(path string) error {
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err

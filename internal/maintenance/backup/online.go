@@ -16,6 +16,8 @@ type Online struct {
 	Client *client.Client
 	Clock  func() time.Time
 	Temp   string // the directory for large groups that are not written yet; "": os.TempDir()
+
+	allow func() error // as in spill.Config
 }
 
 // Now implements Source.
@@ -40,7 +42,8 @@ func (o Online) Header(ctx context.Context) (Header, error) {
 }
 
 // Write implements Source.
-func (o Online) Write(ctx context.Context, to io.Writer) error {
+func (o Online) Write(ctx context.Context, to io.Writer, temp spill.Config) error {
+	o.Temp, o.allow = temp.Path, temp.Allow
 	_, err := o.Copy(ctx, to, nil)
 	return err
 }
@@ -63,7 +66,7 @@ func (o Online) Copy(ctx context.Context, to io.Writer, progress func(float64)) 
 		return Totals{}, err
 	}
 	return Parallel{
-		Temp: spill.Config{Path: o.Temp}, Retry: snapshot.Retry, Progress: progress,
+		Temp: spill.Config{Path: o.Temp, Allow: o.allow}, Retry: snapshot.Retry, Progress: progress,
 		Pairs: func(ctx context.Context, g eggs.GroupID, put func(k, v []byte) error) error {
 			return snapshot.Copy(ctx, g, func(p *wire.Pairs) error {
 				if len(p.Keys) != len(p.Values) {

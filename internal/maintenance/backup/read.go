@@ -28,6 +28,19 @@ type Reader struct {
 // NewReader reads the header. Close closes the reader, not from.
 func NewReader(from io.Reader) (*Reader, error) {
 	r := &Reader{}
+	chunks, err := readHeader(from, &r.Header)
+	if err != nil {
+		return nil, err
+	}
+	if r.z, err = zstd.NewReader(chunks, zstd.WithDecoderConcurrency(1)); err != nil {
+		return nil, unusable(err)
+	}
+	r.from = bufio.NewReaderSize(r.z, buffer)
+	return r, nil
+}
+
+// readHeader fills h, and returns the reader of the chunks that follow.
+func readHeader(from io.Reader, h *Header) (*chunkReader, error) {
 	head := make([]byte, len(magic))
 	if n, err := io.ReadFull(from, head); string(head[:n]) != magic {
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
@@ -40,14 +53,10 @@ func NewReader(from io.Reader) (*Reader, error) {
 	if err != nil {
 		return nil, unusable(err)
 	}
-	if err := json.Unmarshal(text, &r.Header); err != nil {
+	if err := json.Unmarshal(text, h); err != nil {
 		return nil, unusable(err)
 	}
-	if r.z, err = zstd.NewReader(u, zstd.WithDecoderConcurrency(1)); err != nil {
-		return nil, unusable(err)
-	}
-	r.from = bufio.NewReaderSize(r.z, buffer)
-	return r, nil
+	return u, nil
 }
 
 // Close frees what the reader holds.

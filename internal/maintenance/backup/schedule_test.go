@@ -13,8 +13,11 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/maintenance/backup"
+	"eggsfs/internal/spill"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -28,6 +31,10 @@ type emptyCluster struct {
 	keys []*wire.KeyFact
 	err  error
 	hang bool
+
+	takes    time.Duration // each backup
+	late     error         // of a backup that has read everything
+	attempts int
 }
 
 func (c *emptyCluster) change(f func()) {
@@ -44,7 +51,7 @@ func (c *emptyCluster) Header(context.Context) (backup.Header, error) {
 	return backup.NewHeader(&wire.Facts{Cluster: uint64(c.id)}, c.keys, c.Now()), c.err
 }
 
-func (c *emptyCluster) Write(ctx context.Context, to io.Writer) error {
+func (c *emptyCluster) Write(ctx context.Context, to io.Writer, _ spill.Config) error {
 	if c.hang {
 		<-ctx.Done()
 		return ctx.Err()
@@ -53,7 +60,9 @@ func (c *emptyCluster) Write(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return writeEmpty(to, h)
+	c.change(func() { c.attempts++ })
+	backoff.Sleep(ctx, c.takes)
+	return errors.Join(writeEmpty(to, h), c.late)
 }
 
 func writeEmpty(to io.Writer, h backup.Header) error {
@@ -71,10 +80,14 @@ func plant(t *testing.T, path string, cluster eggs.ClusterID, taken time.Time) {
 func schedule(t *testing.T, dir string, c *emptyCluster, node eggs.NodeID) (s *backup.Scheduler, stop func()) {
 	s = backup.NewScheduler(backup.Schedule{Dir: dir, Interval: time.Minute, Keep: 3}, c, c.id, node,
 		func(string, string) {})
+	return s, start(t, s)
+}
+
+func start(t *testing.T, s *backup.Scheduler) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(ctx) })
-	return s, func() { cancel(); running.Wait() }
+	return func() { cancel(); running.Wait() }
 }
 
 // wantAges compares the ages of the automatic backups of cluster 1 in dir, oldest first, in seconds.
@@ -198,4 +211,90 @@ func TestCheckReplace(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func hourly(dir string, c *emptyCluster) *backup.Scheduler {
+	return backup.NewScheduler(backup.Schedule{Dir: dir, Interval: time.Hour, Keep: 4}, c, 1, 1, func(string, string) {})
+}
+
+// TestPacing: long backups, and attempts that failed at their end, once followed each other almost without a pause.
+func TestPacing(t *testing.T) {
+	needs.Time(t)
+	for _, c := range []struct {
+		what            string
+		paced           bool
+		place, nodes    int
+		takes, interval time.Duration
+		late            error
+		attempts        int // in 10 hours and 5 minutes
+	}{
+		{"a short backup", true, 0, 3, time.Minute, time.Hour, nil, 11},
+		{"a long backup", true, 0, 3, 20 * time.Minute, 200 * time.Minute, nil, 4},
+		{"a long backup on each of six nodes", true, 0, 6, 20 * time.Minute, 400 * time.Minute, nil, 2},
+		{"the last of many nodes begins later", true, 59, 60, 0, time.Hour, nil, 10},
+		{"a given interval", false, 0, 3, 20 * time.Minute, time.Hour, nil, 11},
+		{"failures", true, 0, 3, 0, time.Hour, eggs.NoSpace, 16},
+	} {
+		bubble.Run(t, func(t *testing.T) {
+			source := &emptyCluster{id: 1, takes: c.takes, late: c.late}
+			s := hourly(t.TempDir(), source)
+			s.Paced, s.Turn = c.paced, func() (int, int) { return c.place, c.nodes }
+			stop := start(t, s)
+			time.Sleep(10*time.Hour + 5*time.Minute)
+			st := s.Status()
+			stop()
+			if source.attempts != c.attempts || st.IntervalNs != int64(c.interval) || st.Overdue != (c.late != nil) {
+				t.Errorf("%s: %d attempts, want %d; status %v", c.what, source.attempts, c.attempts, st)
+			}
+		})
+	}
+}
+
+// TestBackupsOnDisks: backups stay within their share, give way to blocks, follow the disks, and never give up the
+// newest one.
+func TestBackupsOnDisks(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c, root := &emptyCluster{id: 1}, t.TempDir()
+		var sample strings.Builder
+		require.NoError(t, c.Write(t.Context(), &sample, spill.Config{}))
+		size := uint64(sample.Len())
+		a, b := filepath.Join(root, "a"), filepath.Join(root, "b")
+		capacity := size * 7 / 2 * 100 / backup.SharePercent
+		free := map[string]uint64{}
+		s := hourly("", c)
+		s.Disks = func() (all []backup.Disk) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			for _, dir := range []string{a, b} {
+				if n, ok := free[dir]; ok {
+					total := capacity
+					all = append(all, backup.Disk{Dir: dir, Space: func() (uint64, uint64, error) { return total, n, nil }})
+				}
+			}
+			return all
+		}
+		defer start(t, s)()
+		time.Sleep(time.Hour + 5*time.Second)
+		if st := s.Status(); st != nil {
+			t.Errorf("without a disk: %v", st)
+		}
+		after := func(d time.Duration, change func(), dir, failure string) {
+			t.Helper()
+			c.change(change)
+			time.Sleep(d)
+			if st := s.Status(); st.Dir != dir || (st.Error == "") != (failure == "") || !strings.Contains(st.Error, failure) {
+				t.Errorf("status %v, want %s and the error %q", st, dir, failure)
+			}
+		}
+		after(4*time.Hour+10*time.Second, func() { free[a], free[b] = capacity/2, capacity }, a, "")
+		wantAges(t, a, 7205, 3605, 5)
+		after(10*time.Second, func() { free[a] = 0 }, a, "")
+		wantAges(t, a, 15)
+		after(time.Hour, func() {}, b, "")
+		wantAges(t, a)
+		after(time.Hour, func() { free[b] = capacity / 25 }, b, "less than 5 % of the disk free")
+		after(time.Minute, func() { free[b], capacity = capacity/2, capacity/2 }, b, "do not fit in 2 %")
+		wantAges(t, b, 3675)
+		after(time.Minute, func() { free = map[string]uint64{a: capacity} }, a, "")
+	})
 }

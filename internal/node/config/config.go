@@ -38,6 +38,8 @@ const (
 	minBackupInterval = time.Second
 	// BackupsOff, as the directory, turns them off.
 	BackupsOff = "off"
+	// BackupsAuto, as the directory, selects the default: a data disk on another drive than the data directory.
+	BackupsAuto = "auto"
 )
 
 // Disk is one block service of this node.
@@ -104,7 +106,7 @@ type Config struct {
 	// TestScrubPause replaces the pauses of the disks' scrubs.
 	TestScrubPause time.Duration
 
-	// BackupDir is the directory for automatic backups; "off" turns them off. A shorter interval loses less in a
+	// BackupDir is the directory for automatic backups, BackupsAuto or BackupsOff. A shorter interval loses less in a
 	// restore; each backup reads all metadata.
 	BackupDir      string
 	BackupInterval time.Duration

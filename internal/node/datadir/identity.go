@@ -47,20 +47,26 @@ type Identity struct {
 	LogExists bool           `json:"log_exists"`       // raft.log was made; if it is gone, so are the node's votes
 
 	// Released binaries ignore the following fields, and drop them when they write the file.
-	Data       string `json:"data,omitempty"`     // where the directory was when this was written, see relocate
-	Epoch      int64  `json:"epoch,omitempty"`    // grows while the directory is in use, see Dir.AdvanceEpoch
-	Recorded   string `json:"recorded,omitempty"` // the address with which the node last enrolled
-	Reserve    uint64 `json:"reserve,omitempty"`  // as in the settings, like the rates
-	RepairRate int64  `json:"repair_rate,omitempty"`
-	ScrubRate  int64  `json:"scrub_rate,omitempty"`
+	Data     string `json:"data,omitempty"`     // where the directory was when this was written, see relocate
+	Epoch    int64  `json:"epoch,omitempty"`    // grows while the directory is in use, see Dir.AdvanceEpoch
+	Recorded string `json:"recorded,omitempty"` // the address with which the node last enrolled
+	DiskLimits
 
-	Backup  *backup.Schedule `json:"backup,omitempty"`
-	Lineage *Lineage         `json:"lineage,omitempty"` // only from protocol 7 on, so no released binary drops it
+	BackupsOff bool             `json:"backups_off,omitempty"`
+	Backup     *backup.Schedule `json:"backup,omitempty"`  // nil: on a data disk, unless BackupsOff
+	Lineage    *Lineage         `json:"lineage,omitempty"` // since protocol 7, so no released binary drops it
 
 	Damage *Damage           `json:"damage,omitempty"`
 	Check  *wire.CheckRecord `json:"check,omitempty"`
 
 	movedFrom string // the former location, if the directory has moved since the last start
+}
+
+// DiskLimits are the remembered settings that limit the use of the disks, as in config.Config.
+type DiskLimits struct {
+	Reserve    uint64 `json:"reserve,omitempty"`
+	RepairRate int64  `json:"repair_rate,omitempty"`
+	ScrubRate  int64  `json:"scrub_rate,omitempty"`
 }
 
 // Disk is the record of a configured disk path.

@@ -78,7 +78,10 @@ func CheckDrill(cfg *config.Config, l *Lineage) error {
 		{len(cfg.Disks) > 0 || cfg.BlockServices > 0, "has no disks: omit --disk and --block-services"},
 		{cfg.Roles != 0 && roles != config.RoleMeta, "has metadata only: omit --roles"},
 		{len(cfg.Join) > 0 || cfg.Advertise != "", "has no other nodes: omit --join and --advertise"},
-		{cfg.BackupDir != "" && cfg.BackupDir != config.BackupsOff, "makes no backups: omit --backup-dir"},
+		{
+			cfg.BackupDir != "" && cfg.BackupDir != config.BackupsOff && cfg.BackupDir != config.BackupsAuto,
+			"makes no backups: omit --backup-dir",
+		},
 		{!onLoopback(cfg.Listen), "listens on loopback only: --listen 127.0.0.1:PORT"},
 		{cfg.HTTP != "off" && !onLoopback(cfg.HTTP), "listens on loopback only: --http 127.0.0.1:PORT"},
 		{slices.Contains(l.Addresses, cfg.Listen), "can't use the address of a node in the backup: change --listen"},

@@ -48,31 +48,46 @@ func (id *Identity) settings() map[string]string {
 	return m
 }
 
+// BackupSchedule returns the schedule of automatic backups. The default one has no directory.
+func (id *Identity) BackupSchedule() backup.Schedule {
+	return *cmp.Or(id.Backup, &backup.Schedule{Interval: config.DefaultBackupInterval, Keep: config.DefaultBackupKeep})
+}
+
 // rememberBackups updates the identity's schedule with the settings that were given.
 func (id *Identity) rememberBackups(c *config.Config) error {
-	if c.BackupDir == config.BackupsOff {
+	if c.BackupDir != "" {
+		id.BackupsOff = c.BackupDir == config.BackupsOff
+	}
+	s := id.BackupSchedule()
+	switch c.BackupDir {
+	case "":
+	case config.BackupsOff:
 		id.Backup = nil
 		return nil
-	}
-	s := *cmp.Or(id.Backup, &backup.Schedule{Interval: config.DefaultBackupInterval, Keep: config.DefaultBackupKeep})
-	if c.BackupDir != "" {
+	case config.BackupsAuto:
+		id.Backup, s.Dir = nil, ""
+	default:
 		var err error
 		if s.Dir, err = filepath.Abs(c.BackupDir); err != nil {
 			return err
 		}
 	}
 	s.Interval, s.Keep = cmp.Or(c.BackupInterval, s.Interval), cmp.Or(c.BackupKeep, s.Keep)
+	s.Fixed = s.Fixed || c.BackupInterval != 0
 	switch {
 	case s.Dir != "":
 		id.Backup = &s
 	case c.BackupInterval != 0 || c.BackupKeep != 0:
-		return config.Invalid("--backup-interval and --backup-keep need --backup-dir: without it no backup is made")
+		return config.Invalid("--backup-interval and --backup-keep need --backup-dir with a directory")
 	}
 	return nil
 }
 
 // addBackupSettings adds the schedule to remembered settings, by the names of the flags.
 func (id *Identity) addBackupSettings(m map[string]string) {
+	if id.BackupsOff {
+		m["backup-dir"] = config.BackupsOff
+	}
 	if s := id.Backup; s != nil {
 		m["backup-dir"], m["backup-keep"] = s.Dir, strconv.Itoa(s.Keep)
 		m["backup-interval"] = display.Duration(s.Interval)

@@ -49,4 +49,14 @@ func TestRememberBackups(t *testing.T) {
 	if err := id.rememberBackups(&config.Config{BackupDir: "off"}); err != nil || id.Backup != nil {
 		t.Errorf("off: %+v, %v", id.Backup, err)
 	}
+	if err := id.rememberBackups(&config.Config{}); err != nil || !id.BackupsOff {
+		t.Errorf("a restart has turned backups on: %v", err)
+	}
+	require.NoError(t, id.rememberBackups(&config.Config{BackupDir: "/safe", BackupInterval: time.Hour}))
+	if id.BackupsOff || !id.Backup.Fixed {
+		t.Errorf("with an interval: %+v, off %t", id.Backup, id.BackupsOff)
+	}
+	if err := id.rememberBackups(&config.Config{BackupDir: "auto"}); err != nil || id.Backup != nil || id.BackupsOff {
+		t.Errorf("auto: %+v, %v", id.Backup, err)
+	}
 }
