@@ -3,6 +3,7 @@ package repair
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -36,11 +37,12 @@ type shapeWalker struct {
 	improves func(*placement.Table, safety.Shape) bool      // whether a new span would have a better shape
 	span     func(context.Context, *client.BlockSpan) error // improves one span, if that is possible
 	// closed also has spans visited that can be improved only because they keep blocks on full or read-only disks. New
-	// spans have none, so once for each leader and new disk is enough.
+	// spans have none, so once for each leader and each change of the disks with free space is enough.
 	closed bool
 
 	table   *placement.Table
-	seen    map[uint64]bool // disks that have been open
+	usable  map[uint64]bool // the open disks with shapeBlockSize free
+	changes int             // of usable
 	grown   time.Time       // when the number of open disks last rose
 	verdict map[safety.Shape]bool
 	shards  map[eggs.ShardID]*shapePass
@@ -53,7 +55,7 @@ type shapePass struct {
 	crowded bool // files were at risk at the last poll of a pause
 
 	closedPause backoff.Pause
-	closedSeen  int // len(shapeWalker.seen) at the last complete pass for closed disks
+	closedSeen  int // shapeWalker.changes at the last complete pass for closed disks
 }
 
 // spreadsBetter reports whether a new span of as many blocks would have fewer in its fullest domain, or else node.
@@ -88,7 +90,7 @@ func (w *shapeWalker) poll(ctx context.Context) {
 			w.shards[id] = p
 		}
 		w.pollOpen(ctx, id, p)
-		if w.closed && p.closedSeen != len(w.seen) && p.closedPause.Over(time.Now()) {
+		if w.closed && p.closedSeen != w.changes && p.closedPause.Over(time.Now()) {
 			if !asked {
 				allOpen, asked = w.sched.allOpen(ctx), true
 			}
@@ -104,13 +106,20 @@ func (w *shapeWalker) refresh() {
 		return
 	}
 	if w.table == nil {
-		w.seen, w.shards = map[uint64]bool{}, map[eggs.ShardID]*shapePass{}
+		w.shards = map[eggs.ShardID]*shapePass{}
 	}
 	if w.table == nil || len(t.Open()) > len(w.table.Open()) {
 		w.grown = time.Now()
 	}
+	usable := make(map[uint64]bool, len(t.Open()))
 	for _, d := range t.Open() {
-		w.seen[d.Id] = true
+		if d.Free >= shapeBlockSize {
+			usable[d.Id] = true
+		}
+	}
+	if !maps.Equal(usable, w.usable) {
+		w.usable = usable
+		w.changes++
 	}
 	w.table, w.verdict = t, map[safety.Shape]bool{}
 }
@@ -174,7 +183,15 @@ func (w *shapeWalker) pollClosed(ctx context.Context, id eggs.ShardID, p *shapeP
 		p.closedPause = p.closedPause.Double(time.Now(), retryFirst, manyLongest)
 		return
 	}
-	p.closedSeen, p.closedPause = len(w.seen), backoff.Pause{}
+	p.closedSeen = w.changes
+	switch { // nearly full disks change often
+	case done.listed > page:
+		p.closedPause = p.closedPause.Double(time.Now(), retryFirst, manyLongest)
+	case done.listed > 0:
+		p.closedPause = p.closedPause.Double(time.Now(), retryFirst, fewLongest)
+	default:
+		p.closedPause = backoff.Pause{}
+	}
 }
 
 func (w *shapeWalker) logFailure(ctx context.Context, id eggs.ShardID, err error) {

@@ -119,6 +119,23 @@ func TestSpreadBesideFullNode(t *testing.T) {
 	})
 }
 
+// TestSpreadAfterReturnBesideFullNode: such spans were visited only for a new disk. So files stayed at risk for good
+// if a node had filled up during the absence of another.
+func TestSpreadAfterReturnBesideFullNode(t *testing.T) {
+	withIndex(t, memcluster.Config{Nodes: 3, Disks: 4}, func(t *testing.T, x *indexedWorld) {
+		x.readOnly = x.w.Nodes[0]
+		x.open(t, 3, wire.MaxVersion)
+		x.run(t)
+		time.Sleep(time.Minute)
+		x.open(t, 2, wire.MaxVersion)
+		files := putFiles(t, x.Client, 1, 60_000, 0)
+		time.Sleep(time.Minute)
+		x.open(t, 3, wire.MaxVersion)
+		time.Sleep(time.Minute)
+		spread(t, x.w, x.Client, files.ids)
+	})
+}
+
 // TestSpreadBeforeUpgrade: below protocol 10 there is no index by shape, and spans are still spread.
 func TestSpreadBeforeUpgrade(t *testing.T) {
 	withIndex(t, memcluster.Config{Nodes: 3, Disks: 4}, func(t *testing.T, x *indexedWorld) {
