@@ -185,6 +185,13 @@ sim-features: #- check random operations of all features against a model, for RU
 	EGGS_MODEL_RUNS=$(if $(SEED),1,$(or $(RUNS),200)) EGGS_MODEL_FROM=$(or $(SEED),$(FROM)) EGGS_MODEL_OPS=$(OPS) \
 	  $(GO) test ./internal/testing/whole -run '^TestModel$$' -count=1 -v -timeout 24h
 
+sim-years: #- leave clusters alone for five years of outages and failing disks, for RUNS (100) seeds; SEED=n repeats one (25 minutes)
+	EGGS_YEARS_RUNS=$(if $(SEED),1,$(or $(RUNS),100)) EGGS_YEARS_FROM=$(or $(SEED),$(FROM)) \
+	  $(GO) test ./internal/testing/whole -run '^TestYears$$' -count=1 -v -timeout 24h
+
+sim-years-mutants: #- plant known bugs in the handling of absent disks, corruption and clocks, and check that the suite years finds each (3 minutes)
+	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/whole -run TestMutants -count=1 -timeout 1h -v
+
 sim-safety: #- check for RUNS (20) seeds that a healthy status means that all files are safe (a minute)
 	@for s in $$(seq $(or $(RUNS),20)); do EGGS_SEED=$$s $(GO) test ./internal/testing/whole -count=1 -run HealthyMeansSafe || exit 1; done
 

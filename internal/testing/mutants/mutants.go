@@ -4,6 +4,7 @@
 // `make mutants` has the fault harness look for the bugs of Harness in real processes. `make sim SUITE=mutants` has the
 // simulation look for those of Simulation and Snapshots, and `make sim SUITE=mounts-mutants` has the tests of several
 // mounts look for those of Mounts and Sharing. `make sim SUITE=shared-mutants` does that with real mounts for Leases.
+// `make sim SUITE=years-mutants` has whole clusters look for those of Years.
 // All build the product with all patches, and switch on one at a time; see package patch.
 package mutants
 
@@ -41,6 +42,9 @@ func All() []patch.Patch {
 		"internal/testing/mutants/built.go", "const Built = false", "const Built = true")}
 	all := slices.Concat([]patch.Patch{built}, Harness, Simulation, Snapshots, Mounts, Leases)
 	for _, b := range Sharing {
+		all = append(all, b.Patch)
+	}
+	for _, b := range Years {
 		all = append(all, b.Patch)
 	}
 	return all

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"eggsfs/client"
@@ -20,11 +21,12 @@ import (
 )
 
 const (
-	ownPort    = ":3447"
-	webPort    = ":5000"
-	disksEach  = 4
-	gcInterval = 3 * time.Second
-	readyLimit = 5 * time.Minute // of fake time, after all is healed
+	ownPort     = ":3447"
+	webPort     = ":5000"
+	disksEach   = 4
+	diskReserve = 1 << 20 // bytes
+	gcInterval  = 3 * time.Second
+	readyLimit  = 5 * time.Minute // of fake time, after all is healed
 )
 
 // Server is one node: a directory, a host and, while it runs, a real node.Node.
@@ -56,15 +58,21 @@ type Cluster struct {
 	added   int  // nodes so far, including those that were removed
 	clients int
 
-	blockFiles bool // no segments, so that a test can remove single blocks
-	maxConns   int  // of each node; 0: the default
+	blockFiles bool   // no segments, so that a test can remove single blocks
+	blockTLS   string // see node.Config.BlockTLS
+	maxConns   int    // of each node; 0: the default
 
 	diskSpace func(*wire.DiskStatus) // see node.Config.TestDisks.Space
 	hung      sync.Map               // by the path of a disk: a channel that is closed when it answers again
+	dead      sync.Map               // the paths of disks on which every call fails
 }
 
-// diskFault blocks the pings of a hung disk. Other calls hold locks, and waiting for those would stop a fake clock.
+// diskFault fails the calls of a dead disk, and blocks the pings of a hung one. Other calls hold locks, and waiting for
+// those would stop a fake clock.
 func (c *Cluster) diskFault(disk, op string) error {
+	if _, ok := c.dead.Load(disk); ok {
+		return syscall.EIO
+	}
 	if answers, ok := c.hung.Load(disk); ok && op == "ping" {
 		<-answers.(chan struct{})
 	}
@@ -113,8 +121,8 @@ func (s *Server) Skip(by time.Duration) error {
 func (s *Server) config() node.Config {
 	return node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
-		BlockServices: s.disks, Disks: s.paths, Reserve: 1 << 20, GCInterval: gcInterval,
-		Network: s.host, Roles: s.roles,
+		BlockServices: s.disks, Disks: s.paths, Reserve: diskReserve, GCInterval: gcInterval,
+		Network: s.host, Roles: s.roles, BlockTLS: s.c.blockTLS,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
 		TestDisks: config.TestDisks{Space: s.c.diskSpace, Fault: s.c.diskFault},
 		Logger:    slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),

@@ -31,6 +31,14 @@
 // A feature joins with one file model_ops_NAME_test.go, which adds its operations and its own checks to features.
 // Each named snapshot is compared with the model's copy after every step, and again when all files have been purged.
 //
+// # Five years
+//
+// TestYears leaves a cluster alone that is 75 % full. years_faults_test.go has the incidents and the operator, and
+// years_properties_test.go what is checked. A run that fails leaves its logs in run/years/SEED.
+//
+//	make sim SUITE=years RUNS=20 FROM=1000
+//	make sim SUITE=years SEED=7
+//
 // # Limits
 //
 // This package cannot stop a node in the middle of a step, or lose what was written and not synced. SIGSTOP, loss of

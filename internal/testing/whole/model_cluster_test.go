@@ -1,6 +1,7 @@
 package whole
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -91,11 +92,28 @@ func (m *model) newServer() *Server {
 func (m *model) newDisk(s *Server, class uint8) *testDisk {
 	mount, err := os.MkdirTemp(m.dir, "disk")
 	m.must(err)
-	m.must(syscall.Mount("tmpfs", mount, "tmpfs", 0, fmt.Sprint("size=", diskBytes)))
 	d := &testDisk{server: s, mount: mount, class: class}
-	m.must(os.Mkdir(d.path(), 0o755))
+	m.mountEmpty(d)
 	m.disks, s.paths = append(m.disks, d), append(s.paths, node.Disk{Path: d.path(), Class: class})
 	return d
+}
+
+// mountEmpty mounts a new file system in the place of a disk.
+func (m *model) mountEmpty(d *testDisk) {
+	m.must(syscall.Mount("tmpfs", d.mount, "tmpfs", 0, fmt.Sprint("size=", cmp.Or(m.diskSize, diskBytes))))
+	m.must(os.Mkdir(d.path(), 0o755))
+}
+
+// unplug takes a disk away from its running node, and returns the function that brings it back intact.
+func (m *model) unplug(d *testDisk) (plugIn func()) {
+	shelf, err := os.MkdirTemp(m.dir, "unplugged")
+	m.must(err)
+	m.must(syscall.Mount(d.mount, shelf, "", syscall.MS_MOVE, ""))
+	m.dead.Store(d.path(), true)
+	return func() {
+		m.dead.Delete(d.path())
+		m.must(syscall.Mount(shelf, d.mount, "", syscall.MS_MOVE, ""))
+	}
 }
 
 // dropDisk takes a disk out of its machine, and destroys it.

@@ -23,12 +23,14 @@ func init() {
 
 const maskRetired = 4 // of PutDisk.mask
 
-func (m *model) addDisk(s *Server, class uint8) {
-	d := m.newDisk(s, class)
+func (m *model) addDisk(s *Server, class uint8) { m.attach(m.newDisk(s, class)) }
+
+// attach is `eggs disk add`.
+func (m *model) attach(d *testDisk) {
 	m.note("%s is added", d)
 	m.await("the node serves the new disk", func() error {
-		reply, err := m.client.CallNode(m.ctx, eggs.NodeID(m.nodeOf(s)), wire.MethodAddDisk,
-			&wire.AddDisk{Path: d.path(), Class: uint32(class)}, func() wire.Message { return &wire.AddDiskReply{} })
+		reply, err := m.client.CallNode(m.ctx, eggs.NodeID(m.nodeOf(d.server)), wire.MethodAddDisk,
+			&wire.AddDisk{Path: d.path(), Class: uint32(d.class)}, func() wire.Message { return &wire.AddDiskReply{} })
 		if err != nil { // the call is not repeated when its connection ends, as after a restart
 			return err
 		}
@@ -37,7 +39,11 @@ func (m *model) addDisk(s *Server, class uint8) {
 		}
 		return nil
 	})
-	m.await("the new disk takes blocks", func() error {
+	m.awaitWritable(d)
+}
+
+func (m *model) awaitWritable(d *testDisk) {
+	m.await("the disk takes blocks", func() error {
 		if !slices.ContainsFunc(m.client.Routes().Disks, func(r *wire.RouteDisk) bool {
 			return r.Id == m.idOf(d) && r.Writable
 		}) {

@@ -28,16 +28,17 @@ const (
 // modelSeeds are the seeds of `make check`. Each of fastLinkSeeds has copies, rewrites and a restore, which the cost of
 // a limited link would displace. linkSeed has full and slow links, only hardDiskSeed has hard disks, and hangSeed has
 // a disk that hangs. Only recoverySeed has the operations of model_ops_recovery_test.go. adminSeed has those that
-// would displace the subjects of focusedSeeds.
+// would displace the subjects of focusedSeeds. Only absenceSeed has an absent disk.
 var (
 	fastLinkSeeds = []uint64{51, 154, 93, 138}
 	flashSeeds    = append(fastLinkSeeds, linkSeed)
 	otherSeeds    = append(flashSeeds, hardDiskSeed, hangSeed)
 	focusedSeeds  = append(otherSeeds, recoverySeed)
-	modelSeeds    = append(focusedSeeds, adminSeed)
+	presentSeeds  = append(focusedSeeds, adminSeed)
+	modelSeeds    = append(presentSeeds, absenceSeed)
 )
 
-const linkSeed, hardDiskSeed, hangSeed, recoverySeed, adminSeed = 19, 110, 16, 202, 251
+const linkSeed, hardDiskSeed, hangSeed, recoverySeed, adminSeed, absenceSeed = 19, 110, 16, 202, 251, 17
 
 const (
 	modelSteps = 30 // of one run
@@ -96,6 +97,7 @@ type model struct {
 	tinyCaches   bool   // the mounts of the next shared write have the smallest caches
 
 	disks     []*testDisk
+	diskSize  int      // in bytes; 0: diskBytes
 	noWrites  bool     // too many disks may be full or read-only for a write
 	disturbed bool     // a fault or a change of the cluster is in progress
 	touched   []string // the paths that the present step is about, if it is not about the whole cluster
@@ -145,6 +147,17 @@ func TestModelSeedsEnableEveryOperation(t *testing.T) {
 	}
 }
 
+// newModel prepares a run without nodes, in a process that startProcess has started.
+func newModel(t *testing.T, seed uint64) *model {
+	m := &model{t: t, ctx: t.Context(), rng: rand.New(rand.NewPCG(seed, 7)), began: time.Now(), real: wallClock()}
+	var err error
+	m.trace, err = os.Create(filepath.Join(os.Getenv(outEnv), "run.log"))
+	m.must(err)
+	m.Cluster, err = NewCluster(0, seed, os.Getenv(dataEnv), os.Getenv(outEnv), m.note)
+	m.must(err)
+	return m
+}
+
 // runModel does one run, in a process of its own. It exits within the bubble, like runOne.
 func runModel(t *testing.T, seed uint64) {
 	defer func() {
@@ -152,12 +165,7 @@ func runModel(t *testing.T, seed uint64) {
 			os.Exit(1)
 		}
 	}()
-	m := &model{t: t, ctx: t.Context(), rng: rand.New(rand.NewPCG(seed, 7)), began: time.Now(), real: wallClock()}
-	var err error
-	m.trace, err = os.Create(filepath.Join(os.Getenv(outEnv), "run.log"))
-	m.must(err)
-	m.Cluster, err = NewCluster(0, seed, os.Getenv(dataEnv), os.Getenv(outEnv), m.note)
-	m.must(err)
+	m := newModel(t, seed)
 	m.enabled, m.done = enabledBy(seed), map[string]bool{}
 	m.tinyCaches = seed%2 == 1
 	var names []string

@@ -54,6 +54,16 @@ func leaks() string {
 
 // startProcess does one run of a test in a new process.
 func startProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcAttr) {
+	summary, err := runProcess(t, test, seed, attr)
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	t.Logf("seed %d: %s", seed, summary)
+}
+
+// runProcess is startProcess, but returns the first line that the run has printed, or its failure.
+func runProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcAttr) (summary string, _ error) {
 	data, err := os.MkdirTemp(memoryDir(), "eggs-whole-")
 	require.NoError(t, err)
 	defer os.RemoveAll(data)
@@ -80,15 +90,11 @@ func startProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcA
 	text := output.Bytes()
 	if err != nil {
 		werr := os.WriteFile(filepath.Join(out, "output.txt"), text, 0o644)
-		t.Errorf("seed %d: %v; the history, the schedule and the logs are in %s (%v)\n%s\n"+
+		return "", fmt.Errorf("seed %d: %w; the history, the schedule and the logs are in %s (%v)\n%s\n"+
 			"fake time does not pass for:\n%s", seed, err, out, werr,
 			text[:min(len(text), 4<<10)], stuck(text, func(head, _ string) bool { return !strings.Contains(head, "(durable)") }))
-		return
 	}
-	t.Logf("seed %d: %s", seed, bytes.Split(text, []byte("\n"))[1])
-	if err := os.RemoveAll(out); err != nil {
-		t.Error(err)
-	}
+	return string(bytes.Split(text, []byte("\n"))[1]), os.RemoveAll(out)
 }
 
 // endHung calls end when a process has stopped working.

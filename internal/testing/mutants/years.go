@@ -1,0 +1,32 @@
+package mutants
+
+import "eggsfs/internal/testing/patch"
+
+// YearsBug is a planted bug, and the incident of the simulation of five years that exposes it.
+type YearsBug struct {
+	patch.Patch
+	Incident string
+}
+
+// Years are the planted bugs that the simulation of five years must find.
+var Years = []YearsBug{
+	{Incident: "node-away", Patch: patch.Patch{
+		Name: "timer-retires-disks", // a silent disk is retired permanently
+		Cuts: patch.Replace("internal/node/placer/disk_timers.go", "next.Absent = true\n",
+			"if OFF {\nreturn &diskDecision{disk: &wire.DiskFact{Id: d.Id, Retired: true}, mask: maskRetired}\n}\n"+
+				"next.Absent = true\n"),
+	}},
+	{Incident: "node-away", Patch: patch.Patch{
+		Name: "repair-fills-disks", // repair leaves no space to writers
+		Cuts: patch.Replace("blockd/headroom.go", "func headroom(capacity, blocks uint64) uint64 {\n",
+			"func headroom(capacity, blocks uint64) uint64 {\nif OFF {\nreturn 0\n}\n"),
+	}},
+	{Incident: "disk-corrupts", Patch: patch.Patch{
+		Name: "corrupting-disk-is-ok", // bad blocks reach only events and metrics
+		Cuts: patch.Skip("blockd/bad_blocks.go", "bad.found[id] = eggs.TimeOf(now)"),
+	}},
+	{Incident: "wrong-clock", Patch: patch.Patch{
+		Name: "doubtful-clock-dates-entries", // a leader uses its own clock, although another one disagrees
+		Cuts: patch.Replace("internal/node/clock/agreed.go", "\t\treturn agreed\n", "if !OFF {\nreturn agreed\n}\n"),
+	}},
+}

@@ -1,0 +1,194 @@
+package whole
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/blockstore/disk"
+	"eggsfs/internal/client/health"
+	"eggsfs/wire"
+)
+
+const (
+	fillPercent    = 75
+	yearsDiskBytes = 16 << 20
+	pageBytes      = 4096
+	// The default layouts, with spans that suit such disks.
+	smallSpanBytes = 128 << 10
+	largeSpanBytes = 1600 << 10
+	largeFileBytes = 1440 << 10 // at least; a few have a second span
+)
+
+// fileSet is a directory whose files are written together, and deleted together.
+type fileSet struct {
+	name      string
+	dir       eggs.InodeID
+	files     []safeFile // named by their index
+	stored    int        // bytes on the disks
+	retention time.Duration
+	expires   time.Duration // the age until which its deleted files must stay; 0 if they are not deleted
+}
+
+func (y *years) fillDisks() {
+	y.pool = make([]byte, 4*largeSpanBytes)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(y.pool)
+	y.must(y.client.SetPolicy(y.ctx, eggs.Root, &wire.Policies{Span: &wire.SpanPolicy{Classes: []*wire.SpanClass{
+		{MaxSize: smallSpanBytes, D: 1, P: 2}, {MaxSize: largeSpanBytes, D: 4, P: 2},
+	}}}, 0))
+	home, err := y.client.Mkdir(y.ctx, eggs.Root, "home", client.CreateOptions{Mode: 0o755})
+	y.must(err)
+	y.home = home.ID
+	y.setRetention()
+	y.awaitHealthy()
+	for y.belowTarget() {
+		y.writeSet(largeFileBytes)
+	}
+}
+
+func (y *years) setRetention() {
+	keep := &wire.Policies{Snapshot: &wire.SnapshotPolicy{KeepForNs: int64(month)}}
+	y.holds(isWritable, y.client.SetPolicy(y.ctx, y.home, keep, 0))
+}
+
+// forgetExpired gives the collectors time for the files that have expired. They pause for up to ten minutes after
+// visiting a directory. Skipped time does not end those pauses, but setting a policy does.
+func (y *years) forgetExpired() {
+	if slices.ContainsFunc(y.sets, y.hasExpired) {
+		y.sets = slices.DeleteFunc(y.sets, y.hasExpired)
+		y.setRetention()
+		time.Sleep(gcInterval + client.PolicyKeep)
+	}
+}
+
+// belowTarget reports whether the files and the disks' reserves take less than fillPercent of all disks.
+func (y *years) belowTarget() bool {
+	stored := len(y.disks) * diskReserve
+	for _, set := range y.sets {
+		stored += set.stored
+	}
+	return stored < len(y.disks)*y.diskSize*fillPercent/100
+}
+
+// work is what users do. They delete files, and write as much as has expired, but always something. No call may fail.
+func (y *years) work() {
+	y.forgetExpired()
+	y.deleteSet(pick(y.model, slices.DeleteFunc(slices.Clone(y.sets), func(s *fileSet) bool { return s.expires != 0 })))
+	if !y.belowTarget() {
+		y.writeSet(smallSpanBytes)
+	}
+	for y.belowTarget() {
+		y.writeSet(largeFileBytes)
+	}
+	y.event("users have worked; per cent used: %s", y.fills())
+}
+
+func (y *years) hasExpired(s *fileSet) bool { return s.expires != 0 && s.expires <= y.age() }
+
+// writeSet writes an inline file, a mirrored one, and one of at least size bytes.
+func (y *years) writeSet(size int) {
+	y.written++
+	set, parent := &fileSet{name: fmt.Sprint("set", y.written), retention: day}, eggs.Root
+	if y.written%2 == 0 {
+		set.retention, parent = month, y.home
+	}
+	dir, err := y.client.Mkdir(y.ctx, parent, set.name, client.CreateOptions{Mode: 0o755})
+	y.holds(isWritable, err)
+	set.dir = dir.ID
+	for i, least := range []int{1000, 20_000, size} {
+		data := y.pool[y.rng.IntN(largeSpanBytes):][:least+y.rng.IntN(least/8)]
+		w, err := y.client.Create(y.ctx, set.dir, strconv.Itoa(i), client.CreateOptions{Mode: 0o644})
+		y.holds(isWritable, err)
+		_, err = w.Write(data)
+		y.holds(isWritable, err)
+		_, err = w.Close(y.ctx)
+		y.holds(isWritable, err)
+		file := safeFile{w.ID(), data}
+		set.files = append(set.files, file)
+		for _, s := range y.spansOfFile(file) {
+			set.stored += len(s.Blocks) * (int(s.BlockSize()) + pageBytes)
+		}
+	}
+	y.sets = append(y.sets, set)
+}
+
+func (y *years) deleteSet(set *fileSet) {
+	set.expires = y.age() + set.retention
+	for i := range set.files {
+		y.holds(isWritable, y.client.Unlink(y.ctx, set.dir, strconv.Itoa(i), 0))
+	}
+}
+
+// fills returns how full each disk is, by node.
+func (y *years) fills() string {
+	all := make([][]string, len(y.Servers))
+	for _, d := range y.disks {
+		fill := "-"
+		if space, err := disk.SpaceAt(d.path()); err == nil {
+			fill = strconv.Itoa(health.Fill(space.Free-min(space.Free, diskReserve), space.Capacity))
+		}
+		all[d.server.index-1] = append(all[d.server.index-1], fill)
+	}
+	return fmt.Sprint(all)
+}
+
+// storedBlock is where the data of a block begin on a disk.
+type storedBlock struct {
+	path   string
+	offset int64
+}
+
+// blocksOn finds the blocks of a disk in its files, without the help of its node or its index.
+func (y *years) blocksOn(d *testDisk) map[uint64]storedBlock {
+	synctest.Wait() // nothing writes meanwhile
+	blocks, header := map[uint64]storedBlock{}, make([]byte, 36)
+	paths, err := filepath.Glob(filepath.Join(d.path(), "segments", "*"))
+	y.must(err)
+	for _, path := range paths {
+		f, err := os.Open(path)
+		y.must(err)
+		for at := int64(0); ; at += pageBytes {
+			at, err = f.Seek(at, unix.SEEK_DATA)
+			if errors.Is(err, unix.ENXIO) {
+				break
+			}
+			y.must(err)
+			_, err = f.ReadAt(header, at)
+			y.must(err)
+			if bytes.HasPrefix(header, []byte("EGGSREC")) {
+				blocks[binary.LittleEndian.Uint64(header[8:])] = storedBlock{path, at + pageBytes}
+				at += int64(binary.LittleEndian.Uint32(header[32:])) / pageBytes * pageBytes
+			}
+		}
+		y.must(f.Close())
+	}
+	paths, err = filepath.Glob(filepath.Join(d.path(), "blocks", "*", "*"))
+	y.must(err)
+	for _, path := range paths {
+		if id, err := strconv.ParseUint(filepath.Base(path), 16, 64); err == nil {
+			blocks[id] = storedBlock{path, pageBytes}
+		}
+	}
+	return blocks
+}
+
+func (y *years) corruptBlocks(d *testDisk) {
+	for _, b := range y.blocksOn(d) {
+		f, err := os.OpenFile(b.path, os.O_WRONLY, 0)
+		y.must(err)
+		_, err = f.WriteAt([]byte("corrupted"), b.offset)
+		y.must(errors.Join(err, f.Close()))
+	}
+}
