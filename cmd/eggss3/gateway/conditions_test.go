@@ -98,6 +98,7 @@ func TestCompleteInterruptedWhileStaged(t *testing.T) {
 			})
 		}},
 		{"expiry", "old", func(*s3.CompleteMultipartUploadInput) error {
+			u.w.Advance(abandonedAfter + time.Hour)
 			return u.clean(u.ctx, eggs.TimeOf(time.Now().Add(abandonedAfter+time.Hour)))
 		}},
 	} {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"eggsfs/client"
@@ -50,6 +51,14 @@ func (g *Gateway) cleanBucket(ctx context.Context, bucket eggs.InodeID, now eggs
 		return unlessGone(err)
 	}
 	uploads, err := g.c.Subdirectories(ctx, base.Target)
+	if slices.ContainsFunc(uploads, func(e client.Entry) bool { return isAbandoned(&e, now) }) {
+		// One wrong clock must not remove uploads: they have to be abandoned by the cluster's clock, too.
+		touched, err := g.c.SetAttr(ctx, base.Target, client.SetAttr{MtimeNow: true})
+		if err != nil {
+			return unlessGone(err)
+		}
+		now = min(now, touched.Mtime)
+	}
 	for _, e := range uploads {
 		if isAbandoned(&e, now) {
 			u := cmp.Or(uploadOf(bucket, base.Target, &e),

@@ -390,9 +390,14 @@ func TestAbort(t *testing.T) {
 	}
 	now := eggs.TimeOf(time.Now())
 	for _, c := range []struct {
-		age  time.Duration
-		want string
-	}{{abandonedAfter - time.Hour, hidden}, {abandonedAfter + time.Hour, ""}} {
+		age, advance time.Duration // by the gateway's clock; of the cluster's clock
+		want         string
+	}{
+		{abandonedAfter + time.Hour, 0, hidden}, // a gateway whose clock was ahead removed running uploads
+		{abandonedAfter - time.Hour, abandonedAfter + time.Hour, hidden},
+		{abandonedAfter + time.Hour, 0, ""},
+	} {
+		u.w.Advance(c.advance)
 		u.must(u.clean(u.ctx, now+eggs.Time(c.age)))
 		if got := u.names(); got != c.want {
 			t.Errorf("after %v there is %q", c.age, got)

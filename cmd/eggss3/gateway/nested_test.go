@@ -32,6 +32,7 @@ func (s *store) innerGateway(top eggs.InodeID) (check func()) {
 func TestSweepKeepsAccounts(t *testing.T) {
 	s := newStore(t)
 	defer s.innerGateway(s.bucket)()
+	s.w.Advance(2 * abandonedAfter)
 	require.NoError(t, s.clean(s.ctx, eggs.TimeOf(time.Now().Add(2*abandonedAfter))))
 }
 
