@@ -11,6 +11,9 @@ import (
 // CodeReplicasDiffer is the finding of fsck about a node whose replicas differ from the majority.
 const CodeReplicasDiffer = "replicas-differ"
 
+// CodeStateDamaged is the problem of a node that exits when it reads a damaged part of its log or state.
+const CodeStateDamaged = "state-damaged"
+
 // checkOverdue is the time without a check after which the weekly timer counts as stopped.
 const checkOverdue = 21 * 24 * time.Hour
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
@@ -94,12 +95,13 @@ func (v *View) majoritiesWithout(nodes []uint64) (verdict Verdict, detail string
 	voting := make(map[replica]bool) // of the nodes that stay
 	leaders := make(map[uint32]*wire.GroupStatus)
 	for _, n := range v.status.Nodes {
+		damaged := slices.ContainsFunc(n.Problems, isDamage) // it may exit at any read
 		for _, g := range n.Groups {
 			leads := g.State == "leader"
 			if leads && g.Term >= leaders[g.Group].GetTerm() {
 				leaders[g.Group] = g
 			}
-			voting[replica{n.Id, g.Group}] = n.Ready && !slices.Contains(nodes, n.Id) &&
+			voting[replica{n.Id, g.Group}] = n.Ready && !damaged && !slices.Contains(nodes, n.Id) &&
 				(leads || g.State == "follower" && g.Leader != 0)
 		}
 	}
@@ -134,6 +136,8 @@ func (v *View) majoritiesWithout(nodes []uint64) (verdict Verdict, detail string
 	}
 	return OK, "every group keeps a majority"
 }
+
+func isDamage(p *wire.Problem) bool { return p.Code == health.CodeStateDamaged }
 
 // judgeFiles checks that no file becomes unreadable.
 func judgeFiles(cost repair.OutageCost) (verdict Verdict, detail string) {

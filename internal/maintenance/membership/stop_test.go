@@ -125,3 +125,14 @@ func TestClassWarnings(t *testing.T) {
 		t.Errorf("without one of two nodes with hard disks: %q", got)
 	}
 }
+
+// TestDamagedNodeIsNoVoter: with another node stopped, each read of the damaged place would stop the cluster.
+func TestDamagedNodeIsNoVoter(t *testing.T) {
+	v := threeNodes()
+	v.status.Nodes[0].Problems = []*wire.Problem{{Code: "state-damaged"}}
+	for i, want := range []Verdict{OK, Refused} {
+		if got, detail := v.majoritiesWithout([]uint64{v.status.Nodes[i].Id}); got != want {
+			t.Errorf("node %d: %s (%s), want %s", i, got, detail, want)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
@@ -90,7 +91,7 @@ func (d *Damage) Problem(me string) *wire.Problem {
 		doing = "this ends if the node can read all its files after a start; otherwise " + doing
 	}
 	return &wire.Problem{
-		Code: "state-damaged", Subject: me, Doing: doing,
+		Code: health.CodeStateDamaged, Subject: me, Doing: doing,
 		What: fmt.Sprintf("the log or state of node %s is damaged: %s", me, d.Cause),
 	}
 }
