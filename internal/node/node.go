@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/maintenance/backup"
+	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/relocate"
 	"eggsfs/internal/maintenance/usage"
 	"eggsfs/internal/model/auth"
@@ -73,13 +74,14 @@ type Node struct {
 
 // tasks are the background tasks besides repair whose state the status or the metrics show.
 type tasks struct {
-	backups  *backup.Scheduler  // nil without automatic backups
-	searcher *relocate.Searcher // nil unless the cluster was restored
-	safety   *safety.Monitor
-	usage    atomic.Pointer[usage.Reporter]
-	volumes  atomic.Pointer[usage.Accountant] // nil unless this node leads the coordinator
-	links    *links.Monitor
-	attempts snapshotAttempts
+	backups   *backup.Scheduler  // nil without automatic backups
+	searcher  *relocate.Searcher // nil unless the cluster was restored
+	safety    *safety.Monitor
+	usage     atomic.Pointer[usage.Reporter]
+	volumes   atomic.Pointer[usage.Accountant] // nil unless this node leads the coordinator
+	collector atomic.Pointer[gc.Collector]
+	links     *links.Monitor
+	attempts  snapshotAttempts
 }
 
 // newNode returns a node of which nothing is open yet. cfg has been validated.

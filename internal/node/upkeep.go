@@ -26,11 +26,13 @@ func (n *Node) isHeld() bool {
 
 // collect runs the collector on the shards that this node leads.
 func (n *Node) collect(ctx context.Context) {
-	gc.NewCollector(gc.Config{
+	g := gc.NewCollector(gc.Config{
 		Client: n.client, Interval: n.cfg.GCInterval, Logger: n.log, Event: n.events.add,
 		Leads: func(s eggs.ShardID) bool { return n.replicas.leads(s) && !n.clock.Verdict().Pauses() && !n.isHeld() },
 		Facts: n.router.Facts, Clock: n.clock.Now,
-	}).Run(ctx)
+	})
+	n.tasks.collector.Store(g)
+	g.Run(ctx)
 }
 
 // reportUsage reports the usage of directories to their parents, for the shards that this node leads.

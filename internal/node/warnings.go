@@ -25,6 +25,13 @@ func (n *Node) warnings() (all []*wire.Problem) {
 		snapshots, _ := c.LocalSnapshots()
 		all = append(all, staleCopies(snapshots, n.clock.Now())...)
 	}
+	if g := n.tasks.collector.Load(); g != nil && g.Failing() {
+		me := display.ShortID(n.id)
+		all = append(all, &wire.Problem{
+			Code: health.CodeGCFailing, Subject: me, What: "garbage collection keeps failing on node " + me,
+			Doing: "deleted files may keep their space; 'eggs gc' prints the cause",
+		})
+	}
 	return all
 }
 

@@ -22,12 +22,13 @@ const (
 	CodeStoreCopyStale  = "store-copy-stale"
 	CodeFsckIncomplete  = "fsck-incomplete"
 	CodeLeakedBlocks    = "leaked-blocks"
+	CodeGCFailing       = "gc-failing"
 )
 
 // WarningCodes lists the codes of all warnings.
 var WarningCodes = []string{
 	CodeLowSpace, CodeVolumeNearLimit, CodeNoBackups, CodeDisksFillUp, CodeDiskSlow, CodeRequestsFail,
-	CodeMirrorAbandoned, CodeStoreCopyStale, CodeFsckIncomplete, CodeLeakedBlocks,
+	CodeMirrorAbandoned, CodeStoreCopyStale, CodeFsckIncomplete, CodeLeakedBlocks, CodeGCFailing,
 }
 
 // problemKey is the code and the subject of a wire.Problem.

@@ -62,9 +62,10 @@ type Collector struct {
 	left  *backoff.List[eggs.InodeID] // files and directories to leave alone for a while
 	only  *purgeScope                 // collected whatever the policies keep; nil: nothing is
 
-	erasing *semaphore.Weighted // erases in flight
-	thinned thinned
-	catalog atomic.Pointer[wire.SnapshotCatalog] // as a sweep last read it
+	erasing  *semaphore.Weighted // erases in flight
+	thinned  thinned
+	failures failures
+	catalog  atomic.Pointer[wire.SnapshotCatalog] // as a sweep last read it
 
 	mu       sync.Mutex
 	blocking map[uint64]bool // the disks that were silent, and neither absent nor retired, at the last round
@@ -117,6 +118,7 @@ func (g *Collector) Run(ctx context.Context) {
 			g.log.Info("collection", "report", r.String())
 		}
 		g.notify(r)
+		g.failures.note(r, time.Now())
 	}
 }
 
