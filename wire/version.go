@@ -79,9 +79,9 @@ import (
 //	               Clients report their load, and locks name a user: see packages load and registration.
 //	               Shards record when files are read: see package atime.
 //	               The charge for shared spans can move to another volume: see package space
-//	23 2026-12-31  absent disks (since 4e3fc8d6). The coordinator marks a silent disk as absent instead of retiring it:
-//	               see packages cdc and placer. Shards record the erases that such a disk has missed: see packages
-//	               raftshard and gc
+//	23 2026-12-31  absent disks (since 4e3fc8d6). The coordinator marks a silent disk as absent and does not retire
+//	               it: see packages cdc and placer. Shards record the erases that such a disk has missed: see
+//	               packages raftshard and gc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //

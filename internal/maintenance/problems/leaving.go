@@ -38,21 +38,29 @@ func (f *Findings) addLeavingDisks(
 	}
 	m := membership.FromStatus(c, st)
 	for _, d := range all {
+		fact := clusterfacts.Disk(st.NewestFacts(), uint64(d))
 		switch n := left[d]; {
 		case n.Blocks == 0:
-		case clusterfacts.Disk(m.Facts, uint64(d)).GetAbsent():
-			tell("disk-leaving", d.String(), doing+"; they count again if the disk returns",
-				"disk %s is absent and still has %d blocks of %d files", d, n.Blocks, n.Files)
+		case fact.GetAbsent():
+			tell("disk-leaving", d.String(), doing+"; they count again if the disk returns", "%s", LeftText(fact, n))
 		case m.HasOnlyGarbage(ctx, d):
 			tell("disk-drained", d.String(), "run 'eggs disk retire "+d.String()+"'",
 				"disk %s is drained, but %d blocks that no file needs can't be erased", d, n.Blocks)
 		default:
-			tell("disk-leaving", d.String(), doing,
-				"disk %s is leaving and still has %d blocks of %d files", d, n.Blocks, n.Files)
+			tell("disk-leaving", d.String(), doing, "%s", LeftText(fact, n))
 		}
 	}
 	if err != nil {
 		tell("leaving-uncounted", "", "ask again", "what is still on %s that blocks leave could not be counted: %s",
 			display.Count(len(all), "disk"), display.ErrorText(err))
 	}
+}
+
+// LeftText says what the shards still have on a disk that blocks leave.
+func LeftText(f *wire.DiskFact, n repair.Left) string {
+	id := eggs.DiskID(f.GetId())
+	if f.GetAbsent() {
+		return fmt.Sprintf("disk %s is absent and still has %d blocks of %d files", id, n.Blocks, n.Files)
+	}
+	return fmt.Sprintf("disk %s is leaving and still has %d blocks of %d files", id, n.Blocks, n.Files)
 }

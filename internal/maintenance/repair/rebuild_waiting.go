@@ -95,7 +95,8 @@ func (r *round) wait(f fileInPass, s *client.BlockSpan, need spanNeed) {
 		span.NoParity = 1
 	}
 	why := &eggs.Error{Op: "repair.Rebuild", Inode: f.file, Kind: eggs.NoSpace, Err: fmt.Errorf(
-		"a span of %s needs a further disk with %d bytes free beyond the headroom for writers", s.Parity, s.BlockSize())}
+		"a span of %s needs a further disk with %d bytes free beyond the headroom for writers",
+		s.Parity, s.BlockSize())}
 	r.sched.count.failed.Add(1)
 	r.sched.notify(why)
 	r.postpone(f.pass, f.file.Shard())

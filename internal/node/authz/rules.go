@@ -78,7 +78,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
 		"set_object_lock begin_link end_link record_search relocate_span make_stub retarget settle_stub " +
-		"report_stored move_charge guard_volume count_link recheck_link scan_links",
+		"report_stored move_charge guard_volume count_link recheck_link scan_links settle_erases",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.

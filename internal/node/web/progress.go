@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/maintenance/repair"
 )
 
@@ -63,8 +64,7 @@ func (m *members) leavingDisks(left map[eggs.DiskID]repair.Left) (all []task) {
 		switch on := left[eggs.DiskID(f.Id)]; {
 		case (f.Retired || f.Absent) && on.Blocks > 0:
 			t.left = on.Blocks
-			t.What = fmt.Sprintf("disk %s is leaving and still has %d blocks of %d files", eggs.DiskID(f.Id), on.Blocks,
-				on.Files)
+			t.What = problems.LeftText(f, on)
 		case !f.Retired && f.Draining && !m.nodes[f.Node].GetDraining():
 			t.left = m.served[f.Id].GetBlocks()
 			t.What = fmt.Sprintf("disk %s is leaving and still has %d blocks", eggs.DiskID(f.Id), t.left)
