@@ -55,7 +55,7 @@ type explainedBlock struct {
 	Disk   string `json:"disk"`
 	Node   string `json:"node"`
 	Domain string `json:"domain"`
-	State  string `json:"state"` // good, draining, out of reach, retired, damaged; with --check missing, wrong
+	State  string `json:"state"` // good, draining, out of reach, absent, retired, damaged; with --check missing, wrong
 }
 
 func explainCommand(o *options) *cobra.Command {

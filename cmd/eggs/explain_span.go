@@ -50,7 +50,7 @@ func (e *explainer) blockState(ctx context.Context, s *client.BlockSpan, b *wire
 	state := e.topology.State(disk, false)
 	switch {
 	case state == safety.Gone:
-		x.State = "retired"
+		x.State = e.leaving[disk].String() // retired or absent
 	case state == safety.Down:
 		x.State = "out of reach"
 	case e.leaving[disk] != clusterfacts.Stays: // a retired disk that is served can be read, too

@@ -26,7 +26,7 @@ type Checker struct {
 	gone []eggs.DiskID // when it was created
 }
 
-// NewChecker reads which disks are retired.
+// NewChecker reads which disks are gone.
 func NewChecker(ctx context.Context, c *client.Client) (*Checker, error) {
 	facts, err := clusterfacts.Fetch(ctx, c)
 	if err != nil {

@@ -3,7 +3,7 @@
 //
 // A file is in a class if one of its spans is:
 //
-//	lost          fewer than D blocks exist: the others are damaged or on retired disks
+//	lost          fewer than D blocks exist: the others are damaged, or on disks that are gone (Topology.Gone)
 //	unavailable   not lost, but fewer than D blocks can be read now
 //	degraded      can be read, but a block is damaged or on a disk that is down or retired
 //	below policy  has fewer blocks than its policy asked for when it was written, or has the parity of an earlier

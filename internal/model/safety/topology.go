@@ -13,7 +13,7 @@ type Topology struct {
 	Nodes  map[eggs.DiskID]eggs.NodeID // the node of each disk, served or not
 	Parity uint8                       // the fewest parity blocks in the default policy, at most FullParity
 	Down   []eggs.DiskID               // disks that no node serves and that may come back, sorted
-	Gone   []eggs.DiskID               // retired disks that no node serves, sorted
+	Gone   []eggs.DiskID               // those that are retired, or absent although their node runs, sorted
 
 	Domains map[eggs.NodeID]uint64 // see Place.Domain
 	Digest  uint64                 // of the places of all disks; 0: unknown
@@ -41,7 +41,7 @@ func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
 		t.Nodes[id] = eggs.NodeID(d.Node) // all nodes agree on the facts, also while a disk moves
 		switch {
 		case served[d.Id]:
-		case d.Retired:
+		case d.Retired, d.Replaced, d.Absent && alive[d.Node]:
 			t.Gone = append(t.Gone, id)
 		default:
 			t.Down = append(t.Down, id)
