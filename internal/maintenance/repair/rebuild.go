@@ -55,6 +55,7 @@ type round struct {
 	waiting   [eggs.Shards][]Waiting // by pass; nil: the shard was not surveyed
 	done      int                    // spans that got new blocks
 	failed    error                  // why the last file that failed did
+	noSpace   error                  // why the last span that waits does
 	skipped   bool                   // a file was left out, because it had failed before
 	err       error                  // why a shard could not be scanned
 }

@@ -2,10 +2,12 @@ package repair_test
 
 import (
 	"testing"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -68,4 +70,30 @@ func TestAbsentDisk(t *testing.T) {
 			noLeaks(t, w, c)
 		})
 	}
+}
+
+// TestRepairWaitsForDisks: spans without a place are counted for the status, and go on when there is one.
+func TestRepairWaitsForDisks(t *testing.T) {
+	w, c := newLargeWorld(t)
+	id, _ := putBytes(t, c, "f", 60_000)
+	var used, unused []eggs.DiskID
+	for _, d := range w.Disks() {
+		if on(t, c, []eggs.InodeID{id}, d.ID) > 0 {
+			used = append(used, d.ID)
+		} else {
+			unused = append(unused, d.ID)
+			w.SetDisk(bg, c, d.ID, "draining")
+		}
+	}
+	w.SetDisk(bg, c, used[0], "absent")
+	if _, err := newCommand(c).once(used[:1]); eggs.KindOf(err) != eggs.NoSpace {
+		t.Errorf("eggs migrate: %v", err)
+	}
+	m := newLocal(c, repair.AllShards{}, repair.SchedulerConfig{Interval: 20 * time.Millisecond})
+	background(t, m.Run)
+	wait.Until(t, "the span waits", func() bool { return m.Waiting().Spans == 1 })
+	w.SetDisk(bg, c, unused[0], "")
+	wait.Until(t, "it is rebuilt", func() bool {
+		return m.Waiting() == repair.Waiting{} && on(t, c, []eggs.InodeID{id}, unused[0]) == 1
+	})
 }

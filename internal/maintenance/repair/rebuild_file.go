@@ -166,7 +166,7 @@ func (f *fileRepair) span(ctx context.Context, s *client.BlockSpan) error {
 			return err
 		}
 		if len(need.damaged) == 0 {
-			sc.waiting.set(f.file.Shard(), nil) // there is space again, and the round may last for days
+			sc.waiting.lower(f.file.Shard(), waitingOf(s, need))
 		}
 		f.r.update(func() { f.r.done++ })
 	}

@@ -180,11 +180,7 @@ func (sc *Scheduler) runRounds(ctx context.Context) {
 		if err := r.run(ctx); err != nil && ctx.Err() == nil {
 			sc.log.Info("repair", "err", err)
 		}
-		for shard, found := range r.waiting {
-			if found != nil {
-				sc.waiting.set(eggs.ShardID(shard), found)
-			}
-		}
+		sc.waiting.settle(r)
 		next = sc.cfg.Interval
 		if r.done > 0 {
 			next = time.Millisecond // there may be more
@@ -203,7 +199,7 @@ func (sc *Scheduler) Once(ctx context.Context, disks []eggs.DiskID) error {
 			failed = r.failed
 		}
 		if err == nil && r.done == 0 {
-			err = failed
+			err = cmp.Or(failed, r.noSpace)
 		}
 		if err != nil {
 			return &eggs.Error{Op: "repair.Migrate", Err: err}
