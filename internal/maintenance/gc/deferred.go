@@ -2,35 +2,40 @@ package gc
 
 import (
 	"context"
+	"sync"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/wire"
 )
 
-// settleDeferred erases the blocks of a shard that disks have missed while they were absent. It leaves the disks that
-// are still away.
+// settlePages is how many pages of deferred erases a round does for each shard and disk. The backlog of a long absence
+// must not hold up the deletions that free the other disks.
+const settlePages = 2
+
+// settleDeferred erases blocks of a shard that disks have missed while they were absent. It leaves the disks that are
+// still away.
 func (g *Collector) settleDeferred(ctx context.Context, shard eggs.ShardID, disks []uint64, t *tally) {
+	var wg sync.WaitGroup
 	for _, disk := range disks {
-		facts, err := g.facts.Get(ctx)
-		if err != nil {
-			t.check(err)
-			return
-		}
-		if f := clusterfacts.Disk(facts, disk); f.GetRetired() || f.GetSilentSince() == 0 {
-			t.check(g.settleDisk(ctx, shard, disk, t))
+		if f := g.diskFact(ctx, disk); f.GetRetired() || f.GetSilentSince() == 0 {
+			wg.Go(func() { t.check(g.settleDisk(ctx, shard, disk, t)) })
 		}
 	}
+	wg.Wait()
 }
 
 // settleDisk works through the deferred erases of one disk, and stops at a page of which it can erase nothing.
 func (g *Collector) settleDisk(ctx context.Context, shard eggs.ShardID, disk uint64, t *tally) (failed error) {
-	for v := (&wire.SettleErases{Disk: disk}); ; {
+	v := &wire.SettleErases{Disk: disk}
+	for pages := 0; ; pages++ {
 		reply, err := g.change(ctx, shard, &wire.Verb{Verb: &wire.Verb_SettleErases{SettleErases: v}})
 		if err != nil {
 			return err
 		}
 		t.add(func(r *Report) { r.Blocks += len(v.Proofs) })
+		if pages == settlePages {
+			return failed
+		}
 		var erases []*blockErase
 		for _, cert := range reply.Results[0].GetSpanCondemned().GetErase() {
 			erases = append(erases, &blockErase{cert: cert})
