@@ -30,7 +30,10 @@ func (s *Server) measure(to metrics.Sink) {
 
 // health returns the exit code of 'eggs status --exit-code'.
 func (s *Server) health() float64 {
-	st, err := s.fullStatus()
+	st, err := s.cluster()
+	if err == nil && st.Health == client.Healthy { // otherwise a survey would read much, and change nothing
+		st, err = s.fullStatus()
+	}
 	switch {
 	case err != nil || st.Health == client.Unavailable:
 		return 2
