@@ -42,6 +42,10 @@ func (n *Node) openBackups() error {
 	return nil
 }
 
+// hasBackupDir reports whether an operator has chosen the directory. A failure of the default backups is only a
+// warning, so that an upgrade does not degrade a cluster whose disks are too small for them.
+func (n *Node) hasBackupDir() bool { return n.dir.Identity().Backup != nil }
+
 // rememberBackupMount stores the mount point of the backup directory.
 func (n *Node) rememberBackupMount(mountPoint string) error {
 	var stopped error

@@ -133,7 +133,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	if p := n.searchProblem(me); p != nil {
 		all = append(all, p)
 	}
-	if p := backupProblem(me, st.Backup, time.Now()); p != nil {
+	if p := backupProblem(me, st.Backup, time.Now()); p != nil && n.hasBackupDir() {
 		all = append(all, p)
 	}
 	if p := n.movedProblem(); p != nil && n.noMajority(st.Facts) != "" {

@@ -25,6 +25,9 @@ func (n *Node) warnings() (all []*wire.Problem) {
 		snapshots, _ := c.LocalSnapshots()
 		all = append(all, staleCopies(snapshots, n.clock.Now())...)
 	}
+	if p := backupProblem(display.ShortID(n.id), n.backupStatus(), time.Now()); p != nil && !n.hasBackupDir() {
+		all = append(all, p)
+	}
 	if g := n.tasks.collector.Load(); g != nil && g.Failing() {
 		me := display.ShortID(n.id)
 		all = append(all, &wire.Problem{
