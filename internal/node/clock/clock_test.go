@@ -176,3 +176,27 @@ func TestAgreedTimeOutlastsSilence(t *testing.T) {
 		want("after its removal", 0)
 	})
 }
+
+// TestMeet: a node gets no raft connection before a comparison, and needs no further ping for the next connection.
+func TestMeet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(1, "", slog.New(slog.DiscardHandler), func(string, string) {})
+		right := eggs.TimeOf(time.Now().Add(-time.Hour))
+		meet := func(failure error) error {
+			return c.Meet(t.Context(), Cluster{
+				Stored: func() eggs.Time { return 0 },
+				Ping: func(context.Context, eggs.NodeID) (*wire.Pong, error) {
+					return &wire.Pong{Clock: int64(right)}, failure
+				},
+			}, 2)
+		}
+		if meet(eggs.Timeout) == nil {
+			t.Error("a node may connect without a comparison")
+		}
+		for _, failure := range []error{nil, eggs.Timeout} {
+			if err := meet(failure); err != nil || c.Now() != right {
+				t.Errorf("the time is off by %v: %v", time.Duration(c.Now()-right), err)
+			}
+		}
+	})
+}

@@ -39,7 +39,9 @@ func TestWrongClockAtColdStart(t *testing.T) {
 			_ = s.Stop(s.Servers) // no node is left to take the leaderships
 			time.Sleep(5 * time.Minute)
 			require.NoError(s.t, wrong.Shift(shift))
-			require.NoError(s.t, inParallel(s.Servers[:2], (*Server).Start))
+			require.NoError(s.t, wrong.Start())
+			time.Sleep(10 * time.Second) // alone, it must not come to trust its clock
+			require.NoError(s.t, s.Servers[0].Start())
 			s.connect()
 			mkdirs()
 			require.NoError(s.t, wrong.Shift(0))
