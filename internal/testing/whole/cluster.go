@@ -41,6 +41,8 @@ type Server struct {
 	clock string // the file with the offset of its clock
 	log   *os.File
 
+	backups string // see node.Config.BackupDir
+
 	mu   sync.Mutex // guards node; never held while anything waits
 	node *node.Node // nil while it does not run
 }
@@ -122,7 +124,7 @@ func (s *Server) config() node.Config {
 	return node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
 		BlockServices: s.disks, Disks: s.paths, Reserve: diskReserve, GCInterval: gcInterval,
-		Network: s.host, Roles: s.roles, BlockTLS: s.c.blockTLS,
+		Network: s.host, Roles: s.roles, BlockTLS: s.c.blockTLS, BackupDir: s.backups,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
 		TestDisks: config.TestDisks{Space: s.c.diskSpace, Fault: s.c.diskFault},
 		Logger:    slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),

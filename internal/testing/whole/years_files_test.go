@@ -30,6 +30,8 @@ const (
 	smallSpanBytes = 128 << 10
 	largeSpanBytes = 1600 << 10
 	largeFileBytes = 1440 << 10 // at least; a few have a second span
+	// On two of three nodes, the first parity blocks leave 6 % of a disk free. That is only two blocks of a large file.
+	outageFileBytes = largeFileBytes / 4
 )
 
 // fileSet is a directory whose files are written together, and deleted together.
@@ -73,9 +75,9 @@ func (y *years) forgetExpired() {
 	}
 }
 
-// belowTarget reports whether the files and the disks' reserves take less than fillPercent of all disks.
+// belowTarget reports whether the files, the disks' reserves and a further set take less than fillPercent of all disks.
 func (y *years) belowTarget() bool {
-	stored := len(y.disks) * diskReserve
+	stored := len(y.disks)*diskReserve + 2*largeFileBytes
 	for _, set := range y.sets {
 		stored += set.stored
 	}
@@ -89,8 +91,12 @@ func (y *years) work() {
 	if !y.belowTarget() {
 		y.writeSet(smallSpanBytes)
 	}
+	size := largeFileBytes
+	if len(y.defects) > 0 {
+		size = outageFileBytes
+	}
 	for y.belowTarget() {
-		y.writeSet(largeFileBytes)
+		y.writeSet(size)
 	}
 	y.event("users have worked; per cent used: %s", y.fills())
 }

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/health"
 	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
@@ -75,8 +74,7 @@ func (y *years) awaitHealthy() {
 		if err != nil {
 			return err
 		}
-		// The data directories and the disks are on no drive, so the nodes choose no place for backups.
-		codes := slices.DeleteFunc(codesOf(sent), func(code string) bool { return code == health.CodeNoBackups })
+		codes := codesOf(sent)
 		if !slices.Equal(codes, last) {
 			y.event("notification: %v; per cent used: %s", codes, y.fills())
 		}

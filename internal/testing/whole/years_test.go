@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/problems"
 	"eggsfs/internal/node"
+	"eggsfs/internal/node/config"
 	"eggsfs/internal/testing/needs"
 )
 
@@ -121,6 +123,9 @@ func runYears(t *testing.T, seed uint64) {
 		y.event("---- %s", in.name)
 		names = append(names, in.name)
 		y.work()
+		// Skipped time rebalances nothing, so some disks may still be full, and new spans crowded on the other nodes.
+		y.awaitHealthy()
+		y.checkRedundancy()
 		in.begin(y)
 		y.endure()
 		y.skip(day)
@@ -142,6 +147,7 @@ func (y *years) install() {
 		s, err := y.add()
 		y.must(err)
 		s.disks = 0
+		s.backups = config.BackupsOff // the default share of such small disks holds no two backups
 		if i >= y.metadataNodes {
 			s.roles = node.RoleBlock
 		}
@@ -149,6 +155,8 @@ func (y *years) install() {
 			y.newDisk(s, eggs.ClassAny)
 		}
 	}
+	y.Servers[0].backups = filepath.Join(y.dir, "backups")
+	y.must(os.Mkdir(y.Servers[0].backups, 0o700))
 	y.must(y.Begin())
 	y.connect()
 }
