@@ -15,7 +15,7 @@ func waitingProblems(me string, w repair.Waiting) []*wire.Problem {
 	if w.Spans == 0 {
 		return nil
 	}
-	parity := "all still have parity"
+	parity := "these still have parity"
 	if w.NoParity > 0 {
 		parity = fmt.Sprintf("%d of them have no parity left", w.NoParity)
 	}

@@ -60,6 +60,7 @@ func (n *Node) openRepair() error {
 	n.tasks.safety = safety.NewMonitor(ledShards{n.replicas, n.router, n.client, n.writes}, n.log)
 	worker := repair.NewWorker(n.client, repair.WorkerConfig{
 		Rate: n.cfg.RepairRate, Disks: len(n.dir.Identity().Disks), Background: true, Logger: n.log,
+		Facts: n.router.Facts,
 	})
 	dispatcher := repair.NewDispatcher(worker, n.sendReplacement, rand.Uint64())
 	shards := localShards{&n.replicas.shards, n.replicas.leads}

@@ -56,7 +56,7 @@ type round struct {
 	done      int                    // spans that got new blocks
 	failed    error                  // why the last file that failed did
 	noSpace   error                  // why the last span that waits does
-	skipped   bool                   // a file was left out, because it had failed before
+	skipped   bool                   // a file was left out that must soon be tried again
 	err       error                  // why a shard could not be scanned
 }
 

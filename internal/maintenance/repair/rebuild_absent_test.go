@@ -97,3 +97,22 @@ func TestRepairWaitsForDisks(t *testing.T) {
 		return m.Waiting() == repair.Waiting{} && on(t, c, []eggs.InodeID{id}, unused[0]) == 1
 	})
 }
+
+// TestQueuedRepairEndsAtReturn: requests that waited for the repair rate replaced intact blocks of a node that was back.
+func TestQueuedRepairEndsAtReturn(t *testing.T) {
+	_, c := newLargeWorld(t)
+	id, _ := putBytes(t, c, "f", 60_000)
+	spans, _, err := c.BlockSpans(bg, id, 0)
+	require.NoError(t, err)
+	disk := spans[0].Blocks[0].Disk
+	for _, fact := range []*wire.DiskFact{{Id: disk, Absent: true}, {Id: disk}, {Id: disk, Draining: true}} {
+		facts := func() *wire.Facts { return &wire.Facts{Disks: []*wire.DiskFact{fact}} }
+		reply, err := repair.NewWorker(c, repair.WorkerConfig{Facts: facts}).Serve(bg, &wire.ReplaceBlocks{
+			File: uint64(id), Old: spans[0].BlockIDs(), Positions: []uint32{0}, Repair: true,
+		})
+		require.NoError(t, err)
+		if moved := on(t, c, []eggs.InodeID{id}, eggs.DiskID(disk)) == 0; moved != fact.Draining {
+			t.Fatalf("%v: moved is %v; %v", fact, moved, reply)
+		}
+	}
+}

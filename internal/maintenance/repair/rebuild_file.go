@@ -162,7 +162,13 @@ func (f *fileRepair) span(ctx context.Context, s *client.BlockSpan) error {
 			return nil
 		}
 		part.dead = all.dead
-		if err := sc.replace(ctx, s, part); err != nil {
+		err := sc.replace(ctx, s, part)
+		if eggs.KindOf(err) == eggs.NoSpace && len(need.damaged) == 0 { // the cluster map was behind
+			f.r.wait(f.fileInPass, s, need)
+			f.r.update(func() { f.r.skipped = f.r.skipped || need.noParity })
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 		if len(need.damaged) == 0 {

@@ -8,8 +8,11 @@ import (
 	"eggsfs/wire"
 )
 
+// blockOverhead covers the header and the page checksums with which a disk stores a block.
+const blockOverhead = 128 << 10
+
 // spare returns the bytes that repair may use on a disk without taking the writers' headroom.
-func spare(d *wire.RouteDisk) uint64 { return d.Free - min(d.Free, d.Headroom) }
+func spare(d *wire.RouteDisk) uint64 { return d.Free - min(d.Free, d.Headroom+blockOverhead) }
 
 // spaceIndex sums up the space of the disks that can take blocks.
 type spaceIndex struct {

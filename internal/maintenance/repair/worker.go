@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/wire"
 )
@@ -35,7 +36,9 @@ type WorkerConfig struct {
 	// Background makes transfers yield to those of clients in the disks' queues. Nodes set it; the command line runs at
 	// the rate that its user asks for.
 	Background bool
-	Logger     *slog.Logger // default: discard
+	// Facts returns the facts as this node has them. With it, a repair that has waited ends if its disk is back.
+	Facts  func() *wire.Facts
+	Logger *slog.Logger // default: discard
 }
 
 // Worker gives spans new blocks: it reads or reconstructs the blocks, writes them to other disks and swaps them in. It
@@ -44,6 +47,7 @@ type Worker struct {
 	c          client.Operator
 	log        *slog.Logger
 	background bool
+	facts      func() *wire.Facts // may be nil
 
 	limit     *throttle           // of work that is found and done here
 	sent      *throttle           // of work that is found here, and that a Dispatcher sends to nodes
@@ -71,7 +75,7 @@ func NewWorker(c client.Operator, cfg WorkerConfig) *Worker {
 		sent = newThrottle(-1)
 	}
 	return &Worker{
-		c: c, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), background: cfg.Background,
+		c: c, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), background: cfg.Background, facts: cfg.Facts,
 		limit: limit, sent: sent, served: pacer{rate: cfg.Rate},
 		memory: semaphore.NewWeighted(memory), maxMemory: memory,
 	}
@@ -109,6 +113,9 @@ func (w *Worker) work(ctx context.Context, s *client.BlockSpan, r replacement) o
 	if r.widen {
 		return outcome{err: w.widen(ctx, s, r)}
 	}
+	if err := w.checkNeeded(ctx, s, r); err != nil {
+		return outcome{err: err}
+	}
 	var rec *client.Recovered
 	err := retryBusy(ctx, func() (err error) {
 		rec, err = w.c.RecoverBlocks(ctx, s, r.at)
@@ -122,6 +129,9 @@ func (w *Worker) work(ctx context.Context, s *client.BlockSpan, r replacement) o
 		return outcome{err: err, unreadable: unreadable}
 	}
 	defer rec.Release()
+	if err := w.checkNeeded(ctx, s, r); err != nil { // reads wait in the disks' queues
+		return outcome{err: err}
+	}
 	var out outcome
 	if !r.repair {
 		out.bad = rec.Bad
@@ -135,6 +145,27 @@ func (w *Worker) work(ctx context.Context, s *client.BlockSpan, r replacement) o
 	w.count.rebuilt.Add(uint64(n - rec.Copied))
 	w.log.Debug("a span has new blocks", "file", s.File, "offset", s.Offset, "blocks", n, "rebuilt", n-rec.Copied)
 	return out
+}
+
+// checkNeeded fails with Kind Conflict if a repair would replace an intact block on a disk that stays. Its disk may
+// have returned while the request waited for a rate or a slot.
+func (w *Worker) checkNeeded(ctx context.Context, s *client.BlockSpan, r replacement) error {
+	if !r.repair || w.facts == nil {
+		return nil
+	}
+	table := NewPlacement(w.c.Routes()).table
+	for _, i := range r.at {
+		b := s.Blocks[i]
+		if !table.Alive(eggs.DiskID(b.Disk)) || slices.Contains(s.Damaged, b.Block) {
+			continue
+		}
+		why := clusterfacts.LeavingDisks(w.facts())[eggs.DiskID(b.Disk)]
+		stays := why == clusterfacts.Stays || why == clusterfacts.Absent
+		if stays && w.c.CheckBlock(ctx, b) == nil {
+			return eggs.E("repair.Rebuild", eggs.Conflict, "block "+eggs.BlockID(b.Block).String()+" is in use again")
+		}
+	}
+	return nil
 }
 
 // placing is what a client that can name the disks of new blocks has in addition to client.Operator.
