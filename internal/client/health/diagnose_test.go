@@ -206,6 +206,9 @@ func TestDiagnosis(t *testing.T) {
 			s.lose(2, 1)
 			s.facts.Disks[3].SilentSince = int64(time.Hour)
 		}, Degraded, []string{"disk 00000015 of node 00000002 is missing → --disk … rebuilt after 1h offline … retire --lost"}},
+		{"a disk has moved, and its old node still has the path", 3, func(s scene) {
+			s.Nodes[1].Disks = append(s.Nodes[1].Disks, &wire.DiskStatus{Id: s.disk(1, 0).Id, Error: "unmounted"})
+		}, Healthy, nil},
 		{"a node has a copy of another node's disk", 3, func(s scene) {
 			s.Nodes[1].Disks = append(s.Nodes[1].Disks, &wire.DiskStatus{Path: "/mnt/d9", Error: "it is a copy of disk 1"})
 		}, Degraded, []string{"disk /mnt/d9 of node 00000002 does not serve: it is a copy → do not retire the original"}},

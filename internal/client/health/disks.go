@@ -43,6 +43,7 @@ func (e *diagnosis) missingDisks() {
 						"disk %s of node %s was retired (%s) and takes no new blocks",
 						disk(d), display.ShortID(n.Id), f.Why)
 				}
+			case d.Id != 0 && e.served[d.Id] != nil && f.GetNode() != n.Id: // it has moved to another node
 			case strings.Contains(d.Error, "--disk"): // the disk may be intact: the node was started without it
 				reported[d.Id] = true
 				e.missing(f, d, n.Id, PlainCause(d.Error))

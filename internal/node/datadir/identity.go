@@ -76,7 +76,7 @@ type Disk struct {
 	ID    string `json:"id"` // "" until formatted
 
 	Retired bool `json:"retired,omitempty"` // permanent; another disk may take its path, see ReplaceRetiredDisks
-	Absent  bool `json:"absent,omitempty"`  // as in the facts; the same holds, but it may return
+	Absent  bool `json:"absent,omitempty"`  // or on another node; the same holds, but it may return
 	Added   bool `json:"added,omitempty"`   // by AddDisk; it is served although --disk does not name it
 	Vacated bool `json:"vacated,omitempty"` // its disk is at another path now, so this may be a bare mount point
 

@@ -26,8 +26,9 @@ func (id *Identity) MarkRetired(facts *wire.Facts) (changed bool) {
 		if f == nil || d.Retired {
 			continue
 		}
-		changed = changed || f.Retired || d.Absent != f.Absent
-		d.Retired, d.Absent = f.Retired, f.Absent
+		absent := f.Absent || f.Node != uint64(id.NodeID())
+		changed = changed || f.Retired || d.Absent != absent
+		d.Retired, d.Absent = f.Retired, absent
 	}
 	return changed
 }
