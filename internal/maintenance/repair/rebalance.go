@@ -57,6 +57,7 @@ type rebalancer struct {
 	pause    backoff.Pause
 	open     int                  // the most disks that were open since the fill became uneven
 	received map[eggs.DiskID]bool // in the last round
+	deferred bool                 // some round since the last pause has left a possible move to chance
 	cursors  map[eggs.DiskID]*diskCursor
 	led      []eggs.ShardID // see noticeNewShards
 }
@@ -271,9 +272,10 @@ func (r *rebalancer) ended(round *rebalanceRound) {
 	for _, d := range round.empty {
 		r.fixed[d] = true
 	}
+	r.deferred = r.deferred || round.deferred
 	switch {
 	case len(round.received) > 0:
-		r.pause = backoff.Pause{}
+		r.pause, r.deferred = backoff.Pause{}, false
 	case round.interrupted:
 	case len(round.empty) > 0: // the other disks have new targets, and the next round tries those
 		r.stuck = stuck
@@ -281,6 +283,10 @@ func (r *rebalancer) ended(round *rebalanceRound) {
 		r.pause = backoff.Pause{}.Double(time.Now(), retryFirst, retryFirst)
 	default:
 		longest := stuckLongest
+		if r.deferred { // the plan without the fixed disks has hidden that move
+			longest = retryFirst
+		}
+		r.deferred = false
 		if round.failure != nil {
 			longest = retryLongest
 			r.sched.log.Info("blocks could not be moved to emptier disks", "err", round.failure)
