@@ -120,6 +120,7 @@ func TestAlertsHaveCounterparts(t *testing.T) {
 // codes returns the health, and the codes of all that a notification would have.
 func (s alertScene) codes() []string {
 	s.Problems = append(s.Problems, s.node.problems(s.NodeStatus)...)
+	s.Warnings = append(s.Warnings, s.node.warnings(s.NodeStatus)...)
 	s.in.Nodes = []*wire.NodeStatus{s.NodeStatus}
 	r := health.Diagnose(*s.in)
 	all := []string{r.State}

@@ -104,7 +104,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	st.Lineage, st.Backup, st.Snapshots = id.Lineage.Message(), n.backupStatus(), n.snapshotSummary()
 	st.Mirrors = abridgeMirrors(n.mirrorSummary())
 	st.Problems, st.DataStalled = n.problems(st), n.replicas.stalled()
-	st.Warnings = n.warnings()
+	st.Warnings = n.warnings(st)
 	st.Check = id.Check
 	st.Notes = dataNotes(n.id.String()[:8], n.cfg.Data, n.replicas.host.LogHealth())
 	return st

@@ -17,7 +17,7 @@ import (
 )
 
 // warnings returns the warnings that the rest of this node's status does not show.
-func (n *Node) warnings() (all []*wire.Problem) {
+func (n *Node) warnings(st *wire.NodeStatus) (all []*wire.Problem) {
 	if n.web != nil {
 		all = n.web.SpaceWarnings()
 	}
@@ -25,7 +25,7 @@ func (n *Node) warnings() (all []*wire.Problem) {
 		snapshots, _ := c.LocalSnapshots()
 		all = append(all, staleCopies(snapshots, n.clock.Now())...)
 	}
-	if p := backupProblem(display.ShortID(n.id), n.backupStatus(), time.Now()); p != nil && !n.hasBackupDir() {
+	if p := backupProblem(display.ShortID(n.id), st.Backup, time.Now()); p != nil && !n.hasBackupDir() {
 		all = append(all, p)
 	}
 	if g := n.tasks.collector.Load(); g != nil && g.Failing() {
