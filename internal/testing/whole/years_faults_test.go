@@ -152,6 +152,12 @@ func (y *years) diskDies(d *testDisk) {
 // diskCorrupts damages all blocks of a disk. Skipped time does not advance the disks' scrubs, so `eggs scrub` stands in
 // for them, unless the site is off until their next pass is due.
 func (y *years) diskCorrupts(d *testDisk) {
+	y.await("a new disk has been filled", func() error { // skipped time rebalances nothing
+		if n := len(y.blocksOn(d)); n < 24 {
+			return fmt.Errorf("%s has %d blocks, and a few bad ones are no fault of a drive", d, n)
+		}
+		return nil
+	})
 	y.needsReplacement(d, "corrupts its blocks")
 	y.corruptBlocks(d)
 	if y.oneIn(4) {
