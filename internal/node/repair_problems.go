@@ -24,6 +24,6 @@ func waitingProblems(me string, w repair.Waiting) []*wire.Problem {
 		What: fmt.Sprintf("the repair of %s in the shards of node %s waits for %s on other disks; %s",
 			display.Count(w.Spans, "span"), me, humanize.IBytes(w.Bytes), parity),
 		Doing: "bring back the missing disks, add disks, or delete files: each block of a span needs a disk of its " +
-			"own, and repair leaves up to a tenth of each disk to writers",
+			"own, and repair leaves headroom for writers",
 	}}
 }

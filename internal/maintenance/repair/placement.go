@@ -17,9 +17,10 @@ const maxAvoid = 950
 
 // Placement judges where the blocks of spans are, by one cluster map.
 type Placement struct {
-	table *placement.Table
-	open  []*wire.RouteDisk // disks that can take blocks
-	space spaceIndex
+	table         *placement.Table
+	open          []*wire.RouteDisk // disks that can take blocks
+	space         spaceIndex
+	memberDomains int // failure domains with disks, served or not
 
 	mu      sync.Mutex
 	facts   *wire.Facts // from which limits follow
@@ -38,6 +39,7 @@ func NewPlacement(r *wire.Routes) *Placement {
 	p := latest.Load()
 	if p == nil || p.table != t {
 		p = &Placement{table: t, open: t.Open(), space: newSpaceIndex(t.Open())}
+		p.memberDomains = int(r.GetMemberDomains())
 		latest.Store(p)
 	}
 	return p

@@ -128,7 +128,9 @@ func (r *round) whyLeaves(disk eggs.DiskID) clusterfacts.Leaving {
 func (r *round) sortNeed(s *client.BlockSpan, isBad func(position int) bool) (need spanNeed) {
 	missing, down := 0, *r.down.Load()
 	for i, b := range s.Blocks {
-		leaves := r.whyLeaves(eggs.DiskID(b.Disk)) != clusterfacts.Stays
+		why := r.whyLeaves(eggs.DiskID(b.Disk))
+		need.absent = need.absent || why == clusterfacts.Absent
+		leaves := why != clusterfacts.Stays
 		lacks := isBad(i) || down[eggs.DiskID(b.Disk)]
 		switch {
 		case leaves && lacks:

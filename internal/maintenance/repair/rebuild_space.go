@@ -18,11 +18,14 @@ func spare(d *wire.RouteDisk) uint64 { return d.Free - min(d.Free, d.Headroom+bl
 type spaceIndex struct {
 	tight       []*wire.RouteDisk // their headroom may keep a block out
 	roomy       int               // disks with spare space
+	domains     int               // failure domains
 	used, spare uint64            // bytes
 }
 
 func newSpaceIndex(open []*wire.RouteDisk) (x spaceIndex) {
+	domains := map[string]bool{}
 	for _, d := range open {
+		domains[d.Domain] = true
 		if d.Headroom > 0 && spare(d) < eggs.MaxBlock {
 			x.tight = append(x.tight, d)
 		}
@@ -32,6 +35,7 @@ func newSpaceIndex(open []*wire.RouteDisk) (x spaceIndex) {
 		x.used += d.Capacity - min(d.Free, d.Capacity)
 		x.spare += spare(d)
 	}
+	x.domains = len(domains)
 	return x
 }
 
@@ -42,6 +46,7 @@ type spanNeed struct {
 	draining []int // the others on leaving disks
 	noParity bool  // the span can lose no further block
 	down     int   // disks of the cluster that are silent or retired
+	absent   bool  // one of dead is on an absent disk
 }
 
 // fit returns the part of a span's repair for which there is space now, which may be empty. Only the first parity
@@ -55,6 +60,8 @@ func (p *Placement) fit(s *client.BlockSpan, need spanNeed) replacement {
 		r.at = need.damaged
 	case need.noParity && len(need.dead) > 0 && (len(all) == 1 || places < len(all) || p.scarce(s, need)):
 		r.at = all[:p.places(s, 1, (*wire.RouteDisk).GetFree)]
+	case need.absent && !need.noParity && p.lacksDomain(s) && p.scarce(s, need):
+		// Every span has lost its parity. Other leaders may be behind, and would have to take the headroom.
 	default:
 		r.at = slices.Sorted(slices.Values(all[:places]))
 		r.keepHeadroom = true
@@ -81,6 +88,11 @@ func (p *Placement) places(s *client.BlockSpan, limit int, space func(*wire.Rout
 		}
 	}
 	return n
+}
+
+// lacksDomain reports whether a failure domain is away without which a span can't be spread safely.
+func (p *Placement) lacksDomain(s *client.BlockSpan) bool {
+	return p.space.domains < p.memberDomains && p.space.domains*int(s.Parity.P) < len(s.Blocks)
 }
 
 // scarce reports whether the spare space may not suffice for all that is missing. Each span must then get its first

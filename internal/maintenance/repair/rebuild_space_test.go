@@ -22,6 +22,7 @@ func TestFitLeavesHeadroom(t *testing.T) {
 	spans, err := client.ParseBlockSpans(1, answer)
 	require.NoError(t, err)
 	one, two := spanNeed{dead: []int{1}}, spanNeed{dead: []int{1, 4}, noParity: true, down: 2}
+	away := spanNeed{dead: []int{1}, absent: true, down: 2}
 	for _, tc := range []struct {
 		name  string
 		free  []uint64 // of the other disks, in blocks of 100; the headroom is 10
@@ -37,11 +38,13 @@ func TestFitLeavesHeadroom(t *testing.T) {
 		{"and waits for full disks", []uint64{0, 0}, two, nil, false, nil},
 		{"the second one waits", []uint64{10, 10}, one, nil, true, nil},
 		{"until a disk has more", []uint64{10, 12}, one, []int{1}, true, []eggs.DiskID{7}},
+		{"with a domain away it leaves space for the first ones of others", []uint64{25, 25}, away, nil, false, nil},
+		{"unless there is enough for all", []uint64{40, 40}, away, []int{1}, true, nil},
 		{"a drain waits too", []uint64{10, 10}, spanNeed{draining: []int{0}}, nil, true, nil},
 		{"dead blocks go first", []uint64{80}, spanNeed{draining: []int{0}, dead: []int{3}}, []int{3}, true, nil},
 		{"damage frees what it takes", []uint64{2}, spanNeed{damaged: []int{2}, dead: []int{1}}, []int{2}, false, nil},
 	} {
-		routes := &wire.Routes{Nodes: []*wire.RouteNode{{Id: 1, Alive: true}}}
+		routes := &wire.Routes{Nodes: []*wire.RouteNode{{Id: 1, Alive: true}}, MemberDomains: 2}
 		for i, free := range tc.free {
 			routes.Disks = append(routes.Disks, &wire.RouteDisk{
 				Id: uint64(7 + i), Node: 1, Writable: true, Capacity: 100 * block, Free: free * block, Headroom: 10 * block,
