@@ -17,7 +17,7 @@ import (
 
 // markAbsent tells a node that its first disk is absent, or is back.
 func markAbsent(t *testing.T, n *Node, absent bool) {
-	facts := &wire.Facts{Disks: []*wire.DiskFact{{Id: n.blocks.Disks()[0].Id, Absent: absent}}}
+	facts := &wire.Facts{Disks: []*wire.DiskFact{{Id: n.blocks.Disks()[0].Id, Node: uint64(n.id), Absent: absent}}}
 	require.NoError(t, n.dir.Update(func(id *datadir.Identity) bool { return id.MarkRetired(facts) }))
 }
 
