@@ -40,7 +40,7 @@ $(TOOLS)/gofumpt: PACKAGE = mvdan.cc/gofumpt
 $(addprefix $(TOOLS)/,gotestsum staticcheck gofumpt): tools/go.mod
 	@$(GO) build -C tools -o $@ $(PACKAGE)
 
-test: $(TOOLS)/gotestsum ## run the quick tests; needs only Go, and no root (2 minutes; 5 the first time)
+test: $(TOOLS)/gotestsum ## run the quick tests; needs only Go, and no root (2 minutes; 7 the first time)
 	@$(call gotest,short,-short ./...)
 	@echo; tools/skipped.sh $(RESULTS)/short.json
 	@echo "Also left out: most seeds of the random tests, the S3 gateway, the CSI driver, the Helm chart, the linters,"
