@@ -79,6 +79,7 @@ func (w *world) generate() {
 			} else {
 				pick(w, operations)(w, m)
 			}
+			w.recordRequests()
 			i++
 		}
 	}
@@ -91,6 +92,7 @@ func (w *world) generate() {
 	w.checkTree()
 	w.checkSnapshots(w.mounts[0])
 	w.checkKept()
+	w.recordVersions()
 }
 
 // someDir returns an existing directory. Most are in the tree that the mounts are working in.

@@ -67,7 +67,9 @@ func TestModel(t *testing.T) {
 	for s := range seed.Runs(t, *runs) {
 		for _, p := range protocols {
 			t.Run(fmt.Sprint(p, "/", s), func(t *testing.T) {
-				if history, err := run(t, s, p); err != nil {
+				history, err := run(t, s, p)
+				saveRecord(t, fmt.Sprint(p, "-", s), history)
+				if err != nil {
 					t.Errorf("%s\n%v\nto repeat: make sim SUITE=mounts SEED=%d", history, err, s)
 				}
 			})
@@ -101,6 +103,7 @@ type world struct {
 	dirIDs   map[eggs.InodeID]bool // all directories that have existed
 	named    [2]map[string]string  // what the snapshots of snapshotNames show, by path
 	made     int                   // snapshots
+	recorded requests // see recordRequests
 }
 
 // mismatch is the panic that ends a run.
