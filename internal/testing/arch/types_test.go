@@ -14,14 +14,29 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// typeSizes holds the number of fields of each struct, by "folder.Name". An embedded type counts as one field.
-type typeSizes map[string]int
+// typeSizes holds the fields of each struct, by "folder.Name".
+type typeSizes map[string]*ast.FieldList
+
+// count returns the number of fields of a struct, with those of the structs of its package that it embeds by value.
+func (sizes typeSizes) count(name string) (fields int) {
+	if sizes[name] == nil {
+		return 0
+	}
+	for _, field := range sizes[name].List {
+		n := len(field.Names)
+		if embedded, ok := field.Type.(*ast.Ident); ok && n == 0 {
+			n = sizes.count(strings.TrimSuffix(name, path.Ext(name)) + "." + embedded.Name)
+		}
+		fields += max(n, 1)
+	}
+	return fields
+}
 
 func (sizes typeSizes) add(dir string, file *ast.File) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.TypeSpec); ok {
 			if t, ok := spec.Type.(*ast.StructType); ok {
-				sizes[dir+"."+spec.Name.Name] = t.Fields.NumFields()
+				sizes[dir+"."+spec.Name.Name] = t.Fields
 			}
 		}
 		_, isFunc := n.(*ast.FuncDecl)
@@ -34,7 +49,7 @@ func (sizes typeSizes) violations(ceilings map[string]Ceiling) (all []string) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(sizes)), maps.Keys(ceilings))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		switch n, ceiling := sizes[name], ceilings[name].Fields; {
+		switch n, ceiling := sizes.count(name), ceilings[name].Fields; {
 		case n > max(MaxFields, ceiling):
 			all = append(all, fmt.Sprintf("%s has %d fields, at most %d", name, n, max(MaxFields, ceiling)))
 		case n <= MaxFields && ceiling != 0:
@@ -60,7 +75,7 @@ func TestTypeSizes(t *testing.T) {
 // TestTypeSizesSeesViolation shows that TestTypeSizes can fail.
 func TestTypeSizesSeesViolation(t *testing.T) {
 	sizes := typeSizes{}
-	source := "package p; type T[K any] struct{" + strings.Repeat("_, _ int;", MaxFields/2) + "error}"
+	source := "package p; type T[K any] struct{ E; error }; type E struct{" + strings.Repeat("_, _ int;", MaxFields/2) + "}"
 	file, err := parser.ParseFile(token.NewFileSet(), "", source, 0)
 	require.NoError(t, err)
 	sizes.add("p", file)
