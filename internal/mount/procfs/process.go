@@ -147,12 +147,6 @@ func TerminationPending(pid uint32) bool {
 	return pending&terminating != 0
 }
 
-// InOpen reports whether a thread is blocked in open(2).
-func InOpen(pid uint32) bool {
-	call := SyscallOf(pid)
-	return call == unix.SYS_OPENAT || call == unix.SYS_OPENAT2
-}
-
 // SyscallOf returns the number of the system call in which a thread is blocked, or -1.
 func SyscallOf(pid uint32) int {
 	number, _, _ := strings.Cut(readSyscall(pid), " ")
@@ -183,17 +177,6 @@ func awaitSyscall(thread uint32) []string {
 		time.Sleep(sleepTick)
 	}
 	return strings.Fields(call)
-}
-
-// OpensExistingToWrite reports whether a thread that waits for a FUSE LOOKUP is in openat(2), for writing and without
-// O_CREAT. The request carries no flags. execve(2) looks names up before it takes the lock that this check needs.
-func OpensExistingToWrite(thread uint32) bool {
-	w := awaitSyscall(thread) // number, directory, path, flags
-	if len(w) < 4 || w[0] != strconv.Itoa(unix.SYS_OPENAT) {
-		return false
-	}
-	flags, err := strconv.ParseUint(w[3], 0, 64)
-	return err == nil && flags&unix.O_ACCMODE != unix.O_RDONLY && flags&unix.O_CREAT == 0
 }
 
 // OverridesAppend reports whether a thread that waits for a FUSE WRITE is in pwritev2(2) with RWF_NOAPPEND. The request

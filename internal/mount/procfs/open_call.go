@@ -1,0 +1,70 @@
+package procfs
+
+import (
+	"encoding/binary"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// The numbers of open(2) and creat(2) on amd64, which musl and older versions of glibc use. arm64 has neither call.
+const (
+	sysOpen  = 2
+	sysCreat = 85
+)
+
+// decodeOpen reports whether the fields of a thread's /proc/PID/syscall are a call that opens a path, and returns its
+// flags. They are 0 if they cannot be read.
+func decodeOpen(thread uint32, fields []string) (flags uint64, opens bool) {
+	var call [4]uint64 // the number, and three arguments
+	if len(fields) < len(call) {
+		return 0, false
+	}
+	for i := range call {
+		call[i], _ = strconv.ParseUint(fields[i], 0, 64) // -1 says that the thread is in no call
+	}
+	switch isAMD64 := runtime.GOARCH == "amd64"; {
+	case call[0] == unix.SYS_OPENAT:
+		return call[3], true
+	case call[0] == unix.SYS_OPENAT2: // the flags are the first field of struct open_how
+		flags, _ = Query(mapsTimeout, func() uint64 { return readWord(thread, call[3]) })
+		return flags, true
+	case call[0] == sysOpen && isAMD64:
+		return call[2], true
+	case call[0] == sysCreat && isAMD64:
+		return unix.O_WRONLY | unix.O_CREAT | unix.O_TRUNC, true
+	}
+	return 0, false
+}
+
+// readWord returns 8 bytes of a thread's memory, or 0. It can block; see Query.
+func readWord(thread uint32, address uint64) uint64 {
+	var word [8]byte
+	if memory, err := os.Open(procPath(thread, "/mem")); err == nil {
+		_, _ = memory.ReadAt(word[:], int64(address))
+		memory.Close()
+	}
+	return binary.NativeEndian.Uint64(word[:])
+}
+
+// InOpen reports whether a thread is blocked in a call that opens a path.
+func InOpen(thread uint32) bool {
+	_, opens := decodeOpen(thread, strings.Fields(readSyscall(thread)))
+	return opens
+}
+
+// OpenFlags returns the flags with which a thread that waits for a FUSE LOOKUP opens a path, since the request carries
+// none. They are 0 for any other call. execve(2) looks names up before it takes the lock that this check needs.
+func OpenFlags(thread uint32) uint32 {
+	flags, _ := decodeOpen(thread, awaitSyscall(thread))
+	return uint32(flags)
+}
+
+// OpensExistingToWrite reports whether OpenFlags are for writing, and lack O_CREAT.
+func OpensExistingToWrite(thread uint32) bool {
+	flags := OpenFlags(thread)
+	return flags&unix.O_ACCMODE != unix.O_RDONLY && flags&unix.O_CREAT == 0
+}
