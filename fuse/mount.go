@@ -206,6 +206,8 @@ func options(c *Config) gofuse.MountOptions {
 		EnableSymlinkCaching:     true, // a symlink's target never changes
 		ExplicitDataCacheControl: true, // an id's content never changes
 		ExtraCapabilities:        extra,
+		// By default go-fuse answers EIO, and the mount would go on with half-changed state and held locks.
+		PanicHandler: func(cause any) gofuse.Status { panic(cause) },
 	}
 }
 
