@@ -217,7 +217,8 @@ func (f *file) beginChange(by origin, e event) error {
 		return f.staleError(errMovedAway)
 	}
 	if transitions[f.stateFor(by.h)][e] == erofs {
-		return f.fs.refuseChange("fuse.write", f.info().at, "the file is finished, and can only be truncated to 0")
+		return f.noteResult(by.h, f.fs.refuseChange("fuse.write", f.info().at,
+			"the file is finished, and can only be truncated to 0"))
 	}
 	if by.h != nil {
 		f.countOpen(by.h)
@@ -242,6 +243,15 @@ func (f *file) beginChange(by origin, e event) error {
 	return nil
 }
 
+// noteResult records the result of a change in its handle, which may be nil. After a refused write, scp(1) truncates
+// the file to the bytes that it has written, which must not empty a write-once file. io is held.
+func (f *file) noteResult(h *Handle, err error) error {
+	if h != nil && (err == nil || !f.state.unpublished()) {
+		h.refusal = err
+	}
+	return err
+}
+
 // beginVersion prepares attributes and content for the first change since the last publish. io is held.
 func (f *file) beginVersion(e event) error {
 	if s := f.info(); s.linked { // otherwise nobody will see its attributes
@@ -257,12 +267,13 @@ func (f *file) beginVersion(e event) error {
 
 // write writes for a process. appends: through a descriptor that writes to the end, wherever that is.
 // writeback: of a mapping's pages, which are not refused, since no program would see the error.
-func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) error {
+func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) (err error) {
 	if !writeback {
 		f.split.queued.Add(1)
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
+	defer func() { err = f.noteResult(by.h, err) }()
 	if !writeback {
 		f.split.queued.Add(-1)
 	}
@@ -339,6 +350,9 @@ func (f *file) truncate(by origin, size int64) error {
 	f.io.Lock()
 	defer f.io.Unlock()
 	f.split.end() // the kernel does not truncate a file during a write(2)
+	if by.h != nil && by.h.refusal != nil && !f.isChangeable() {
+		return by.h.refusal
+	}
 	if err := f.authorize(f.fs.ctx, access{kind: accessResize, off: size, end: size, by: by}); err != nil {
 		return err
 	}

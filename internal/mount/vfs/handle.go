@@ -40,6 +40,7 @@ type Handle struct {
 	uid           uint32 // of that thread
 	left          bool   // its opener has closed it, but a child may hold it still; under file.io
 	changed       uint64 // the number of the publish that its last change belongs to; under file.io
+	refusal       error  // of its last change, if that would have begun a version; under file.io
 	foundFinished uint64 // the number of the next publish, if it was opened after the last close; under file.io
 
 	reader  *lazyReader          // of a finished file

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -16,13 +17,34 @@ func TestWriteBeforeRelease(t *testing.T) {
 		first := m.open("f", unix.O_WRONLY)
 		m.writeAt(first, 0, "old")
 		m.ok(first.Flush(Caller{}, 0))
-		second := m.open("f", unix.O_WRONLY)
+		second, third := m.open("f", unix.O_WRONLY), m.open("f", unix.O_WRONLY)
 		m.fails("write", second.Write(Caller{}, []byte("x"), 0, unix.O_WRONLY, false), eggs.ReadOnly)
 		first.Release()
 		m.fails("write after RELEASE", second.Write(Caller{}, []byte("x"), 0, unix.O_WRONLY, false), eggs.ReadOnly)
-		m.truncateTo(second, 0)
-		m.writeAt(second, 0, "new")
 		m.closeFile(second)
+		m.truncateTo(third, 0)
+		m.writeAt(third, 0, "new")
+		m.closeFile(third)
 		m.published("f", "new")
 	})
+}
+
+// TestTruncateAfterRefusedWrite: scp(1) truncates a file to the bytes that it could write. That emptied the file.
+func TestTruncateAfterRefusedWrite(t *testing.T) {
+	for name, atOpen := range map[string]string{"a finished file": "old", "a file that another mount fills": ""} {
+		t.Run(name, func(t *testing.T) {
+			runTwo(t, false, func(a, b *testFS) {
+				a.putElsewhere("f", atOpen)
+				h := a.open("f", unix.O_WRONLY)
+				if atOpen == "" {
+					b.appendLine("f", "old")
+				}
+				a.fails("write", tryWrite(h, 0, 3), eggs.ReadOnly)
+				_, err := a.SetAttr(Caller{}, h.node, h, new(uint64), client.SetAttr{})
+				a.fails("ftruncate", err, eggs.ReadOnly)
+				a.closeFile(h)
+				a.has("f", "old")
+			})
+		})
+	}
 }
