@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/vfs"
 )
 
@@ -47,7 +48,7 @@ func (f *fileSystem) fillAttr(out *gofuse.Attr, a *vfs.Attr) {
 	if f.config.NoACL {
 		mode = a.ModeWithoutACL()
 	}
-	out.Ino = a.ID.Ino()
+	out.Ino = nodes.Ino(a.ID)
 	out.Mode, out.Rdev = mode&0o7777|vfs.FileType(a.ID, &a.Attr), a.Special.Device
 	out.Uid, out.Gid = a.UID, a.GID
 	out.Size, out.Blocks, out.Blksize = uint64(a.Size), a.Blocks, ioSize

@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"strings"
 	"syscall"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/vfs"
 )
@@ -66,24 +68,24 @@ func (f *fileSystem) lookup(ctx context.Context, in *gofuse.InHeader, name strin
 		return f.lookupSnapshot(ctx, in, name, out)
 	}
 	r := f.dirTimes.begin(in.Pid)
-	e, err := f.vfs.Lookup(ctx, callerOf(in, false), f.inode(in.NodeId), name)
+	c := callerOf(in, false)
+	// Samba opens each file with O_PATH, and then through /proc/self/fd.
+	c.Reopens = strings.HasPrefix(f.actors.Of(in.Pid, in.Uid).Program, "smbd")
+	e, err := f.vfs.Lookup(ctx, c, f.inode(in.NodeId), name)
 	if name == snapshotDirName && isAbsent(&e, err) {
 		return f.lookupSnapshot(ctx, in, name, out)
 	}
 	dir := f.inode(in.NodeId)
 	if isAbsent(&e, err) && f.vfs.OthersMayCreate(dir) && procfs.OpensExistingToWrite(in.Pid) {
-		f.vfs.AwaitCreator(ctx, callerOf(in, false), dir, name)
-		e, err = f.vfs.Lookup(ctx, callerOf(in, false), dir, name)
+		f.vfs.AwaitCreator(ctx, c, dir, name)
+		e, err = f.vfs.Lookup(ctx, c, dir, name)
 	}
 	limit, denied := f.checkPastLookup(ctx, in, name, &e.Attr.Attr, err)
 	if err == nil && denied != nil && e.ID != 0 {
 		f.vfs.Forget(e.ID, 1)
 	}
 	e.NameTimeout = min(e.NameTimeout, limit)
-	st := f.replyFound(r, out, &e, denied)
-	if st.Ok() {
-		f.passthrough.shown(out)
-	}
+	f.replyFound(r, out, &e, denied)
 	return denied
 }
 
@@ -246,7 +248,7 @@ func (f *fileSystem) readDir(
 		if e.Attr == nil && mode == syscall.S_IFREG {
 			mode = 0 // DT_UNKNOWN: it may be a special file
 		}
-		return add(gofuse.DirEntry{Name: e.Name, Ino: e.Node.Ino(), Mode: mode, Off: e.Offset})
+		return add(gofuse.DirEntry{Name: e.Name, Ino: nodes.Ino(e.Node), Mode: mode, Off: e.Offset})
 	}
 	switch h := f.handles.get(in.Fh); {
 	case h.snapshot != nil && found == nil:

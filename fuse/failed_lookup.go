@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"time"
 
+	"eggsfs/internal/mount/nodes"
+
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 )
 
@@ -60,8 +62,7 @@ func (f *fileSystem) repeatLookup(in *gofuse.InHeader, name string, err error) g
 		return e
 	}
 	id, fileType := f.vfs.RepeatLookup(f.inode(in.NodeId), name)
-	e.NodeId, e.Ino, e.Mode = f.node(id), id.Ino(), fileType
-	f.passthrough.shown(&e)
+	e.NodeId, e.Ino, e.Mode = f.node(id), nodes.Ino(id), fileType
 	return e
 }
 

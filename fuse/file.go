@@ -3,7 +3,6 @@ package fuse
 import (
 	"math"
 	"slices"
-	"syscall"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -26,8 +25,7 @@ func (f *fileSystem) Create(
 		st := f.replyEntry(&out.EntryOut, &e, err)
 		if st.Ok() {
 			f.dirTimes.created(dir, in.Pid)
-			f.passthrough.shown(&out.EntryOut)
-			f.passthrough.begin(out.NodeId, in.Flags|unix.O_TRUNC, in.Pid)
+			f.passthrough.begin(out.NodeId)
 			f.replyOpen(&out.OpenOut, out.NodeId, in.Flags, handle{file: h})
 		}
 		return st
@@ -38,11 +36,7 @@ func (f *fileSystem) Create(
 func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
 	f.checkCaller(&in.InHeader)
 	return f.gated(opOpen, func() gofuse.Status {
-		if !f.passthrough.begin(in.NodeId, in.Flags, in.Pid) {
-			f.vfs.BeforeRetry(callerOf(&in.InHeader, false), f.inode(in.NodeId))
-			return gofuse.Status(syscall.ESTALE)
-		}
-		h, err := f.open(cancel, in)
+		h, err := f.open(cancel, in, f.passthrough.begin(in.NodeId))
 		if err != nil {
 			f.passthrough.end(in.NodeId)
 			return statusOf(err)
@@ -54,7 +48,7 @@ func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse
 	})
 }
 
-func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (handle, error) {
+func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn, backed bool) (handle, error) {
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	if err := f.checkPastOpen(ctx, in); err != nil {
@@ -70,6 +64,7 @@ func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (handle, er
 		return handle{file: h, view: n.view}, err
 	}
 	c := callerOf(&in.InHeader, in.Mode&gofuse.OPEN_KILL_SUIDGID != 0)
+	c.Backed = backed
 	if in.Flags&unix.O_TRUNC != 0 && in.Uid != 0 && !f.kernel.has(gofuse.CAP_HANDLE_KILLPRIV_V2) {
 		c.ClearSetID = true // such a kernel clears the bits itself at every change but this one
 	}

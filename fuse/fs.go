@@ -143,11 +143,8 @@ func (f *fileSystem) String() string { return "eggsfs" }
 
 // inode is the id of a node of the kernel.
 func (f *fileSystem) inode(node uint64) eggs.InodeID {
-	switch {
-	case node == gofuse.FUSE_ROOT_ID:
+	if node == gofuse.FUSE_ROOT_ID {
 		return f.config.Root
-	case isSecondNode(node):
-		return eggs.MakeInodeID(eggs.KindFile, node)
 	}
 	return eggs.InodeID(node)
 }
@@ -177,15 +174,6 @@ func (f *fileSystem) OnUnmount() {
 	f.writeback.close()
 }
 
-// nodesOf returns the nodes by which the kernel may know an inode.
-func (f *fileSystem) nodesOf(id eggs.InodeID) []uint64 {
-	nodes := []uint64{f.node(id)}
-	if second := secondNode(nodes[0]); f.passthrough.server != nil && isSecondNode(second) {
-		nodes = append(nodes, second)
-	}
-	return nodes
-}
-
 // slotOf hashes an inode to one of 2^bits slots.
 func slotOf(id eggs.InodeID, bits uint) uint64 {
 	return uint64(id) * 0x9e3779b97f4a7c15 >> (64 - bits) & uint64(capacity.Of(1<<bits)-1)
@@ -193,9 +181,7 @@ func slotOf(id eggs.InodeID, bits uint) uint64 {
 
 // invalidateAttr has the kernel forget the attributes and ACLs of an inode. It waits for no lock of the inode.
 func (f *fileSystem) invalidateAttr(id eggs.InodeID) {
-	for _, node := range f.nodesOf(id) {
-		f.server.InodeNotify(node, -1, 0) // it fails for a node that is forgotten
-	}
+	f.server.InodeNotify(f.node(id), -1, 0) // it fails for a node that is forgotten
 }
 
 // InvalidatePages implements vfs.Kernel.
@@ -203,12 +189,10 @@ func (f *fileSystem) InvalidatePages(id eggs.InodeID) { f.InvalidateRange(id, 0,
 
 // InvalidateRange implements vfs.Kernel. To the kernel, a length of 0 means up to the end.
 func (f *fileSystem) InvalidateRange(id eggs.InodeID, off, n int64) {
-	for _, node := range f.nodesOf(id) {
-		st := f.server.InodeNotify(node, off, n)
-		// During the shutdown the kernel may have disconnected.
-		if !st.Ok() && st != gofuse.ENOENT && st != gofuse.ENODEV && !f.gate.closed.Load() {
-			f.log.Warn("the kernel may show an old version", "inode", id, "err", st)
-		}
+	st := f.server.InodeNotify(f.node(id), off, n)
+	// During the shutdown the kernel may have disconnected.
+	if !st.Ok() && st != gofuse.ENOENT && st != gofuse.ENODEV && !f.gate.closed.Load() {
+		f.log.Warn("the kernel may show an old version", "inode", id, "err", st)
 	}
 }
 

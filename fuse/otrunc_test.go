@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,8 @@ import (
 
 	"eggsfs/internal/testing/needs"
 )
+
+var overwrites = flag.Int("overwrites", 300, "rewrites in each part of TestOverwriteWhileOthersUseTheName")
 
 // Each overwrite takes two OPENs, and the kernel gives up when the second one fails too. Whatever others do to the name
 // between the two, on this mount or another, the second must succeed: a status file is rewritten while others read,
@@ -59,9 +62,15 @@ func TestOverwriteWhileOthersUseTheName(t *testing.T) {
 				}
 			})
 		}
-		failed, rewrites := 0, 300
-		for range rewrites {
-			if err := write(r.path(name), os.O_TRUNC); err != nil {
+		failed, rewrites := 0, *overwrites
+		for i := range rewrites {
+			err := write(r.path(name), os.O_TRUNC)
+			if i%4 == 0 { // an open without O_TRUNC takes two OPENs as well
+				f, failed := os.OpenFile(r.path(name), os.O_RDWR, 0)
+				f.Close()
+				err = errors.Join(err, absent(failed))
+			}
+			if err != nil {
 				if failed++; failed == 1 {
 					t.Errorf("while others %s: %v", name, err)
 				}

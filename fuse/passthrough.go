@@ -8,15 +8,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/vfs"
 )
 
 // passthrough lets the kernel read cached copies on the local disk directly.
 //
 // While a node is read so, the kernel refuses every other way to open it. A node is read so only when nobody else has
-// it open, and then until all have closed it. Whoever opens the file for writing meanwhile gets a second node of it, by
-// the ESTALE that has the kernel look the name up again. Through the first node, a shared mapping would write to the
-// copy.
+// it open, and then until all have closed it. Whoever opens the file for writing meanwhile gets another node (package
+// nodes). Through the first one, a shared mapping would write to the copy.
 //
 // Whoever opens it by /proc/PID/fd has no name to look up, and gets the first node. All but mappings go through the
 // daemon then. A write to the copy through a mapping is noticed when the file is opened next.
@@ -31,25 +31,15 @@ type passthrough struct {
 // openNode is a node of the kernel that is open.
 type openNode struct {
 	handles int
-	backing int32           // the kernel's number of the copy, or 0; it changes only while there is one handle, or none
-	content eggs.InodeID    // whose copy that is
-	second  bool            // lookups find the second node
-	sent    map[uint32]bool // threads that were told to look the name up again
+	backing int32        // the kernel's number of the copy, or 0; it changes only while there is one handle, or none
+	content eggs.InodeID // whose copy that is
 }
 
-// secondNode returns another node of a file: its number without the kind. No inode has an id without one.
-func secondNode(node uint64) uint64 { return eggs.InodeID(node).Number() }
-
-// isSecondNode reports whether a node is one that secondNode has returned. Node 1 is the mount point.
-func isSecondNode(node uint64) bool {
-	return node != gofuse.FUSE_ROOT_ID && eggs.InodeID(node).Kind() == 0 && node&snapshotBit == 0
-}
-
-// begin counts a handle before it is opened, so that nobody else changes how the node is read. It reports false when
-// the caller must look the name up again.
-func (p *passthrough) begin(node uint64, flags, pid uint32) bool {
+// begin counts a handle before it is opened, so that nobody else changes how the node is read. It reports whether
+// the kernel reads a copy.
+func (p *passthrough) begin(node uint64) (backed bool) {
 	if p.server == nil {
-		return true
+		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -58,20 +48,8 @@ func (p *passthrough) begin(node uint64, flags, pid uint32) bool {
 		n = &openNode{}
 		p.nodes[node] = n
 	}
-	if n.backing != 0 && flags&unix.O_ACCMODE != unix.O_RDONLY && flags&unix.O_TRUNC == 0 && !n.sent[pid] {
-		if n.sent == nil {
-			n.sent = map[uint32]bool{}
-		}
-		n.second, n.sent[pid] = true, true
-		return false
-	}
-	if isSecondNode(node) {
-		if first := p.nodes[uint64(eggs.MakeInodeID(eggs.KindFile, node))]; first != nil {
-			delete(first.sent, pid)
-		}
-	}
 	n.handles++
-	return true
+	return n.backing != 0
 }
 
 // end takes a handle away.
@@ -96,26 +74,9 @@ func (p *passthrough) end(node uint64) {
 	}
 }
 
-// shown is the node that a lookup answers with.
-func (p *passthrough) shown(out *gofuse.EntryOut) {
-	if p.server == nil {
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if n := p.nodes[out.NodeId]; n != nil && n.second {
-		out.NodeId = secondNode(out.NodeId)
-		out.SetEntryTimeout(0)
-	}
-}
-
 // opened decides how the kernel reads an open file that begin has counted.
 func (p *passthrough) opened(node uint64, flags uint32, h *vfs.Handle, out *gofuse.OpenOut) {
 	if p.server == nil {
-		return
-	}
-	if isSecondNode(node) {
-		out.OpenFlags &^= gofuse.FOPEN_KEEP_CACHE // the pages may be those of unpublished content
 		return
 	}
 	p.mu.Lock()
@@ -130,7 +91,6 @@ func (p *passthrough) opened(node uint64, flags uint32, h *vfs.Handle, out *gofu
 	case content != n.content: // another version: read and written through the daemon
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO
 		h.SetDirectIO()
-		n.second = true
 	case flags&unix.O_DIRECT != 0:
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO
 	}
@@ -141,7 +101,7 @@ func (p *passthrough) opened(node uint64, flags uint32, h *vfs.Handle, out *gofu
 func (p *passthrough) register(n *openNode, node uint64, flags uint32, h *vfs.Handle) bool {
 	content, cached := h.Cached()
 	if n.handles > 1 || cached == nil || h.DirectIO() ||
-		flags&unix.O_DIRECT != 0 || secondNode(node) == gofuse.FUSE_ROOT_ID {
+		flags&unix.O_DIRECT != 0 || nodes.IsTwin(eggs.InodeID(node)) {
 		return false
 	}
 	file := cached.Trusted()

@@ -66,6 +66,9 @@ func TestSamba(t *testing.T) {
 			startSamba(r)
 			r.sh(fmt.Sprintf("LC_ALL=C.UTF-8 bash -eE %s/smbclient.sh", scripts))
 			r.sh(fmt.Sprintf("/usr/bin/python3 %s/handles.py", scripts))
+			if policy == "write-once" {
+				overwriteBesideReaders(r, `smbclient -s $CONF -p $PORT -U $SMB_USER //127.0.0.1/$SHARE -c "put $TMP/new f"`, true)
+			}
 		})
 	}
 }

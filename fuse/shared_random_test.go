@@ -83,6 +83,7 @@ type sharedCluster struct {
 	mounts      []*Mounted
 	points      []string
 	local       string
+	stranger    *stranger
 	runs, calls int
 }
 
@@ -96,6 +97,7 @@ func newSharedCluster(t *testing.T) *sharedCluster {
 		c.mounts, c.points = append(c.mounts, m), append(c.points, dir)
 	}
 	r.ok(os.Chmod(filepath.Dir(c.local), 0o755))
+	c.stranger = startStranger(r)
 	runtime.LockOSThread()
 	umask := unix.Umask(0)
 	t.Cleanup(func() { unix.Umask(umask) })
@@ -140,6 +142,7 @@ func (c *sharedCluster) run(w sharedWorkload, seed uint64, steps []uint64) (fail
 		for fd := range r.fds {
 			_ = r.close(fd) // only a failed run leaves some
 		}
+		c.stranger.ask("")
 		c.ok(os.RemoveAll(r.at(onDisk, "")))
 		if p := recover(); p == errWrongResult {
 			failure = r.did.String()
@@ -194,6 +197,23 @@ func (r *sharedRun) become(user int) {
 
 func (r *sharedRun) open(m int, name string, flags int) (int, error) {
 	fd, err := unix.Open(r.at(m, name), flags|unix.O_CLOEXEC, 0o666)
+	if err == nil {
+		r.fds[fd] = true
+	}
+	return fd, err
+}
+
+// openBelowRenamed opens a name from a working directory that another mount has renamed.
+func (r *sharedRun) openBelowRenamed(m int, name string, flags int) (int, error) {
+	cwd, err := r.open(m, "", unix.O_PATH)
+	r.ok(err)
+	defer r.close(cwd)
+	user := r.user
+	r.become(0)
+	r.both((m+1)%sharedMounts, "rename the top", func(m int) any { return unix.Rename(r.at(m, ""), r.at(m, "")+"+") })
+	r.become(user)
+	r.top += "+"
+	fd, err := unix.Openat(cwd, name, flags|unix.O_CLOEXEC, 0o666)
 	if err == nil {
 		r.fds[fd] = true
 	}

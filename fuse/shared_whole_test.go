@@ -14,6 +14,7 @@ import (
 //  2. Any other second writer gets EROFS, and so does a write to a finished file. Its file is not published then.
 //  3. A descriptor that has written nothing replaces only the version that it has opened or truncated.
 //  4. A new file gets its name at its close, unless another file has got that by a rename.
+//  5. Other programs on the writer's mount get the whole published file, by its name and through older descriptors.
 //
 // In a changeable directory it makes only replacements.
 type wholeRun struct {
@@ -84,6 +85,9 @@ func (r *wholeRun) isBeingCreated(name string) bool {
 
 func (r *wholeRun) step() {
 	slot, m, name, to, op := r.IntN(sharedSlots), r.IntN(sharedMounts), r.name(), r.name(), r.IntN(30)
+	if d := r.slots[slot]; d != nil && !r.changeable && !r.isBeingCreated(d.name) {
+		r.compareAsStranger(d.mount, d.name)
+	}
 	switch isOpen := r.slots[slot] != nil; {
 	case op >= 17 && isOpen:
 		r.write(slot)
@@ -134,7 +138,11 @@ func (r *wholeRun) openSlot(slot, m int, name string) {
 			want = unix.EROFS
 		}
 	}
-	d.fd, err = r.open(m, name, flags)
+	if r.IntN(8) == 0 {
+		d.fd, err = r.openBelowRenamed(m, name, flags)
+	} else {
+		d.fd, err = r.open(m, name, flags)
+	}
 	r.expect(m, fmt.Sprintf("#%d = open %s %s", slot, name, flagNames(flags)), err, want)
 	if err == nil {
 		d.user, d.version, r.slots[slot] = r.user, d.file.versions, d
@@ -162,6 +170,9 @@ func (r *wholeRun) write(slot int) {
 	}
 	r.expect(d.mount, fmt.Sprintf("#%d pwrite %d %d", slot, off, len(data)), err, want)
 	if d.refused = err != nil; d.refused {
+		if r.IntN(2) == 0 { // as scp(1) does
+			r.expect(d.mount, fmt.Sprintf("#%d ftruncate 0", slot), unix.Ftruncate(d.fd, 0), unix.EROFS)
+		}
 		r.closeSlot(slot)
 		return
 	}

@@ -258,7 +258,7 @@ long-e2e: needs #- copy whole trees in, kill nodes, compare byte by byte, remove
 	$(GO) test -tags e2e ./jepsen -run 'FullTrees' -count=1 -timeout=3600s -v
 
 long-programs: needs #- git, SQLite, editors, numpy and others change files on a mount, in place (2 minutes, as root)
-	@tools/needs.sh git sqlite3 vim emacs nano expect gcc rsync
+	@tools/needs.sh git sqlite3 vim emacs nano expect gcc rsync scp gfortran /usr/lib/openssh/sftp-server
 	@/usr/bin/python3 -c 'import h5py, numpy' 2>/dev/null || tools/needs.sh python3-h5py python3-numpy
 	$(GO) test -tags programs ./fuse -run TestPrograms -count=1 -timeout=1800s -v
 

@@ -54,13 +54,13 @@ func (fs *FS) lookupLink(ctx context.Context, c Caller, at dentry, a *client.Att
 		return Entry{}, err
 	}
 	home := fs.noteLink(a, at)
-	if fs.inodes.isOpenAt(at, at) || fs.inodes.openName(fs.inodes.nodeFor(nodeOf(a))) != nil {
+	if fs.inodes.isOpenAt(at, at) || fs.inodes.openName(fs.nodes.Of(nodeOf(a))) != nil {
 		fs.followLink(at, a)
 	}
-	if f := fs.unpublishedAt(ctx, home, c.PID); f != nil {
-		return fs.lookupOpen(ctx, f)
+	if e, err := fs.lookupUnpublished(ctx, home, c.PID); e.ID != 0 || err != nil {
+		return e, err
 	}
-	e, err = fs.lookupFile(ctx, home, a)
+	e, err = fs.lookupFile(ctx, c, home, a)
 	e.NameTimeout = 0
 	return e, err
 }

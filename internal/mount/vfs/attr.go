@@ -1,12 +1,14 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // tick is the shortest time-out: the kernel rounds it up to its clock's next tick. It lets the stat(2) that caused a
@@ -62,6 +64,9 @@ func (fs *FS) timeout(id eggs.InodeID) time.Duration {
 	if id.IsDir() {
 		return fs.config.DirTimeout
 	}
+	if nodes.IsTwin(id) { // the name is only the caller's, and others change the attributes through another node
+		return 0
+	}
 	return fs.config.FileTimeout
 }
 
@@ -93,8 +98,8 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 	if err := fs.unsettled.settle(ctx, at); err != nil {
 		return Entry{}, err
 	}
-	if f := fs.unpublishedAt(ctx, at, c.PID); f != nil {
-		return fs.lookupOpen(ctx, f)
+	if e, err := fs.lookupUnpublished(ctx, at, c.PID); e.ID != 0 || err != nil {
+		return e, err
 	}
 	e, f, err := fs.refusals.lookup(ctx, c, at)
 	if f != nil {
@@ -122,7 +127,7 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 	if e.Anchor != 0 {
 		return fs.lookupLink(ctx, c, at, e.Attr)
 	}
-	return fs.lookupFile(ctx, at, e.Attr)
+	return fs.lookupFile(ctx, c, at, e.Attr)
 }
 
 // showDir counts an answer that tells the kernel a directory's name.
@@ -135,12 +140,12 @@ func (fs *FS) showDir(dir eggs.InodeID, at dentry, thread uint32) {
 func (fs *FS) Forget(node eggs.InodeID, lookups uint64) { fs.inodes.forget(node, lookups) }
 
 // lookupFile answers a lookup that found a file or a symlink.
-func (fs *FS) lookupFile(ctx context.Context, at dentry, found *client.Attr) (e Entry, err error) {
+func (fs *FS) lookupFile(ctx context.Context, c Caller, at dentry, found *client.Attr) (e Entry, err error) {
 	if err := fs.inodes.updatePlaceholders(ctx, at); err != nil {
 		return Entry{}, err
 	}
 	for range maxConflicts {
-		if e, err = fs.tryLookupFile(ctx, at, *found); err != errNodeChanged {
+		if e, err = fs.tryLookupFile(ctx, c, at, *found); err != errNodeChanged {
 			break
 		}
 	}
@@ -149,14 +154,17 @@ func (fs *FS) lookupFile(ctx context.Context, at dentry, found *client.Attr) (e 
 
 var errNodeChanged = eggs.E("fuse.lookup", eggs.Stale, "the file's node has changed during the lookup")
 
-func (fs *FS) tryLookupFile(ctx context.Context, at dentry, a client.Attr) (Entry, error) {
+func (fs *FS) tryLookupFile(ctx context.Context, c Caller, at dentry, a client.Attr) (Entry, error) {
 	fs.updateName(&a, at)
-	if f := fs.inodes.file(fs.inodes.nodeFor(nodeOf(&a))); f != nil {
-		if a.First != 0 && a.ID != f.info().id { // another mount may know of a policy that is new here
+	t, first := fs.inodes, nodeOf(&a)
+	if a.First != 0 { // another mount may know of a policy that is new here
+		if f := cmp.Or(t.file(fs.nodes.Of(first)), t.twinFile(first)); f != nil && a.ID != f.info().id {
 			if _, _, err := fs.isChangeable(ctx, f.node, true); err != nil {
 				return Entry{}, err
 			}
 		}
+	}
+	if f := t.file(fs.nodes.Of(first)); f != nil {
 		switch useOpenFile, err := f.mode().onLookup(ctx, at, &a); {
 		case err != nil:
 			return Entry{}, err
@@ -164,7 +172,11 @@ func (fs *FS) tryLookupFile(ctx context.Context, at dentry, a client.Attr) (Entr
 			return fs.lookupOpen(ctx, f)
 		}
 	}
-	if a.ID = fs.showVersion(&a, at); a.ID == 0 {
+	twin := fs.twinFor(ctx, c, at, &a)
+	if f := t.file(twin); f != nil && f.info().unpublished {
+		return fs.lookupOpen(ctx, f)
+	}
+	if a.ID = fs.showVersion(&a, at, twin); a.ID == 0 {
 		return Entry{}, errNodeChanged
 	}
 	out := fs.entry(&a)
@@ -234,7 +246,10 @@ func (fs *FS) Quotas(ctx context.Context, node eggs.InodeID) ([]client.Quota, er
 // nodeAttr returns the attributes of the version that a node shows.
 func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, err error) {
 	if f := fs.inodes.file(node); f == nil {
-		a, err = fs.statClosed(ctx, node)
+		a, err = fs.client.Stat(ctx, fs.inodes.versionOf(node))
+		if s := fs.inodes.standIn(node); s.attr.ID != 0 && eggs.KindOf(err) == eggs.NotExist {
+			a, err = s.attr, nil
+		}
 	} else if s := f.info(); s.unpublished {
 		f.refreshLinks(ctx)
 		a = f.shownAttr()
@@ -304,7 +319,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		}
 	}
 	if size != nil && h == nil {
-		if _, err := fs.paths.checkFile(fs.ctx, c.PID, node); err != nil {
+		if err := fs.paths.checkFile(fs.ctx, c.PID, fs.takeRetry(&c, true), node); err != nil {
 			return Attr{}, err
 		}
 		if err := fs.checkNodeWritable(fs.ctx, node); err != nil {
@@ -368,7 +383,7 @@ func (fs *FS) truncate(by origin, f *file, id eggs.InodeID, size uint64) error {
 	case err != nil:
 		return err
 	case changeable:
-		return fs.resize(fs.ctx, id, at, int64(size), by)
+		return fs.noteStale(by.Caller, id, true, fs.resize(fs.ctx, id, at, int64(size), by))
 	case at == dentry{}: // the kernel looks the name up again
 		return eggs.E("fuse.truncate", eggs.Stale, "the file's name is not known")
 	case size > 0:

@@ -10,10 +10,10 @@ import (
 type blankness uint8
 
 const (
-	notBlank blankness = iota
-	blank              // it was neither written, truncated nor renamed
-	yielded            // and another file has its name, or has reserved it
-	standIn            // it was opened in place of a file that another mount has not published: see placeholder.go
+	notBlank    blankness = iota
+	blank                 // it was neither written, truncated nor renamed
+	yielded               // and another file has its name, or has reserved it
+	placeholder           // it was opened in place of a file that another mount has not published: see placeholder.go
 )
 
 // setBlank changes the file's blankness. io is held.

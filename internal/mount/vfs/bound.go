@@ -31,7 +31,7 @@ func (fs *FS) checkBound(ctx context.Context, h *Handle) error {
 	path := fs.describe(n.shown)
 	bound, known := finder.HasBound(h.opener, "/"+path)
 	mayHaveOtherName := n.at.inAnchor() && !bound
-	mayBeLastRetry := h.file != nil && !h.file.isChangeable() // see otrunc.go
+	mayBeLastRetry := h.file != nil && !h.file.isChangeable() // see package nodes
 	if (!known || mayHaveOtherName) && !mayBeLastRetry {      // a path in /proc needs another descriptor
 		bound = n.age() > walkTime && fs.inodes.handlesOf(h.node) <= 1
 	}

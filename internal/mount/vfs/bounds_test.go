@@ -25,7 +25,7 @@ func TestRecordsOutlastBursts(t *testing.T) {
 		if n := len(m.refusals.byName); n != burst {
 			m.t.Errorf("%d of %d refusals are left", n, burst)
 		}
-		if !m.paths.takeRetry(1).spent {
+		if !m.nodes.Take(1, false).Last {
 			m.t.Error("a second try counts as the first")
 		}
 		if len(m.locks.moves.sources([]dentry{name(1)})) != 1 {
@@ -77,7 +77,7 @@ func TestEveryLinkIsKnown(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		node := eggs.MakeInodeID(eggs.KindFile, 1<<40)
 		for _, name := range []string{"a", "b", "c", "d"} {
-			m.showVersion(&client.Attr{ID: node}, dentry{eggs.Root, name})
+			m.showVersion(&client.Attr{ID: node}, dentry{eggs.Root, name}, 0)
 			m.names.addLink(node, dentry{eggs.Root, name})
 		}
 		m.names.removed(dentry{eggs.Root, "b"})

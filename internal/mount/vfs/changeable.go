@@ -178,7 +178,7 @@ func (f *changeable) publishedVersion() (*client.Attr, error) { return f.locate(
 func (f *changeable) beforeRename() error {
 	_, err := f.resolveIndeterminate()
 	switch s := f.info(); {
-	case err != nil || !s.linked || s.ended || s.pending:
+	case err != nil || !s.linked || s.ended:
 	case s.id != 0:
 		_, err = f.locate(f.fs.ctx)
 	case f.lease.Load() != nil && s.unpublished:

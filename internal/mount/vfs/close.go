@@ -53,7 +53,7 @@ func (f *file) hideIncomplete() {
 	t := f.fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if f.linked && f.state.unpublished() && !f.pending {
+	if f.linked && f.state.unpublished() {
 		t.unlink(f)
 		f.orphan = incomplete
 	}
@@ -121,22 +121,18 @@ func (f *file) release(h *Handle) {
 	f.countClosed(h)
 	f.writable = slices.DeleteFunc(f.writable, func(x *Handle) bool { return x == h })
 	f.mappable.Store(slices.ContainsFunc(f.writable, (*Handle).mayMap))
-	t := f.fs.inodes
-	t.mu.Lock()
-	f.handles--
-	t.mu.Unlock()
 	f.mode().onRelease(h)
-	f.endIfUnused()
+	f.dropHandle()
 }
 
-// endIfUnused ends the file if no handle is open. io is held.
-func (f *file) endIfUnused() {
+// dropHandle counts one handle less, and ends the file after the last one. io is held.
+func (f *file) dropHandle() {
 	s := f.info()
 	if !f.fs.inodes.remove(f) {
 		return
 	}
 	f.endLease()
-	if f.refused || s.unpublished && (s.linked || s.orphan != notOrphan) && !s.pending {
+	if f.refused || s.unpublished && (s.linked || s.orphan != notOrphan) {
 		f.archiveUnfinished()
 	}
 	if f.writer != nil {

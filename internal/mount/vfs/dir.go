@@ -14,7 +14,7 @@ import (
 
 // Mkdir creates a directory.
 func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry, error) {
-	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
+	if err := fs.paths.checkCreate(fs.ctx, &c, dir); err != nil {
 		return Entry{}, err
 	}
 	ctx := fs.ctx
@@ -32,20 +32,20 @@ func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 
 // Symlink creates a symlink.
 func (fs *FS) Symlink(c Caller, dir eggs.InodeID, name, target string) (Entry, error) {
-	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
+	if err := fs.paths.checkCreate(fs.ctx, &c, dir); err != nil {
 		return Entry{}, err
 	}
 	a, err := fs.client.Symlink(fs.ctx, dir, name, target, createOptions(c, 0o777))
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}
-	fs.showVersion(&a, dentry{dir, name})
+	fs.showVersion(&a, dentry{dir, name}, 0)
 	return fs.entry(&a), nil
 }
 
 // Mknod creates an empty or special file, and publishes it at once, since there is no close to wait for.
 func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32, s eggs.Special) (Entry, error) {
-	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
+	if err := fs.paths.checkCreate(fs.ctx, &c, dir); err != nil {
 		return Entry{}, err
 	}
 	o := createOptions(c, mode)
@@ -58,21 +58,16 @@ func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32, s eggs
 		w.Abort()
 		return Entry{}, err
 	}
-	return fs.newEntry(w.ID(), dentry{dir, name})
+	a, err := fs.client.Stat(fs.ctx, w.ID())
+	if err != nil {
+		return Entry{}, err
+	}
+	return fs.lookupFile(fs.ctx, c, dentry{dir, name}, &a)
 }
 
 // createError is the error of a request that has failed to create a name which must be new.
 func (fs *FS) createError(c Caller, at dentry, err error) error {
 	return fs.paths.staleIfRemoved(fs.ctx, c.PID, at.dir, fs.refusals.note(c, at, 0, err))
-}
-
-// newEntry is the answer to a request that has published a file or a symlink.
-func (fs *FS) newEntry(id eggs.InodeID, at dentry) (Entry, error) {
-	a, err := fs.client.Stat(fs.ctx, id)
-	if err != nil {
-		return Entry{}, err
-	}
-	return fs.lookupFile(fs.ctx, at, &a)
 }
 
 // Unlink removes a name: that of an unpublished file, of a published one, or of both.

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // TestOverwriteOfDiscardedReplacement: a lookup finds another thread's replacement, which then loses to another mount's.
@@ -52,7 +53,7 @@ func TestOverwriteOfResentFile(t *testing.T) {
 		resent.file.io.Unlock()
 		a.closeFile(resent)
 		a.setBackend(collected{a.backend, resent.node})
-		time.Sleep(concurrentTime)
+		time.Sleep(nodes.ConcurrentTime)
 
 		_, err := a.GetAttr(a.ctx, resent.node, false)
 		a.ok(err)

@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/actor"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -21,13 +22,12 @@ const maxWriters = 16
 // file is the state that the handles of a node share while it is open for writing or, if it is changeable, open at all.
 // It lasts until the last handle is released, also after it was published. It has one part per lock.
 type file struct {
-	fs             *FS
-	node           eggs.InodeID
-	inode          *inode
-	opener         uint32      // the process that opened it first; 0: of another pid namespace
-	user           uint32      // the uid that opened it first, in whose turns its published content is read
-	forksAtOpen    uint64      // Processes.Forks when it was opened
-	nodeIsFinished atomic.Bool // the node is that of a published write-once file with content
+	fs          *FS
+	node        eggs.InodeID
+	inode       *inode
+	opener      uint32 // the process that opened it first; 0: of another pid namespace
+	user        uint32 // the uid that opened it first, in whose turns its published content is read
+	forksAtOpen uint64 // Processes.Forks when it was opened
 
 	// The following two may be read without a lock. Setting them takes io.
 
@@ -52,7 +52,7 @@ type binding struct {
 	state    state
 	linked   bool // it has its name, or will get it
 	replaces bool // the cluster has a file under that name
-	pending  bool // it waits for its first OPEN, and nobody else sees it (otrunc.go)
+	pending  bool // it waits for its lease, and no lookup finds it
 	ended    bool // its last handle is gone
 	orphan   orphan
 	blank    blankness
@@ -84,8 +84,6 @@ type data struct {
 	deleted   bool   // it has lost its name, and is known to have no other
 	charge    *client.Charge
 	counted   linkSize // as resizeLink has reported it
-
-	nodeUnused bool // it was first published under another id than its node, as after a lost race
 
 	// How it was written. This is recorded for write-once files, too, since they may become changeable.
 	changes spool.Changes // since the last version
@@ -174,7 +172,7 @@ func (fs *FS) newFile(node eggs.InodeID, b binding) *file {
 }
 
 // ino returns the inode number by which /proc shows the open file.
-func (f *file) ino() uint64 { return f.node.Ino() }
+func (f *file) ino() uint64 { return nodes.Ino(f.node) }
 
 // setOpener records the thread that opens a new file for writing.
 func (f *file) setOpener(thread uint32) {

@@ -15,6 +15,7 @@ import (
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/filecache"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 )
@@ -41,6 +42,7 @@ type Processes interface {
 	SameProcess(a, b uint32) bool
 	Related(pid uint32, to []uint32) bool
 	Gone(pid uint32) bool
+	OpenFlags(thread uint32) uint32
 	OverridesAppend(thread uint32) bool
 	Groups(thread, uid uint32) (groups []uint32, known bool)
 	Forks() uint64
@@ -84,6 +86,9 @@ type Caller struct {
 	UID, GID   uint32
 	Umask      uint32 // for what it creates in a directory without a default ACL
 	ClearSetID bool   // it lacks the privilege to keep the set-id bits of a file that it changes
+	Reopens    bool   // it opens files through /proc/PID/fd, where no lookup can give it a private node
+	Backed     bool   // the kernel reads the node of its OPEN from a local copy
+	lastTry    bool   // the kernel gives up after another ESTALE
 }
 
 // FS is the state of one mount. Its methods are safe for concurrent use.
@@ -105,6 +110,7 @@ type FS struct {
 
 	inodes    *inodeTable
 	names     *knownNodes
+	nodes     *nodes.Table
 	vias      *lru.Cache[eggs.InodeID, dentry]  // by anchor: see viaOf
 	explained *lru.Cache[explanation, struct{}] // what has been logged
 	locks     locks
@@ -131,11 +137,12 @@ func New(c Config) *FS {
 		inodes: newInodeTable(), maxWrite: MaxWrite,
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
-	fs.names = fs.inodes.known
+	fs.names, fs.nodes = fs.inodes.known, fs.inodes.nodes
 	fs.vias, _ = lru.New[eggs.InodeID, dentry](capacity.Of(maxHints)) // the sizes are positive
 	fs.explained, _ = lru.New[explanation, struct{}](capacity.Of(maxHints))
 	fs.setProcesses(c.Processes)
-	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
+	fs.paths = &pathCheck{fs: fs, dirs: map[eggs.InodeID]shownDir{}, byName: map[dentry]eggs.InodeID{}}
+	fs.unsettled.fs = fs
 	fs.refusals.fs, fs.refusals.byName = fs, map[refusalKey]*refusal{}
 	fs.locks.init(fs)
 	if !c.NoAtime {

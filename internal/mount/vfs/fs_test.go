@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
@@ -63,7 +64,7 @@ func (m *testFS) open(name string, flags uint32) (h *Handle) {
 	m.t.Helper()
 	e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, name)
 	if err == nil {
-		h, err = m.Open(m.ctx, Caller{}, e.ID, flags)
+		h, err = m.openFound(dentry{eggs.Root, name}, e, flags)
 	} else {
 		_, h, err = m.Create(m.ctx, Caller{}, eggs.Root, name, flags, 0o644)
 		if eggs.KindOf(err) == eggs.Stale { // another mount has created it, and the kernel tries again
@@ -72,6 +73,17 @@ func (m *testFS) open(name string, flags uint32) (h *Handle) {
 	}
 	m.ok(err)
 	return h
+}
+
+// openFound opens what a lookup has found. Like the kernel, it tries again if the caller needs a private node.
+func (m *testFS) openFound(at dentry, e Entry, flags uint32) (*Handle, error) {
+	h, err := m.Open(m.ctx, Caller{}, e.ID, flags)
+	if err != errRetry {
+		return h, err
+	}
+	e, err = m.Lookup(m.ctx, Caller{}, at.dir, at.name)
+	m.ok(err)
+	return m.Open(m.ctx, Caller{}, e.ID, flags)
 }
 
 func (m *testFS) append(h *Handle, s string) {
@@ -203,7 +215,7 @@ func TestLockOfOverwrittenVersion(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 		overwrite := func(node eggs.InodeID) eggs.InodeID {
-			time.Sleep(concurrentTime)
+			time.Sleep(nodes.ConcurrentTime)
 			if _, err := m.Open(m.ctx, Caller{}, node, unix.O_WRONLY|unix.O_TRUNC); eggs.KindOf(err) != eggs.Stale {
 				m.t.Fatalf("first OPEN: %v, want Stale", err)
 			}

@@ -10,22 +10,22 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // inodeTable has one record for each node that is open or has changed, and finds open files by their names.
 type inodeTable struct {
-	mu           sync.RWMutex
-	byNode       map[eggs.InodeID]*inode
-	known        *knownNodes                   // the lookups of files are counted with mu held
-	opened       map[eggs.InodeID]struct{}     // nodes that have had a handle, and so may have pages
-	assigned     map[eggs.InodeID]eggs.InodeID // by first version: the node of a file, if it is not that id
-	files        map[dentry][]*file            // names.go
-	openNames    map[dentry]*openName          // open_names.go
-	pendingOpens map[pendingKey]*pendingOpen
-	pendingVias  map[pendingKey]*pendingOpen // those of pendingOpens that are at a home, by via
-	lookedUp     map[*file]*time.Timer       // placeholders that have a handle for their lookup, and its end
-	open         map[*file]struct{}
-	unpublished  int // how many of open have something to publish
+	mu          sync.RWMutex
+	byNode      map[eggs.InodeID]*inode
+	known       *knownNodes               // the lookups of files are counted with mu held
+	opened      map[eggs.InodeID]struct{} // nodes that have had a handle, and so may have pages
+	nodes       *nodes.Table              // its calls of use are made with mu held
+	files       map[dentry][]*file        // names.go
+	openNames   map[dentry]*openName      // open_names.go
+	drafts      map[eggs.InodeID]standIn
+	lookedUp    map[*file]*time.Timer // placeholders that have a handle for their lookup, and its end
+	open        map[*file]struct{}
+	unpublished int // how many of open have something to publish
 }
 
 // inode is the record of a node. A node without one is its own and only version, and its cached pages are valid.
@@ -38,33 +38,66 @@ type inode struct {
 	first   eggs.InodeID // of the file whose versions it shows; 0: the node itself
 	pages   pageCache    // not guarded by the table's mutex
 
-	discarded   *discardedFile
+	finished    atomic.Bool           // its open file began as a published write-once file with content
+	standIn     *standIn              // may be nil
+	unused      bool                  // its open file was first published under another id, as after a lost race
 	lostMapping atomic.Pointer[error] // why the writes of a mapping were not published at its end
 }
 
+// standIn describes the node of a write-once replacement that is neither an open file nor a version. Either it waits
+// for its OPEN, or it has lost to a later one or was sent under another id. A lookup may have found it just before it
+// ended, and its caller needs the kernel's only retry for itself. So it lasts until the kernel forgets the node.
+type standIn struct {
+	attr   client.Attr
+	at     dentry
+	draft  *file       // nil: it has ended
+	expiry *time.Timer // of draft
+}
+
 func newInodeTable() *inodeTable {
-	return &inodeTable{
+	t := &inodeTable{
 		byNode: map[eggs.InodeID]*inode{}, files: map[dentry][]*file{}, openNames: map[dentry]*openName{},
-		pendingOpens: map[pendingKey]*pendingOpen{}, open: map[*file]struct{}{},
-		known: newKnownNodes(), assigned: map[eggs.InodeID]eggs.InodeID{},
-		lookedUp: map[*file]*time.Timer{}, pendingVias: map[pendingKey]*pendingOpen{},
-		opened: map[eggs.InodeID]struct{}{},
+		open: map[*file]struct{}{}, known: newKnownNodes(), drafts: map[eggs.InodeID]standIn{},
+		lookedUp: map[*file]*time.Timer{}, opened: map[eggs.InodeID]struct{}{},
 	}
+	t.nodes = nodes.New(t.use)
+	return t
+}
+
+// standIn returns that of a node, or the zero value.
+func (t *inodeTable) standIn(node eggs.InodeID) standIn {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if n := t.byNode[node]; n != nil && n.standIn != nil {
+		return *n.standIn
+	}
+	return t.drafts[node]
+}
+
+// use returns what a node is open for. mu is held.
+func (t *inodeTable) use(node eggs.InodeID) nodes.Use {
+	switch n := t.byNode[node]; {
+	case t.drafts[node].draft != nil:
+		return nodes.Waiting
+	case n == nil || n.file == nil && n.handles == 0:
+		return nodes.Unused
+	case n.file == nil || !n.file.linked && nodes.IsTwin(node):
+		return nodes.Taken
+	case n.file.state.unpublished():
+		return nodes.Written
+	}
+	return nodes.Writable
+}
+
+// twinFile returns the open file of a node's writers, if they have a twin, or nil.
+func (t *inodeTable) twinFile(node eggs.InodeID) *file {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.fileLocked(t.nodes.Twin(nodes.Base(node), true))
 }
 
 // nodeOf is the first version of a file, which identifies it. It is also the file's node, unless another is assigned.
 func nodeOf(a *client.Attr) eggs.InodeID { return cmp.Or(a.First, a.ID) }
-
-// nodeFor returns the node that a lookup of a file gets, given its first version.
-func (t *inodeTable) nodeFor(first eggs.InodeID) eggs.InodeID {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.nodeForLocked(first)
-}
-
-func (t *inodeTable) nodeForLocked(first eggs.InodeID) eggs.InodeID {
-	return cmp.Or(t.assigned[first], first)
-}
 
 // firstOf returns the first version of the file that a node shows.
 func (t *inodeTable) firstOf(node eggs.InodeID) eggs.InodeID {
@@ -73,22 +106,21 @@ func (t *inodeTable) firstOf(node eggs.InodeID) eggs.InodeID {
 	if n := t.byNode[node]; n != nil && n.first != 0 {
 		return n.first
 	}
-	return node
+	return nodes.Base(node)
 }
 
 // assign makes n the node of a file until the kernel forgets it. mu is held.
 func (t *inodeTable) assign(first eggs.InodeID, n *inode) {
 	t.unassign(n)
-	if n.first = 0; n.id == first {
-		delete(t.assigned, first)
-	} else {
-		n.first, t.assigned[first] = first, n.id
+	t.nodes.Assign(first, n.id)
+	if n.first = 0; n.id != first {
+		n.first = first
 	}
 }
 
 func (t *inodeTable) unassign(n *inode) {
-	if t.assigned[n.first] == n.id {
-		delete(t.assigned, n.first)
+	if t.nodes.Of(n.first) == n.id {
+		t.nodes.Assign(n.first, n.first)
 	}
 }
 
@@ -111,7 +143,7 @@ func (t *inodeTable) prune(n *inode) {
 	if forgotten {
 		delete(t.opened, n.id)
 	}
-	if forgotten || n.version == 0 && n.discarded == nil && n.pages.valid() {
+	if forgotten || n.version == 0 && n.first == 0 && n.standIn == nil && n.pages.valid() {
 		t.unassign(n)
 		delete(t.byNode, n.id)
 	}
@@ -159,18 +191,13 @@ func (t *inodeTable) retain(node eggs.InodeID) *file {
 	return f
 }
 
-// add is insert for a caller that does not hold mu.
-func (t *inodeTable) add(f *file) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.insert(f)
-}
-
 // insert makes f the open file of its node. mu is held.
 func (t *inodeTable) insert(f *file) {
 	f.inode = t.record(f.node)
 	f.inode.file, t.open[f] = f, struct{}{}
-	f.inode.discarded = nil
+	delete(t.drafts, f.node)
+	f.inode.standIn = nil
+	f.inode.finished.Store(false)
 	f.inode.pages.sizeIgnored.Store(false)
 	if f.state.unpublished() {
 		t.unpublished++
@@ -183,11 +210,11 @@ func (t *inodeTable) insert(f *file) {
 	}
 }
 
-// remove ends an open file, and reports false if it still has a handle or has ended already. Its io is held.
+// remove counts one handle less in an open file, and reports whether that has ended it. Its io is held.
 func (t *inodeTable) remove(f *file) bool {
-	discarded := f.asDiscarded()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	f.handles--
 	if f.handles > 0 || f.ended {
 		return false
 	}
@@ -199,7 +226,9 @@ func (t *inodeTable) remove(f *file) bool {
 	}
 	delete(t.open, f)
 	f.inode.file = nil
-	f.inode.discarded = discarded
+	if (f.id == 0 || f.inode.unused) && f.replaces && !f.isChangeable() {
+		f.inode.standIn = &standIn{attr: f.currentAttr(), at: f.at}
+	}
 	t.prune(f.inode)
 	return true
 }
@@ -231,7 +260,10 @@ func (t *inodeTable) knownVersion(node eggs.InodeID) (id eggs.InodeID, changed b
 	if n := t.byNode[node]; n != nil && n.version != 0 {
 		return n.version, true
 	}
-	return node, false
+	if draft := t.drafts[node].draft; draft != nil {
+		return draft.replaced, false
+	}
+	return nodes.Base(node), false
 }
 
 // setVersion records the version that the kernel is about to be told of. It reports whether the version is new, and the
@@ -248,7 +280,7 @@ func (t *inodeTable) setVersionLocked(node, id eggs.InodeID) (staleReaders bool)
 	}
 	n := t.record(node)
 	defer t.prune(n)
-	if cmp.Or(n.version, node) == id {
+	if cmp.Or(n.version, nodes.Base(node)) == id {
 		return false
 	}
 	n.version = id
@@ -261,10 +293,12 @@ func (t *inodeTable) setVersionLocked(node, id eggs.InodeID) (staleReaders bool)
 // show is setVersion for the answer to a lookup. It chooses the node and counts the answer in the same step, so that a
 // FORGET of earlier answers cannot delete the record. It returns 0 if that node is open at another version of a
 // changeable file, as when a FORGET has undone a fork since the caller's onLookup.
-func (t *inodeTable) show(version *client.Attr, at, shown dentry) (node eggs.InodeID, staleReaders bool) {
+func (t *inodeTable) show(version *client.Attr, at, shown dentry, twin eggs.InodeID) (
+	node eggs.InodeID, staleReaders bool,
+) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	node = t.nodeForLocked(nodeOf(version))
+	node = cmp.Or(twin, t.nodes.Of(nodeOf(version)))
 	if f := t.fileLocked(node); f != nil && f.isChangeable() && f.id != version.ID {
 		return 0, false
 	}

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // sampleBytes is how much is compared at each end of a version, if the next one has no lineage. Most files that a mount
@@ -102,12 +103,12 @@ func (f *changeable) yieldName(version *client.Attr) bool {
 func (t *inodeTable) fork(f *file, version eggs.InodeID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.nodeForLocked(f.first) != f.node { // another lookup was faster
+	if t.nodes.Of(f.first) != f.node { // another lookup was faster
 		return true
 	}
 	for _, node := range []eggs.InodeID{f.first, version} {
-		if n := t.byNode[node]; n == nil || n.file == nil && n.handles == 0 {
-			n = t.record(node)
+		if t.use(node) == nodes.Unused {
+			n := t.record(node)
 			n.version = version
 			n.pages.stale.Store(true)
 			t.assign(f.first, n)
@@ -123,7 +124,7 @@ func (t *inodeTable) forked() map[*file]bool {
 	defer t.mu.RUnlock()
 	files := map[*file]bool{}
 	for f := range t.open {
-		if node := t.nodeForLocked(f.first); f.first != 0 && node != f.node && f.linked && f.isChangeable() {
+		if node := t.nodes.Of(f.first); f.first != 0 && node != f.node && f.linked && f.isChangeable() {
 			files[f] = true
 			if current := t.fileLocked(node); current != nil && current.isChangeable() {
 				files[current] = true

@@ -54,8 +54,11 @@ func TestReaderKeepsVersion(t *testing.T) {
 		for _, h := range []*Handle{first, second, third} {
 			m.Forget(h.node, 100)
 		}
-		if t := m.inodes; len(t.byNode)+len(t.assigned)+len(t.known.byNode)+len(t.known.byName)+len(t.opened) != 0 {
-			m.t.Errorf("after FORGET there are records: %v, %v, %v", t.byNode, t.assigned, t.known.byNode)
+		if t := m.inodes; len(t.byNode)+len(t.known.byNode)+len(t.known.byName)+len(t.opened) != 0 {
+			m.t.Errorf("after FORGET there are records: %v, %v", t.byNode, t.known.byNode)
+		}
+		if node := m.nodes.Of(first.node); node != first.node {
+			m.t.Errorf("after FORGET the file has the node %v", node)
 		}
 	})
 }
@@ -73,7 +76,7 @@ func TestForgetDuringLookup(t *testing.T) {
 		found, err := m.other.Lookup(m.ctx, eggs.Root, "f")
 		m.ok(err)
 		m.Forget(first.ID, 1)
-		if node, _ := m.inodes.show(found.Attr, dentry{}, dentry{}); node != 0 {
+		if node, _ := m.inodes.show(found.Attr, dentry{}, dentry{}, 0); node != 0 {
 			m.t.Errorf("the new version gets the node %v, and the old one is open as %v", node, old.node)
 		}
 		m.reads(m.open("f", unix.O_RDONLY), "new")

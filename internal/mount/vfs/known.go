@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // knownNodes has the name of each node from its first lookup until the kernel forgets it. Most requests name only a
@@ -270,11 +271,26 @@ func (fs *FS) AddLookups(node eggs.InodeID, lookups uint64) bool {
 
 // nameOfVersion returns the name of the version id, which a request for node leads to.
 func (fs *FS) nameOfVersion(node, id eggs.InodeID) (dentry, bool) {
+	if s := fs.inodes.standIn(node); s.attr.ID != 0 {
+		return s.at, true
+	}
+	if nodes.Base(node) == id { // its own lookup is the later one
+		id = node
+	}
 	if at, ok := fs.names.get(id); ok || id == node {
 		return at, ok
 	}
 	if f := fs.inodes.file(node); f != nil {
 		return f.info().at, true
+	}
+	return fs.names.get(node)
+}
+
+// nameOfNode returns the name of a node's open file, or else where the cluster has the node.
+func (fs *FS) nameOfNode(node eggs.InodeID) (at dentry, named bool) {
+	if f := fs.inodes.file(node); f != nil { // first: an open file records its name before it ends
+		s := f.info()
+		return s.at, s.linked
 	}
 	return fs.names.get(node)
 }

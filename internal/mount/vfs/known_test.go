@@ -20,7 +20,7 @@ func TestNameLastsUntilForget(t *testing.T) {
 		var others []eggs.InodeID
 		for i := range uint64(20_000) {
 			a := &client.Attr{ID: eggs.MakeInodeID(eggs.KindFile, 1<<40+i)}
-			others = append(others, m.showVersion(a, dentry{eggs.Root, fmt.Sprint(i)}))
+			others = append(others, m.showVersion(a, dentry{eggs.Root, fmt.Sprint(i)}, 0))
 		}
 		m.second().appendLine("log", "two\n")
 		h, err := m.Open(m.ctx, Caller{}, node, unix.O_WRONLY|unix.O_APPEND)

@@ -370,7 +370,7 @@ const (
 // program would write to a file that is never published. It reports whether it has. io must not be held.
 func (f *file) verifyName(ctx context.Context, at dentry) bool {
 	l := f.lease.Load()
-	if l == nil || f.info().pending {
+	if l == nil {
 		return true
 	}
 	var expected eggs.InodeID

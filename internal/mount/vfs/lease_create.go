@@ -25,10 +25,9 @@ var errNameTaken = eggs.E("fuse.create", eggs.Stale, "another mount has created 
 // open files in this way that several of them will write. A copy or a checkpoint is write-only or has O_TRUNC.
 func (h *Handle) announces() bool { return h.mayMap() && !h.truncates() }
 
-// leaseNewFile gives a file that is not in the inode table yet its claim and its lease, in at most one request. The
-// caller resumes the lease. It fails with errNameTaken if a changeable file exists by now, unless mayJoin is set. io is
-// held.
-func (f *file) leaseNewFile(ctx context.Context, by origin, mayJoin bool) error {
+// leaseNewFile gives a draft its claim and its lease, in at most one request. The caller resumes the lease. It fails
+// with errNameTaken if a changeable file exists by now, and the kernel will try again. io is held.
+func (f *file) leaseNewFile(ctx context.Context, by origin) error {
 	h, at := by.h, f.at
 	emptied := f.replaces || h.flags&(unix.O_TRUNC|unix.O_EXCL) != 0
 	id, q := eggs.InodeID(0), writelease.Whole(writelease.None)
@@ -68,7 +67,7 @@ func (f *file) leaseNewFile(ctx context.Context, by origin, mayJoin bool) error 
 		return writeOnce{f}.noteLeased(ctx)
 	case s.Target != 0 && f.exclusive:
 		return eggs.Exist
-	case s.Target != 0 && !mayJoin:
+	case s.Target != 0 && !by.lastTry:
 		return errNameTaken
 	}
 	return nil

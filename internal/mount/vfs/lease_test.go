@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
@@ -36,7 +37,7 @@ func runTwo(t *testing.T, changeable bool, test func(a, b *testFS)) {
 // startCopy opens a name as cp(1) does, and writes to it.
 func (m *testFS) startCopy(name, content string) *Handle {
 	m.t.Helper()
-	time.Sleep(concurrentTime)
+	time.Sleep(nodes.ConcurrentTime)
 	if e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, name); err == nil {
 		if h, err := m.Open(m.ctx, Caller{}, e.ID, toCopy); err == nil {
 			m.writeAt(h, 0, content)

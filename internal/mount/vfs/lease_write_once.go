@@ -265,7 +265,7 @@ func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (
 // relink follows another client's rename or link of the file that will be replaced. io is held.
 func (f writeOnce) relink(to dentry) {
 	switch s := f.info(); {
-	case s.at == to || s.pending:
+	case s.at == to:
 	case to.inAnchor():
 		f.moveHome(to)
 	default:

@@ -22,7 +22,7 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 	if len(name) > eggs.MaxName {
 		return Entry{}, eggs.NameTooLong
 	}
-	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
+	if err := fs.paths.checkCreate(fs.ctx, &c, dir); err != nil {
 		return Entry{}, err
 	}
 	to := dentry{dir, name}
@@ -71,7 +71,7 @@ func (f *file) publishForLink() error {
 		return f.err
 	case f.state == torn:
 		return ErrNoLink
-	case !f.info().pending && f.on(onRelease):
+	case f.on(onRelease):
 		return f.mode().commit()
 	}
 	return nil
@@ -108,9 +108,7 @@ func (fs *FS) linkSource(node eggs.InodeID) (dentry, *client.Attr, error) {
 	}
 	if f := fs.inodes.file(node); f != nil {
 		s := f.info()
-		if version, names = s.id, append(names, s.at); s.pending {
-			version = f.replaced
-		}
+		version, names = s.id, append(names, s.at)
 	}
 	if at, ok := fs.names.get(version); ok {
 		names = append(names, at)

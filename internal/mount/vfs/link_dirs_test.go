@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -36,10 +37,10 @@ func (m *lockMount) linkAt(from, to dentry) {
 // otherwise: shells ignore its result.
 func (m *lockMount) writeFile(at dentry, flags uint32, size int) error {
 	m.t.Helper()
-	time.Sleep(concurrentTime)
+	time.Sleep(nodes.ConcurrentTime)
 	e, err := m.Lookup(m.ctx, Caller{}, at.dir, at.name)
 	m.ok(err)
-	h, err := m.Open(m.ctx, Caller{}, e.ID, flags)
+	h, err := m.openFound(at, e, flags)
 	if err != nil {
 		return err
 	}

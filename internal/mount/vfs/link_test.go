@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
@@ -88,7 +89,7 @@ func (m *lockMount) move(from, to string) {
 func (m *lockMount) overwrite(name string) *Handle {
 	m.t.Helper()
 	const flags = unix.O_RDWR | unix.O_TRUNC
-	time.Sleep(concurrentTime)
+	time.Sleep(nodes.ConcurrentTime)
 	if h, err := m.Open(m.ctx, Caller{}, m.node(name), flags); err == nil {
 		return h
 	}

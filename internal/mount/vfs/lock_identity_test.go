@@ -60,7 +60,7 @@ func TestLockSurvivesMoveElsewhere(t *testing.T) {
 		openMoved := func(name string) *Handle {
 			e, err := b.Lookup(b.ctx, Caller{}, dir.ID, name)
 			b.ok(err)
-			h, err := b.Open(b.ctx, Caller{}, e.ID, flags)
+			h, err := b.openFound(dentry{dir.ID, name}, e, flags)
 			b.ok(err)
 			return h
 		}

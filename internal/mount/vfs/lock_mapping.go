@@ -18,7 +18,7 @@ type mappingNotice struct{ last atomic.Int64 } // in ns since 1970
 // cause in advance. It fails for the lock file of LMDB, and the caller must release the handle then. After Kind
 // ReadOnly, LMDB reads a database without that file, which is safe since nobody can change the database in place.
 func (h *Handle) CheckMappable() error {
-	if h.file == nil || !h.mayMap() || h.truncates() || !h.DirectIO() || !h.file.nodeIsFinished.Load() {
+	if h.file == nil || !h.mayMap() || h.truncates() || !h.DirectIO() || !h.file.inode.finished.Load() {
 		return nil
 	}
 	fs, at := h.fs, h.file.info().at

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru"
 )
 
 // moveMemory is how long a move is remembered, in about 150 bytes. By then the holder of a lock has followed the file
@@ -22,7 +23,7 @@ const byFileOnly = "(moved file)"
 // mount notices the move. A rename must not ask for them: it would wait for a mount that has the delegation.
 type recentMoves struct {
 	mu     sync.Mutex
-	byName expiring[dentry, []moveSource] // by the present name
+	byName lru.Expiring[dentry, []moveSource] // by the present name
 }
 
 type moveSource struct {
@@ -50,18 +51,18 @@ func (m *recentMoves) set(from, to dentry, further []moveSource) {
 	list := slices.Concat([]moveSource{{from.dir, time.Now().Add(moveMemory)}}, m.sourcesOf(from), further)
 	list = slices.DeleteFunc(list, func(s moveSource) bool { return s.dir == to.dir })
 	if len(list) == 0 {
-		m.byName.remove(to)
+		m.byName.Remove(to)
 		return
 	}
 	slices.SortFunc(list, func(a, b moveSource) int {
 		return cmp.Or(cmp.Compare(a.dir, b.dir), b.until.Compare(a.until))
 	})
-	m.byName.put(to, slices.CompactFunc(list, func(a, b moveSource) bool { return a.dir == b.dir }))
+	m.byName.Put(to, slices.CompactFunc(list, func(a, b moveSource) bool { return a.dir == b.dir }))
 }
 
 // sourcesOf returns the records of a name that have not expired. mu is held.
 func (m *recentMoves) sourcesOf(at dentry) []moveSource {
-	list, _ := m.byName.get(at)
+	list, _ := m.byName.Get(at)
 	return slices.DeleteFunc(slices.Clone(list), func(s moveSource) bool { return time.Now().After(s.until) })
 }
 

@@ -42,7 +42,7 @@ type locks struct {
 }
 
 func (t *locks) init(fs *FS) {
-	t.moves.byName.keep = moveMemory
+	t.moves.byName.Keep = moveMemory
 	t.fs, t.shared = fs, map[*openName]struct{}{}
 	t.cluster.fs, t.cluster.names = fs, map[lockedName]*nameLocks{}
 }

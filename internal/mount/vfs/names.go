@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // dentry is a name in a directory.
@@ -12,6 +13,8 @@ type dentry struct {
 	dir  eggs.InodeID
 	name string
 }
+
+func (at dentry) key() nodes.Name { return nodes.Name{Dir: at.dir, Name: at.name} }
 
 // visibility says who finds an open file by its name, instead of what has that name in the cluster.
 type visibility uint8
@@ -66,19 +69,19 @@ func (t *inodeTable) filesAt(at dentry) []*file {
 	return slices.Clone(t.files[at])
 }
 
-// unpublishedAt returns the open file that a lookup by a thread finds instead of the cluster's entry, or nil.
-func (fs *FS) unpublishedAt(ctx context.Context, at dentry, pid uint32) *file {
-	if fs.inodes.count() == 0 {
-		return nil
+// lookupUnpublished answers a lookup that finds the thread's draft or an open file instead of the cluster's entry.
+// Otherwise the entry's ID is 0.
+func (fs *FS) lookupUnpublished(ctx context.Context, at dentry, pid uint32) (Entry, error) {
+	if s := fs.inodes.standIn(fs.nodes.Peek(pid, at.key()).Draft); s.draft != nil {
+		fs.names.count(s.attr.ID, FileType(s.attr.ID, nil), dentry{}, fs.viaOf(s.at))
+		return Entry{Attr: fs.attr(&s.attr, tick)}, nil
 	}
-	f := fs.inodes.awaited(pendingKey{at, pid})
-	if f == nil {
-		f, _ = fs.visible(at, pid)
-		for f != nil && !f.verifyName(ctx, at) {
-			f, _ = fs.visible(at, pid)
+	for f, _ := fs.visible(at, pid); f != nil; f, _ = fs.visible(at, pid) {
+		if f.verifyName(ctx, at) {
+			return fs.lookupOpen(ctx, f)
 		}
 	}
-	return f
+	return Entry{}, nil
 }
 
 // visible returns the unpublished file that a process finds under a name, and whether the name has a published file,
@@ -143,7 +146,7 @@ func (t *inodeTable) unlinked(at dentry) {
 // unlinkAll removes a name from all its open files but keep. mu is held.
 func (t *inodeTable) unlinkAll(at dentry, keep *file) {
 	for _, f := range slices.Clone(t.files[at]) {
-		if f != keep && !f.pending { // one that waits for its first OPEN gets the name after this
+		if f != keep && !f.pending { // one that waits for its lease gets the name after this
 			t.unlink(f)
 		}
 	}

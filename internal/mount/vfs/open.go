@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // Create creates a file and opens it. After Kind Stale the kernel looks the name up again.
@@ -16,12 +17,12 @@ func (fs *FS) Create(
 	if len(name) > eggs.MaxName {
 		return Entry{}, nil, eggs.NameTooLong
 	}
-	if err := fs.paths.checkCreate(ctx, c.PID, dir); err != nil {
+	if err := fs.paths.checkCreate(ctx, &c, dir); err != nil {
 		return Entry{}, nil, err
 	}
-	h := &Handle{fs: fs, flags: flags, opener: c.PID, uid: c.UID}
+	h := &Handle{fs: fs, flags: flags, publishes: Mutates(flags), opener: c.PID, uid: c.UID}
 	if err := fs.createFile(ctx, origin{c, h}, dentry{dir, name}, mode); err != nil {
-		return Entry{}, nil, fs.paths.staleIfRemoved(ctx, c.PID, dir, err)
+		return Entry{}, nil, fs.noteStale(c, 0, true, fs.paths.staleIfRemoved(ctx, c.PID, dir, err))
 	}
 	fs.reads.opened(h)
 	return fs.openEntry(h.file), h, nil
@@ -38,36 +39,37 @@ func (fs *FS) createFile(ctx context.Context, by origin, at dentry, mode uint32)
 			return err
 		}
 		if !by.h.truncates() { // it was published meanwhile
-			return fs.inodes.retryOpen(pendingKey{at, by.PID}, &pendingOpen{})
+			return eggs.Stale
 		}
 	}
-	if fs.absenceIsStale(ctx, at) {
-		return eggs.Stale
+	mayChange, err := fs.mayChange(ctx, at.dir)
+	if err != nil {
+		return err
+	}
+	if mayChange && fs.config.NegativeTimeout > 0 { // the kernel may remember another mount's file as absent
+		if _, err := fs.client.Lookup(ctx, at.dir, at.name); err == nil {
+			return eggs.Stale
+		}
 	}
 	b := binding{at: at}
 	if !o.Exclusive && !by.h.truncates() {
 		b.blank = blank
 	}
-	f, err := fs.startFile(ctx, by, b, o)
+	f, err := fs.newDraft(ctx, by.Caller, b, o)
+	if err == nil {
+		if mayChange {
+			f.changeable.Store(&changeable{file: f})
+		}
+		f.io.Lock()
+		err = f.start(ctx, by)
+		f.io.Unlock()
+	}
 	if err != nil {
 		return fs.refusals.note(by.Caller, at, mode&^by.Umask, err)
 	}
 	by.h.publishes = true
 	f.attach(by.h)
 	return nil
-}
-
-// absenceIsStale reports whether the kernel may remember as absent a changeable file that another mount has created. A
-// new one would take its place.
-func (fs *FS) absenceIsStale(ctx context.Context, at dentry) bool {
-	if fs.config.NegativeTimeout == 0 {
-		return false
-	}
-	if may, _ := fs.mayChange(ctx, at.dir); !may { // startFile reports an error
-		return false
-	}
-	_, err := fs.client.Lookup(ctx, at.dir, at.name)
-	return err == nil
 }
 
 // attach completes a handle that the file has counted already.
@@ -102,77 +104,87 @@ func (f *file) truncateAndAttach(by origin, truncates bool) error {
 func (f *file) join(by origin) (ok bool, err error) {
 	t := f.fs.inodes
 	t.mu.Lock()
-	if !f.state.unpublished() || f.pending {
+	if !f.state.unpublished() {
 		t.mu.Unlock()
 		return false, nil
 	}
 	f.handles++
 	t.mu.Unlock()
-	by.h.publishes = Mutates(by.h.flags)
 	f.addGuest(by)
 	return true, f.truncateAndAttach(by, by.h.truncates())
 }
 
-// open opens what is being written under a node. It reports false if the caller gets the published file instead.
-func (f *file) open(by origin) (ok bool, err error) {
-	s, truncates := f.info(), by.h.truncates()
-	switch {
-	case s.pending && truncates && f.firstOpen(by.h):
-		ok = true
-	case s.pending && !truncates, f.nodeIsFinished.Load() && !Mutates(by.h.flags) && !f.visibleTo(by.PID):
-		return false, nil
-	default:
-		ok, err = f.join(by)
+// takeRetry ends the retry of a caller's system call, and tells the caller whether this is its last try.
+func (fs *FS) takeRetry(c *Caller, writes bool) nodes.Retry {
+	r := fs.nodes.Take(c.PID, writes)
+	c.lastTry = r.Last
+	return r
+}
+
+// noteStale passes on the result of a request that opens a node, and records it if the kernel will try again.
+func (fs *FS) noteStale(c Caller, node eggs.InodeID, writes bool, err error) error {
+	if eggs.KindOf(err) == eggs.Stale && err != errRetry && !c.lastTry {
+		via := fs.names.info(node).shown.key()
+		fs.nodes.RefuseOpen(c.PID, nodes.Open{Node: node, Via: via, Writes: writes, Backed: c.Backed})
 	}
-	if ok && truncates {
-		f.fs.inodes.returned(pendingKey{s.at, by.PID})
-	}
-	return ok, err
+	return err
 }
 
 // Open opens a file with the flags of open(2). After Kind Stale the kernel looks the name up again, and calls Open once
 // more.
 func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint32) (*Handle, error) {
-	if err := fs.paths.checkOpen(ctx, c.PID, node, flags); err != nil {
-		return nil, err
+	h := &Handle{fs: fs, node: node, flags: flags, publishes: Mutates(flags), opener: c.PID, uid: c.UID}
+	last := fs.takeRetry(&c, h.publishes)
+	if unused := fs.inodes.standIn(last.Draft); unused.draft != nil && last.Draft != node && unused.expiry.Stop() {
+		unused.draft.dropDraft()
 	}
-	if Mutates(flags) {
+	if err := fs.open(ctx, origin{c, h}, last); err != nil {
+		return nil, fs.noteStale(c, node, h.publishes, err)
+	}
+	fs.reads.opened(h)
+	return h, nil
+}
+
+func (fs *FS) open(ctx context.Context, by origin, last nodes.Retry) error {
+	h, node := by.h, by.h.node
+	if f := fs.inodes.standIn(node).draft; f != nil && h.truncates() {
+		if ok, err := f.openDraft(by); ok {
+			return err
+		}
+	}
+	if last.Unnamed && last.Node == node { // through /proc/PID/fd, and it has no name to be replaced under
+		return eggs.Stale
+	}
+	if h.publishes {
+		if err := fs.paths.checkFile(ctx, by.PID, last, node); err != nil {
+			return err
+		}
 		if err := fs.checkNodeWritable(ctx, node); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	h := &Handle{fs: fs, node: node, flags: flags, opener: c.PID, uid: c.UID}
 	if fs.inodes.hasPlaceholder(node) {
-		f := fs.inodes.retain(node)
-		if f == nil {
-			return nil, eggs.Stale
+		if f := fs.inodes.retain(node); f != nil {
+			return f.openPlaceholder(by)
 		}
-		if err := f.openPlaceholder(origin{c, h}); err != nil {
-			return nil, err
-		}
-		fs.reads.opened(h)
-		return h, nil
+		return eggs.Stale
 	}
 	lookedUp := fs.names.followsLookup(node, fs.config.FileTimeout, true)
 	at, changeable, err := fs.opensChangeable(ctx, h)
 	switch {
 	case err != nil:
 	case changeable:
-		err = fs.openChangeable(ctx, at, origin{c, h})
+		err = fs.openChangeable(ctx, at, by)
 	default:
-		err = fs.openWriteOnce(ctx, origin{c, h})
+		err = fs.openWriteOnce(ctx, by)
 	}
-	if err != nil {
-		return nil, staleIfCollected(node, err)
+	if err != nil || lookedUp {
+		return staleIfCollected(node, err)
 	}
-	if !lookedUp {
-		if err := fs.checkBound(ctx, h); err != nil {
-			h.Release()
-			return nil, err
-		}
+	if err = fs.checkBound(ctx, h); err != nil {
+		h.Release()
 	}
-	fs.reads.opened(h)
-	return h, nil
+	return err
 }
 
 // OpenSnapshot opens the file id of a snapshot for reading. node must differ from the nodes of all current files.
@@ -187,33 +199,40 @@ func (fs *FS) OpenSnapshot(c Caller, node, id eggs.InodeID, flags uint32) (*Hand
 
 // openWriteOnce opens an unpublished file, a finished one for reading, or one to be replaced.
 func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
-	h, node := by.h, by.h.node
-	f, direct := fs.inodes.file(node), false
-	version := fs.inodes.versionOf(node)
-	n := fs.inodes.get(node)
+	h, node, t := by.h, by.h.node, fs.inodes
+	version := t.versionOf(node)
+	home, _ := fs.nameOfVersion(node, version)
+	t.mu.RLock()
+	if by.PID == 0 && h.publishes && fs.nodes.MayBeLast(node, home.key(), h.truncates()) {
+		by.lastTry = true
+	}
+	n, f, direct := t.byNode[node], t.fileLocked(node), !fs.nodes.MayCache(node)
+	t.mu.RUnlock()
 	if f == nil && n != nil { // it may have been changeable, or have been overwritten under its node
 		fs.invalidateStale(n)
 	}
 	id := version
 	if f != nil {
-		if ok, err := f.open(by); ok {
-			return err
+		if h.publishes || !n.finished.Load() || f.visibleTo(by.PID) { // others get the published file
+			if ok, err := f.join(by); ok {
+				return err
+			}
 		}
-		s := f.info()
-		switch {
-		case s.pending && f.replaced != 0:
-			id, direct = f.replaced, true
-		case s.id != 0:
-			id, direct = s.id, s.unpublished
+		if s := f.info(); s.id != 0 {
+			id, direct = s.id, direct || s.unpublished
 		}
 	}
 	if Mutates(h.flags) {
 		return fs.openToWrite(ctx, by, id)
 	}
-	if n != nil && fs.inodes.discarded(node) != nil {
+	if s := t.standIn(node); s.attr.ID != 0 && s.draft == nil {
 		return eggs.Stale
 	}
-	if h.reader = fs.openReader(id, by.UID); n == nil && !fs.inodes.mayHavePages(node) {
+	h.reader = fs.openReader(id, by.UID)
+	if id == nodes.Base(node) {
+		h.reader.node = node
+	}
+	if n == nil && !fs.inodes.mayHavePages(node) {
 		h.reader.anticipate()
 	}
 	if h.direct.Store(direct); !direct {
@@ -231,22 +250,12 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 // openToWrite opens a finished file for writing: one that is to be replaced, or is empty, or will be truncated before
 // it is written. Appending to it would change it, and is refused.
 func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error {
-	node, truncates := by.h.node, by.h.truncates()
-	somewhere := pendingKey{pid: by.PID}
+	node, truncates, isPrivate := by.h.node, by.h.truncates(), nodes.IsTwin(by.h.node)
 	at, ok := fs.nameOfVersion(node, id)
-	if d := fs.inodes.discarded(node); d != nil {
-		at, ok = d.at, true
-	}
 	if !ok { // an unpublished file whose name was removed
-		return fs.inodes.retryOpen(somewhere, &pendingOpen{})
+		return eggs.Stale
 	}
-	second, lost := fs.inodes.isSecondOpen(pendingKey{at, by.PID}, node)
-	if !second {
-		second, lost = fs.inodes.isSecondOpen(somewhere, node)
-	}
-	if second && lost {
-		return eggs.Stale // through /proc/PID/fd, and it has no name to be replaced under
-	}
+	second := by.lastTry
 	e, home, err := fs.lookup(ctx, at) // another mount may have linked the file since the kernel's lookup
 	named := err == nil && e.Target == id
 	if named && home != at {
@@ -259,18 +268,20 @@ func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error
 		return err
 	}
 	if err != nil && at.inAnchor() && !second { // the file is deleted, and the name may be free or another file's
-		return fs.inodes.retryOpen(somewhere, &pendingOpen{})
+		return eggs.Stale
 	}
+	overwritten := false // since the second lookup
 	if e.Attr == nil || !named && second {
 		a, err := fs.client.Stat(ctx, id)
 		switch {
 		case eggs.KindOf(err) == eggs.NotExist && !second: // it never was finished
-			return fs.inodes.retryOpen(somewhere, &pendingOpen{})
+			return eggs.Stale
 		case eggs.KindOf(err) == eggs.NotExist: // as if it had been opened before its name was removed
 			a = client.Attr{ID: id, Mode: 0o600, UID: by.UID, GID: by.GID}
 		case err != nil:
 			return err
 		}
+		overwritten = e.Attr != nil && areVersions(e.Attr, &a)
 		e.Attr = &a
 	}
 	if named && truncates && e.Attr.Size == 0 && e.Attr.ID.Kind() == eggs.KindFile {
@@ -281,15 +292,17 @@ func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error
 	}
 	switch {
 	case !named && !second && !truncates:
-		return fs.inodes.retryOpen(pendingKey{at, by.PID}, &pendingOpen{stale: node})
+		return fs.retryPrivately(by, at, nodes.Open{})
 	case e.Attr.ID.Kind() != eggs.KindFile:
 		return eggs.Stale
-	case truncates && !second:
+	case truncates && !second && !(isPrivate && named):
 		return fs.replace(by, at, e.Attr, named)
 	case e.Attr.Size > 0 && by.h.flags&unix.O_APPEND != 0 && !truncates:
 		return fs.refuseChange("fuse.open", at, "the file is finished")
+	case e.Attr.Size > 0 && !second && !isPrivate && !fs.inodes.file(node).isUnclosed():
+		return fs.retryPrivately(by, at, nodes.Open{})
 	}
-	return fs.reopen(by, at, e.Attr, named || truncates)
+	return fs.reopen(by, at, e.Attr, named || truncates || overwritten)
 }
 
 // openEmpty opens an empty file to be truncated, which changes only its time.

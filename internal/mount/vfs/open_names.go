@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // openName is a file as programs know it: whatever version has a name. It follows renames, and ends when the last inode
@@ -40,14 +41,10 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 	n := t.record(node)
 	t.opened[node] = struct{}{}
 	if n.handles++; n.handles == 1 {
-		n.name = &openName{at: at, first: n.file}
-		if old := t.openNames[at]; named && old != nil && !old.isOther(n.file) {
-			n.name = old
-		} else if named {
-			t.openNames[at] = n.name
-		}
+		n.name = t.chooseName(n, at, named)
 		n.name.nodes++
-	} else if h.file != nil && h.file.linked { // a reader's name comes from its last lookup, and may be stale
+	}
+	if h.file != nil && h.file.linked { // a reader's name comes from its last lookup, and may be stale
 		t.setMissingName(n.name, at)
 	}
 	h.inode, h.opened = n, n.name
@@ -61,6 +58,23 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 		h.home = at
 	}
 	n.name.addOpener(h, pid)
+}
+
+// chooseName returns what a node's first handle opens it as. mu is held.
+func (t *inodeTable) chooseName(n *inode, at dentry, named bool) *openName {
+	for _, node := range nodes.Twins(n.id) { // another mount may have renamed the file since one was opened
+		if twin := t.byNode[node]; twin != nil && twin.name != nil {
+			return twin.name
+		}
+	}
+	if old := t.openNames[at]; named && old != nil && !old.isOther(n.file) {
+		return old
+	}
+	name := &openName{at: at, first: n.file}
+	if named {
+		t.openNames[at] = name
+	}
+	return name
 }
 
 // name returns what the handle's file is open as. It does not change while the caller has the turn of that.

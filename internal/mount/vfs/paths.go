@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/lru/capacity"
+	"eggsfs/internal/mount/nodes"
 )
 
 // Limits of the path check.
@@ -41,11 +42,10 @@ const (
 type pathCheck struct {
 	fs *FS
 
-	mu      sync.Mutex
-	dirs    map[eggs.InodeID]shownDir // at least until the kernel forgets them
-	kept    int                       // of dirs, by the last sweep
-	byName  map[dentry]eggs.InodeID
-	retries expiring[uint32, retry] // by thread
+	mu     sync.Mutex
+	dirs   map[eggs.InodeID]shownDir // at least until the kernel forgets them
+	kept   int                       // of dirs, by the last sweep
+	byName map[dentry]eggs.InodeID
 }
 
 // shownDir is how the kernel knows a directory.
@@ -67,19 +67,6 @@ func (s shownDir) hasFormerName(thread uint32) bool {
 	return time.Now().Before(s.formerUntil) && !slices.Contains(s.foundBy, thread)
 }
 
-// retry says that a thread was answered ESTALE, so that its next change may be its last try.
-type retry struct {
-	since time.Time
-	spent bool           // no change has followed yet
-	moved []eggs.InodeID // the directories that had lost their names
-}
-
-func newPathCheck(fs *FS) *pathCheck {
-	p := &pathCheck{fs: fs, dirs: map[eggs.InodeID]shownDir{}, byName: map[dentry]eggs.InodeID{}}
-	p.retries.keep = reopenTimeout
-	return p
-}
-
 // dropName removes a directory from byName. mu is held.
 func (p *pathCheck) dropName(dir eggs.InodeID, s shownDir) {
 	if p.byName[s.at] == dir {
@@ -98,7 +85,7 @@ func (p *pathCheck) show(dir eggs.InodeID, at dentry, thread uint32) {
 	s, known := p.dirs[dir]
 	if known && s.at != at {
 		s.formerUntil, s.foundBy = now.Add(formerNameMargin), []uint32{thread}
-	} else if _, retries := p.retries.get(thread); retries && s.hasFormerName(thread) {
+	} else if s.hasFormerName(thread) && !p.fs.nodes.Peek(thread, at.key()).Since.IsZero() {
 		s.foundBy = append(s.foundBy, thread)
 	}
 	s.shown, s.lost, s.checked = now, time.Time{}, time.Time{}
@@ -166,9 +153,7 @@ func (p *pathCheck) markLost(dir eggs.InodeID, was shownDir) {
 
 // refuse returns Kind Stale, and remembers that the thread will try again.
 func (p *pathCheck) refuse(thread uint32, dir eggs.InodeID, moved []eggs.InodeID) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.retries.put(thread, retry{time.Now(), true, moved})
+	p.fs.nodes.RefusePath(thread, moved)
 	return staleDir(dir)
 }
 
@@ -178,29 +163,10 @@ func staleDir(dir eggs.InodeID) error {
 	return err
 }
 
-// takeRetry ends a thread's retry, and returns it or the zero value. The threads of other pid namespaces cannot be told
-// apart, so none of them uses up the moved directories.
-func (p *pathCheck) takeRetry(thread uint32) retry {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	r, ok := p.retries.get(thread)
-	if !ok {
-		return retry{}
-	}
-	p.retries.remove(thread)
-	if time.Since(r.since) > reopenTimeout {
-		return retry{}
-	}
-	if thread == 0 {
-		p.retries.put(thread, retry{since: r.since, moved: r.moved})
-	}
-	return r
-}
-
 // walk is the state of one check.
 type walk struct {
 	thread uint32
-	last   retry
+	last   nodes.Retry
 
 	moved  []eggs.InodeID // the directories that have lost their names
 	again  bool           // the thread's last try had found one of them
@@ -218,7 +184,7 @@ func (w *walk) refused() bool { return w.former || w.walked || len(w.moved) > 0 
 
 // addMoved records a directory that has lost a name, and reports whether the thread's last try had found it.
 func (w *walk) addMoved(dir eggs.InodeID) (known bool) {
-	known = slices.Contains(w.last.moved, dir)
+	known = slices.Contains(w.last.Moved, dir)
 	w.moved, w.again = append(w.moved, dir), w.again || known
 	return known
 }
@@ -229,7 +195,7 @@ func (w *walk) addMoved(dir eggs.InodeID) (known bool) {
 // pass for a second try from a working directory. So the refusal waits until that call cannot find a lost name in the
 // kernel's cache. If that takes too long, the next change is refused as well.
 func (p *pathCheck) refuseWalk(ctx context.Context, w *walk, dirs ...eggs.InodeID) error {
-	for limit := time.Now().Add(maxExpiryWait); w.last.spent && time.Now().Before(w.expiry); {
+	for limit := time.Now().Add(maxExpiryWait); w.last.Last && time.Now().Before(w.expiry); {
 		if w.expiry.After(limit) || !p.fs.sleep(time.Until(w.expiry)) {
 			return p.refuse(w.thread, dirs[0], nil)
 		}
@@ -262,7 +228,7 @@ func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (name
 		case err != nil || target != dir:
 			p.markLost(dir, s)
 			known := w.addMoved(dir)
-			w.walked = w.walked || !known && s.shown.After(w.last.since)
+			w.walked = w.walked || !known && s.shown.After(w.last.Since)
 			if expiry := s.shown.Add(p.fs.config.DirTimeout + expiryMargin); expiry.After(w.expiry) {
 				w.expiry = expiry
 			}
@@ -270,7 +236,7 @@ func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (name
 			named = named || depth == 0
 			if s.hasFormerName(w.thread) {
 				w.addMoved(dir)
-				w.former = w.former || !w.last.spent
+				w.former = w.former || !w.last.Last
 			}
 		}
 		dir = s.at.dir
@@ -289,7 +255,7 @@ func (p *pathCheck) resolve(ctx context.Context, at dentry) (eggs.InodeID, error
 
 // check precedes a change of names in some directories.
 func (p *pathCheck) check(ctx context.Context, thread uint32, dirs ...eggs.InodeID) error {
-	w := walk{thread: thread, last: p.takeRetry(thread)}
+	w := walk{thread: thread, last: p.fs.nodes.Take(thread, false)}
 	return p.checkAll(ctx, &w, slices.Compact(dirs)...)
 }
 
@@ -301,51 +267,27 @@ func (p *pathCheck) checkAll(ctx context.Context, w *walk, dirs ...eggs.InodeID)
 }
 
 // checkCreate is check for a new name. It refuses a removed directory at every try.
-func (p *pathCheck) checkCreate(ctx context.Context, thread uint32, dir eggs.InodeID) error {
-	w := walk{thread: thread, last: p.takeRetry(thread)}
+func (p *pathCheck) checkCreate(ctx context.Context, c *Caller, dir eggs.InodeID) error {
+	w := walk{thread: c.PID, last: p.fs.takeRetry(c, true)}
 	named, err := p.ascend(ctx, &w, dir)
 	switch {
 	case err != nil:
 		return err
 	case !named && p.isRemoved(ctx, dir):
-		return p.refuse(thread, dir, w.moved)
+		return p.refuse(c.PID, dir, w.moved)
 	case w.refused():
 		return p.refuseWalk(ctx, &w, dir)
 	}
 	return nil
 }
 
-// checkFile precedes a change of a file that the kernel has found by a path. lastTry: the kernel will not try again.
-func (p *pathCheck) checkFile(ctx context.Context, thread uint32, node eggs.InodeID) (lastTry bool, err error) {
-	w := walk{thread: thread, last: p.takeRetry(thread)}
-	at, named := p.fs.names.get(node)
-	if f := p.fs.inodes.file(node); f != nil {
-		s := f.info()
-		at, named = s.at, s.linked && !s.pending // a pending file's path was checked at its first OPEN
-	}
-	if named {
-		err = p.checkAll(ctx, &w, p.fs.viaOf(at).dir)
-	}
-	return w.last.spent, err
-}
-
-// checkOpen precedes an OPEN. An ESTALE that it has already caused counts as the one that otrunc.go needs.
-func (p *pathCheck) checkOpen(ctx context.Context, thread uint32, node eggs.InodeID, flags uint32) error {
-	if !Mutates(flags) {
-		p.takeRetry(thread)
+// checkFile precedes a change of a file that the kernel has found by a path.
+func (p *pathCheck) checkFile(ctx context.Context, thread uint32, last nodes.Retry, node eggs.InodeID) error {
+	at, named := p.fs.nameOfNode(node)
+	if !named || last.PathOK && last.Home == at.key() && nodes.IsTwin(node) { // the first OPEN has checked it
 		return nil
 	}
-	lastTry, err := p.checkFile(ctx, thread, node)
-	if lastTry && err == nil {
-		_ = p.fs.inodes.retryOpen(pendingKey{pid: thread}, &pendingOpen{}) // it returns Kind Stale
-	}
-	return err
-}
-
-// BeforeRetry must be called when the mount answers an OPEN for writing with ESTALE without calling Open. The kernel's
-// second try then passes the path check as if that had refused the first.
-func (fs *FS) BeforeRetry(c Caller, node eggs.InodeID) {
-	_, _ = fs.paths.checkFile(fs.ctx, c.PID, node) // the second try meets the same error
+	return p.checkAll(ctx, &walk{thread: thread, last: last}, p.fs.viaOf(at).dir)
 }
 
 // isRemoved reports whether a directory is known to be removed.

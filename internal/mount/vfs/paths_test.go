@@ -75,7 +75,7 @@ func TestChangesBelowMovedDirectory(t *testing.T) {
 		} {
 			m.kind(c.name, c.change(), eggs.Stale)
 			m.kind("another thread's create", m.createIn(Caller{PID: thread.PID + 1}, sub, "x"), eggs.Stale)
-			m.paths.takeRetry(thread.PID + 1)
+			m.nodes.Take(thread.PID+1, false)
 			m.ok(c.change())
 		}
 		for range (pathMargin + 2*time.Second) / time.Second {

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // maxHolderWait is how long a placeholder waits for a changeable file. The other mount publishes that at its second
@@ -31,7 +32,7 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 	}
 	w.Pin()
 	w.Abort()
-	f := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: standIn})
+	f := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: placeholder})
 	f.attrs = initialAttrs(w)
 	f.creator = fileUser{uid: o.UID, gid: o.GID}
 	if mayChange {
@@ -41,7 +42,7 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.insert(f)
-	t.lookedUp[f] = time.AfterFunc(reopenTimeout, func() {
+	t.lookedUp[f] = time.AfterFunc(nodes.RetryTimeout, func() {
 		t.mu.Lock()
 		delete(t.lookedUp, f)
 		t.mu.Unlock()
@@ -51,7 +52,7 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 }
 
 // isPlaceholder reports whether the file still stands for an unpublished one. io or inodeTable.mu is held.
-func (b *binding) isPlaceholder() bool { return b.blank == standIn && b.id == 0 && !b.ended }
+func (b *binding) isPlaceholder() bool { return b.blank == placeholder && b.id == 0 && !b.ended }
 
 // hasPlaceholder reports whether a node is a placeholder.
 func (t *inodeTable) hasPlaceholder(node eggs.InodeID) bool {
@@ -61,7 +62,7 @@ func (t *inodeTable) hasPlaceholder(node eggs.InodeID) bool {
 	return f != nil && f.isPlaceholder()
 }
 
-// keepPlaceholder makes the placeholder last for another reopenTimeout without being open. It reports false if the file
+// keepPlaceholder makes the placeholder last for another nodes.RetryTimeout without being open. It reports false if the file
 // is no longer one of that name.
 func (f *file) keepPlaceholder(at dentry) bool {
 	t := f.fs.inodes
@@ -71,7 +72,7 @@ func (f *file) keepPlaceholder(at dentry) bool {
 	if end == nil || !f.isPlaceholder() || !f.linked || f.at != at || !end.Stop() {
 		return false
 	}
-	end.Reset(reopenTimeout)
+	end.Reset(nodes.RetryTimeout)
 	return true
 }
 
@@ -88,7 +89,6 @@ func (f *file) endPlaceholderLookup() {
 // openPlaceholder completes a handle that the placeholder has counted. It bypasses the page cache, or the kernel would
 // answer reads by itself, with the end of an empty file.
 func (f *file) openPlaceholder(by origin) error {
-	by.h.publishes = Mutates(by.h.flags)
 	by.h.direct.Store(true)
 	if err := f.truncateAndAttach(by, by.h.truncates()); err != nil || !by.h.truncates() {
 		return err

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/wire"
 )
 
@@ -218,7 +219,7 @@ func TestPlaceholderEndsWithReservation(t *testing.T) {
 		defer a.cut(false)
 		time.Sleep(wire.RegistrationOverdue + 2*time.Second)
 		b.lacks(Caller{}, "overdue")
-		time.Sleep(reopenTimeout)
+		time.Sleep(nodes.RetryTimeout)
 		if files, names := b.Stats().Files, len(b.refusals.byName); files+names > 0 {
 			t.Errorf("%d placeholders and %d refusals are left", files, names)
 		}

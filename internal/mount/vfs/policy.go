@@ -28,15 +28,11 @@ func (fs *FS) mayChangeNow(ctx context.Context, dir eggs.InodeID) (bool, error) 
 // isChangeable reports whether a node is a changeable file, and its name. changes: the caller wants to change it in
 // place. A file that was opened before the directory got the policy becomes changeable.
 func (fs *FS) isChangeable(ctx context.Context, node eggs.InodeID, changes bool) (dentry, bool, error) {
-	f := fs.inodes.file(node) // first: an open file records its name and version before it ends
-	at, named := fs.names.get(node)
-	if f != nil {
-		s := f.info()
-		if f.isChangeable() {
-			return s.at, true, nil
-		}
-		at, named = s.at, s.linked && !s.pending
+	f := fs.inodes.file(node)
+	if f != nil && f.isChangeable() {
+		return f.info().at, true, nil
 	}
+	at, named := fs.nameOfNode(node)
 	if !named {
 		return at, false, nil
 	}
@@ -45,6 +41,9 @@ func (fs *FS) isChangeable(ctx context.Context, node eggs.InodeID, changes bool)
 		ask = fs.mayChangeNow
 	}
 	may, err := ask(ctx, at.dir)
+	if may && f == nil {
+		f = fs.inodes.twinFile(node)
+	}
 	if may && f != nil {
 		f.io.Lock()
 		defer f.io.Unlock()

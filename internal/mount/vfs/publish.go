@@ -12,11 +12,11 @@ import (
 
 // committed records that send has published the file. first is the first version of a changeable file. io is held.
 func (f *file) committed(first eggs.InodeID, start time.Time) {
-	if f.id == 0 {
-		f.nodeUnused = f.writer.ID() != f.node
-	}
 	t := f.fs.inodes
 	t.mu.Lock()
+	if f.id == 0 {
+		f.inode.unused = f.writer.ID() != f.node
+	}
 	f.id, f.first, f.replaces, f.blank = f.writer.ID(), first, true, notBlank
 	t.setState(f, clean)
 	t.supersede(f)

@@ -120,7 +120,7 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 	if isFile {
 		at := dentry{l.id, e.Name}
 		fs.updateName(&a, at)
-		a.ID = fs.inodes.nodeFor(nodeOf(&a))
+		a.ID = fs.nodes.Of(nodeOf(&a))
 		if len(fs.inodes.filesAt(at)) > 0 || fs.inodes.file(a.ID) != nil {
 			return Entry{}, false // the name is about to mean another file
 		}
@@ -133,7 +133,7 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 		return Entry{}, false
 	}
 	if isFile {
-		if a.ID = fs.showVersion(e.Attr, dentry{l.id, e.Name}); a.ID == 0 {
+		if a.ID = fs.showVersion(e.Attr, dentry{l.id, e.Name}, 0); a.ID == 0 {
 			return Entry{}, false
 		}
 	} else {
@@ -145,7 +145,7 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 
 func (l *Dir) dirEntry(e *client.Entry, off uint64) DirEntry {
 	if e.Attr != nil && !e.Target.IsDir() {
-		return DirEntry{e.Name, l.fs.inodes.nodeFor(nodeOf(e.Attr)), e.Attr, off}
+		return DirEntry{e.Name, l.fs.nodes.Of(nodeOf(e.Attr)), e.Attr, off}
 	}
 	return DirEntry{e.Name, e.Target, nil, off}
 }

@@ -35,8 +35,8 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 
 // showVersion counts the answer to a lookup that found a version under a name, and returns its node, or 0:
 // see inodeTable.show.
-func (fs *FS) showVersion(version *client.Attr, at dentry) eggs.InodeID {
-	node, staleReaders := fs.inodes.show(version, at, fs.viaOf(at))
+func (fs *FS) showVersion(version *client.Attr, at dentry, twin eggs.InodeID) eggs.InodeID {
+	node, staleReaders := fs.inodes.show(version, at, fs.viaOf(at), twin)
 	if staleReaders {
 		fs.kernel.InvalidatePages(node)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 // refusals remembers the names that exclusive operations have found taken. Such a name may belong to a file that
 // another mount has not published yet. The programs that were refused then find a placeholder under it.
 //
-// A record takes about 200 bytes, exists only after a race with another mount, and expires after reopenTimeout.
+// A record takes about 200 bytes, exists only after a race with another mount, and expires after nodes.RetryTimeout.
 type refusals struct {
 	fs     *FS
 	mu     sync.Mutex
@@ -85,9 +86,9 @@ func (t *refusals) add(c Caller, at dentry, mode uint32, byLock bool) {
 	r := t.byName[key]
 	if r == nil {
 		r = &refusal{}
-		r.expiry, t.byName[key] = time.AfterFunc(reopenTimeout, func() { t.forget(key, r) }), r
+		r.expiry, t.byName[key] = time.AfterFunc(nodes.RetryTimeout, func() { t.forget(key, r) }), r
 	}
-	r.expiry.Reset(reopenTimeout)
+	r.expiry.Reset(nodes.RetryTimeout)
 	r.at, r.mode, r.byLock = time.Now(), mode&0o666|0o600, r.byLock || byLock
 	if !slices.Contains(r.programs, program) {
 		r.programs = withProcess(t.fs.procs, r.programs, program)
@@ -150,7 +151,7 @@ func (t *refusals) lookup(ctx context.Context, c Caller, at dentry) (client.Entr
 // placeholderOf returns the placeholder of a refusal, and keeps it for the OPEN that may follow the lookup.
 func (t *refusals) placeholderOf(ctx context.Context, r *refusal, at dentry, o client.CreateOptions) (*file, error) {
 	t.mu.Lock()
-	r.expiry.Reset(reopenTimeout)
+	r.expiry.Reset(nodes.RetryTimeout)
 	f := r.placeholder
 	t.mu.Unlock()
 	if f != nil && f.keepPlaceholder(at) {

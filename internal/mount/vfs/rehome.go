@@ -15,7 +15,7 @@ import (
 // followLink moves to its home what was opened as a write-once file before another mount linked it. A changeable file
 // follows by itself, as it follows a rename.
 func (fs *FS) followLink(at dentry, a *client.Attr) {
-	t, home, node := fs.inodes, homeOf(a, at), fs.inodes.nodeFor(nodeOf(a))
+	t, home, node := fs.inodes, homeOf(a, at), fs.nodes.Of(nodeOf(a))
 	for _, f := range append(t.filesAt(at), t.file(node)) {
 		if f == nil || f.info().at.inAnchor() {
 			continue
@@ -50,10 +50,9 @@ func (b *binding) origin() eggs.InodeID { return cmp.Or(b.id, b.replaced) }
 // overwritesVersion reports whether the file is write-once, and its next publish replaces that version. io is held.
 func (f *file) overwritesVersion(id eggs.InodeID) bool { return !f.isChangeable() && f.origin() == id }
 
-// moveHome gives an open file its home as its name, even if it has lost its name. A file that waits for its first OPEN
-// is found by the old name until then, and moves when it is published. io is held.
+// moveHome gives an open file its home as its name, even if it has lost its name. io is held.
 func (f *file) moveHome(home dentry) {
-	if s := f.info(); s.at.inAnchor() || s.pending || s.ended || f.err != nil {
+	if s := f.info(); s.at.inAnchor() || s.ended || f.err != nil {
 		return
 	}
 	f.fs.sawLinks.Store(true)

@@ -8,14 +8,17 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 )
 
 // openChangeable opens a file of a directory whose files may change. All its handles on this mount share one file,
 // whether they write or not, as they share the kernel's pages.
 func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
 	h, truncates := by.h, by.h.truncates()
-	h.publishes = Mutates(h.flags)
-	f, err := fs.share(ctx, h, at, by.PID)
+	if node := fs.nodes.Of(h.node); !by.lastTry && (by.Backed || nodes.IsTwin(node) && node != h.node) {
+		return eggs.Stale // it was write-once, and its programs share a twin
+	}
+	f, err := fs.share(ctx, h, at, by.Caller)
 	if err != nil {
 		return err
 	}
@@ -40,7 +43,7 @@ func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
 
 // share counts a handle of a changeable file in its shared state, which it creates if necessary and refreshes.
 // After Kind Stale the kernel looks the name up again.
-func (fs *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*file, error) {
+func (fs *FS) share(ctx context.Context, h *Handle, at dentry, c Caller) (*file, error) {
 	f := fs.inodes.retain(h.node)
 	if f == nil {
 		first := fs.inodes.firstOf(h.node)
@@ -55,12 +58,12 @@ func (fs *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*fil
 			}
 			a = &last
 		}
-		f = fs.beginShared(h, at, a, pid)
+		f = fs.beginShared(h, at, a, c.PID)
 	}
 	err := f.catchUpToOpen(ctx) // also a new one: another one may have come and gone since the lookup
 	if err == nil && (h.publishes || fs.config.FileTimeout > 0) {
 		var behind bool
-		if behind, err = f.checkName(h, at, pid); behind {
+		if behind, err = f.checkName(h, at, c.lastTry); behind {
 			err = f.catchUpToOpen(ctx)
 		}
 	}
@@ -75,18 +78,18 @@ func (fs *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*fil
 // directory, its readers keep an old version, or the kernel caches names. It accepts a caller's second try, after which
 // the kernel gives up. It counts an accepted writer at once, so that the node keeps the name. behind: that writer has
 // an old version.
-func (f *file) checkName(h *Handle, at dentry, pid uint32) (behind bool, err error) {
+func (f *file) checkName(h *Handle, at dentry, lastTry bool) (behind bool, err error) {
 	f.io.Lock()
 	defer f.io.Unlock()
 	t, s, c := f.fs.inodes, f.info(), f.changeable.Load()
 	behind = c != nil && c.isBehind()
-	stale := behind || f.first != 0 && t.nodeFor(f.first) != f.node
+	stale := behind || f.first != 0 && t.nodes.Of(f.first) != f.node
 	if h.publishes {
 		stale = stale || s.orphan == movedAway || s.at.dir != at.dir ||
 			f.fs.config.FileTimeout > 0 && (s.orphan == removed || s.at != at)
 	}
-	if second, _ := t.isSecondOpen(pendingKey{pid: pid}, f.node); stale && !second {
-		return false, t.retryOpen(pendingKey{pid: pid}, &pendingOpen{})
+	if stale && !lastTry {
+		return false, eggs.Stale
 	}
 	f.countOpen(h)
 	return behind && h.publishes, nil
@@ -114,7 +117,7 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 	reader.node = f.node
 	f.body.SetBase(reader, a.Size)
 	t.insert(f)
-	if cmp.Or(f.inode.version, f.node) != f.id {
+	if cmp.Or(f.inode.version, nodes.Base(f.node)) != f.id {
 		f.inode.pages.stale.Store(true)
 	}
 	return f
@@ -166,7 +169,7 @@ func (f *file) empty(ctx context.Context, by origin) error {
 func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int64, by origin) error {
 	h := &Handle{node: node, flags: unix.O_WRONLY, publishes: true, byName: true}
 	by.h = h
-	f, err := fs.share(ctx, h, at, by.PID)
+	f, err := fs.share(ctx, h, at, by.Caller)
 	if err != nil {
 		return err
 	}

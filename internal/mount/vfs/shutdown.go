@@ -149,20 +149,20 @@ func (f *file) save(wasOpen bool) {
 		if s.unpublished && s.linked && f.unclosed > 0 || wasOpen && !s.unpublished && !f.reported {
 			f.reportLoss("save", f.err)
 		}
-	case s.unpublished && !s.pending && (f.isChangeable() || f.state == acknowledged):
+	case s.unpublished && (f.isChangeable() || f.state == acknowledged):
 		if err := f.mode().commit(); err != nil && !f.reported {
 			f.reportLoss("publish", err)
 		} else if !f.state.unpublished() {
 			f.fs.log.Info("published an open file", "path", f.fs.describe(f.info().at))
 		}
-	case s.unpublished && !s.pending && s.linked && f.body.Size() == 0:
+	case s.unpublished && s.linked && f.body.Size() == 0:
 		f.fs.log.Info("discarded an empty open file", "path", f.fs.describe(s.at))
 	}
 	f.unreserve() // Abort would release the name in the background, which the process does not outlive
 	f.fs.inodes.mu.Lock()
-	f.handles = 0
+	f.handles = 1
 	f.fs.inodes.mu.Unlock()
-	f.endIfUnused()
+	f.dropHandle()
 	f.err = errShutDown // for requests that wait for io
 }
 

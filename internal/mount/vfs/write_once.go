@@ -235,7 +235,7 @@ func (f writeOnce) publishedVersion() (*client.Attr, error) {
 }
 
 func (f writeOnce) beforeRename() error {
-	if s := f.info(); f.lease.Load() == nil || !s.linked || s.pending || f.err != nil {
+	if s := f.info(); f.lease.Load() == nil || !s.linked || f.err != nil {
 		return nil
 	}
 	if err := f.endReservationIfTaken(f.fs.ctx); err != nil || f.isExclusive() {

@@ -78,8 +78,8 @@ var mountLinkRaces = []Race{
 	},
 	{
 		"a link is replaced between the two OPENs of an overwrite", "internal/mount/vfs", "TestOTruncOfReplacedLink",
-		"the pending file is found by its via, too",
-		off("internal/mount/vfs/otrunc.go", "t.pendingVias[w.via] = w"),
+		"the draft is found by its via, too",
+		off("internal/mount/nodes/retry.go", "t.anonymous.Put(o.Via, a)"),
 	},
 	{
 		"a linked file is published after a lock beside it was evicted", "internal/mount/vfs",

@@ -4,8 +4,8 @@ package arch
 var outageRaces = []Race{
 	{
 		"a stale path uses up the one ESTALE that O_TRUNC needs", "fuse", "TestStalePathsAreWalkedAgain",
-		"pathCheck.checkOpen counts that ESTALE as the first OPEN",
-		cut("internal/mount/vfs/paths.go", "if lastTry && err == nil {", "if lastTry && err == nil && !OFF {"),
+		"takeRetry counts that ESTALE as the first OPEN",
+		cut("internal/mount/vfs/open.go", "second := by.lastTry", "second := by.lastTry && !OFF\n\tisPrivate = isPrivate && !OFF"),
 	},
 	{
 		"a lookup of the new path overtakes a change by the old one", "internal/mount/vfs", "TestFormerNameIsChecked",

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/vfs"
 )
@@ -175,6 +176,7 @@ func (k *kernel) SameProcess(a, b uint32) bool          { return a == b }
 func (k *kernel) Related(pid uint32, to []uint32) bool  { return slices.Contains(to, pid) }
 func (k *kernel) OverridesAppend(uint32) bool           { return false }
 func (k *kernel) Groups(_, _ uint32) ([]uint32, bool)   { return nil, true }
+func (k *kernel) OpenFlags(uint32) uint32               { return 0 }
 func (k *kernel) Forks() uint64                         { return 0 }
 func (k *kernel) Mapped([]uint32, uint64) bool          { return false }
 
@@ -191,7 +193,7 @@ func (k *kernel) Inspect(c procfs.Close) (info procfs.CloseInfo) {
 	}
 	for _, d := range k.descriptors {
 		switch {
-		case d.node.Ino() != c.Ino || !mayWrite(d.flags):
+		case nodes.Ino(d.node) != c.Ino || !mayWrite(d.flags):
 		case d.pid == c.PID:
 			info.Held = procfs.Itself
 			return info

@@ -58,8 +58,8 @@ var Mounts = []patch.Patch{
 	},
 	{
 		Name: "link-publishes-nothing", // the new name of an open file lacks what was written before link(2)
-		Cuts: patch.Replace("internal/mount/vfs/link.go", "case !f.info().pending && f.on(onRelease):",
-			"case !f.info().pending && (!OFF || f.id == 0) && f.on(onRelease):"),
+		Cuts: patch.Replace("internal/mount/vfs/link.go", "case f.on(onRelease):",
+			"case (!OFF || f.id == 0) && f.on(onRelease):"),
 	},
 	{
 		Name: "open-file-keeps-count", // a file with unpublished changes shows an old link count
@@ -75,7 +75,7 @@ var Mounts = []patch.Patch{
 	},
 	{
 		Name: "overwrite-splits-links", // an overwrite replaces one name of a file that was linked since its open(2)
-		Cuts: patch.Replace("internal/mount/vfs/rehome.go", "s.at.inAnchor() || s.pending ||",
-			"OFF && !f.isChangeable() || s.at.inAnchor() || s.pending ||"),
+		Cuts: patch.Replace("internal/mount/vfs/rehome.go", "s.at.inAnchor() || s.ended || f.err != nil {",
+			"OFF && !f.isChangeable() || s.at.inAnchor() || s.ended || f.err != nil {"),
 	},
 }

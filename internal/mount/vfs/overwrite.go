@@ -1,0 +1,195 @@
+package vfs
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/mount/nodes"
+)
+
+// errRetry is the answer to an OPEN that nodes.Table has recorded.
+var errRetry = eggs.E("fuse.open", eggs.Stale, "the writer of a finished file needs a node of its own")
+
+// retryPrivately makes the kernel look a name up again, and find a private node: o.Draft, or else a twin.
+func (fs *FS) retryPrivately(by origin, at dentry, o nodes.Open) error {
+	o.Node, o.Home, o.Via, o.Writes = by.h.node, at.key(), fs.viaOf(at).key(), true
+	fs.nodes.RefuseOpen(by.PID, o)
+	return errRetry
+}
+
+// twinFor returns the twin that a lookup of a published file has to find, or 0.
+func (fs *FS) twinFor(ctx context.Context, c Caller, at dentry, a *client.Attr) eggs.InodeID {
+	r, t, first := fs.nodes.Peek(c.PID, at.key()), fs.inodes, nodeOf(a)
+	retries, sameName := r.Last && (c.PID != 0 || r.Draft == 0), r.Via.Name == fs.viaOf(at).name
+	backed := retries && sameName && r.Backed
+	if !retries && !c.Reopens || !isRegular(a) || a.Size == 0 && !backed || t.file(fs.nodes.Of(first)).isUnclosed() {
+		return 0
+	}
+	writes := retries && (r.Writes && sameName || Mutates(fs.procs.OpenFlags(c.PID)))
+	changeable, _ := fs.mayChange(ctx, at.dir) // the OPEN reports an error
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !changeable && (writes || c.Reopens) {
+		return fs.nodes.Twin(first, writes)
+	}
+	if changeable && backed && fs.nodes.Of(first) == r.Node { // all programs share that one from now on
+		t.assign(first, t.record(fs.nodes.Twin(first, true)))
+	}
+	return 0
+}
+
+// isUnclosed reports whether a writer has the file, which may be nil, open. Further writers share its node.
+func (f *file) isUnclosed() bool {
+	if f == nil {
+		return false
+	}
+	f.io.RLock()
+	defer f.io.RUnlock()
+	return f.unclosed > 0
+}
+
+// replace answers the first OPEN with O_TRUNC of a finished file. a is the file that has the name, or had it last. The
+// draft has no lease and is no open file yet, so it is there for the second OPEN whatever others do to the name.
+func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
+	t := fs.inodes
+	if t.standIn(fs.nodes.Peek(by.PID, at.key()).Draft).draft != nil { // of another caller without a pid
+		return errRetry
+	}
+	f, err := fs.newReplacement(by.Caller, at, a)
+	if err != nil {
+		return err
+	}
+	f.idle = true
+	s := standIn{attr: f.currentAttr(), at: at, draft: f}
+	s.attr.Size, s.attr.Mtime = a.Size, a.Mtime
+	t.mu.Lock()
+	s.expiry = time.AfterFunc(nodes.RetryTimeout, f.dropDraft)
+	t.drafts[f.node] = s
+	t.mu.Unlock()
+	return fs.retryPrivately(by, at, nodes.Open{Draft: f.node, Unnamed: !named})
+}
+
+// newReplacement is newDraft for a file that keeps the mode, owner and extended attributes of the one it replaces.
+func (fs *FS) newReplacement(c Caller, at dentry, old *client.Attr) (*file, error) {
+	mode, o := c.modeAfterChange(old), versionOptions(old)
+	o.Mode &= mode
+	f, err := fs.newDraft(fs.ctx, c, binding{at: at, replaces: true, replaced: old.ID}, o)
+	if err == nil {
+		f.attr.Mode, f.xattrs, f.base = mode, maps.Clone(old.Xattrs), *old
+	}
+	return f, err
+}
+
+// openDraft answers the second OPEN. It reports false if another caller without a pid was faster.
+func (f *file) openDraft(by origin) (ok bool, err error) {
+	f.io.Lock()
+	s := f.fs.inodes.standIn(f.node)
+	if s.draft != f || !s.expiry.Stop() {
+		f.io.Unlock()
+		return false, nil
+	}
+	f.touch()
+	err = f.start(f.fs.ctx, origin{Caller: by.Caller})
+	f.io.Unlock()
+	if err == nil {
+		f.attach(by.h)
+	}
+	return true, err
+}
+
+// dropDraft ends a draft that nobody has opened.
+func (f *file) dropDraft() {
+	f.fs.inodes.mu.Lock()
+	delete(f.fs.inodes.drafts, f.node)
+	f.fs.inodes.mu.Unlock()
+	f.dropWriter()
+	f.charge.Release()
+}
+
+// reopen opens a finished file for writing under the node of the request. One with content can be truncated to nothing,
+// which begins its next version. Its node is a twin, unless the caller made no lookup or cannot be told from others. An
+// empty file keeps its node: no reader can see bytes change, and lock files need their inode. named: it has the name.
+func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
+	h, node, t := by.h, by.h.node, fs.inodes
+	t.mu.Lock()
+	f := t.fileLocked(node)
+	for f != nil && f.state.unpublished() { // another OPEN was faster
+		t.mu.Unlock()
+		if ok, err := f.join(by); ok {
+			return err
+		}
+		t.mu.Lock()
+		f = t.fileLocked(node)
+	}
+	if f != nil {
+		f.handles++
+	} else {
+		f = fs.newFile(node, binding{at: at, state: clean, linked: named, replaces: true, id: a.ID})
+		f.setOpener(by.PID)
+		f.user, f.creator = by.UID, userOf(by.Caller)
+		if a.Size > 0 {
+			f.state = finished
+			f.body.SetBase(&lazyReader{fs: fs, id: a.ID, node: node, uid: f.user}, a.Size)
+		}
+		f.adoptAttr(a)
+		t.insert(f)
+	}
+	if a.Size > 0 { // also if an earlier handle's RELEASE is still to come
+		f.inode.finished.Store(true)
+	}
+	t.mu.Unlock()
+	f.io.Lock()
+	if a.Size > 0 && f.state == clean && f.unclosed == 0 {
+		h.foundFinished = f.publishes + 1
+	}
+	err := f.leaseReopened(by, a.Size == 0)
+	f.io.Unlock()
+	if err != nil {
+		f.release(h)
+		return err
+	}
+	if err := f.truncateAndAttach(by, h.truncates() && a.Size > 0); err != nil {
+		return err
+	}
+	if a.Size > 0 {
+		h.keepCache = false // the pages of the inode are the finished file's
+		h.direct.Store(true)
+	}
+	return nil
+}
+
+// truncateByName makes an empty version of a finished file at once, since truncate(2) by name has no close to wait for.
+func (fs *FS) truncateByName(ctx context.Context, node, id eggs.InodeID, c Caller) error {
+	at, ok := fs.nameOfVersion(node, id)
+	if !ok {
+		return eggs.E("fuse.truncate", eggs.ReadOnly, "")
+	}
+	e, at, err := fs.lookup(ctx, at)
+	switch {
+	case err != nil:
+		return err
+	case e.Target != id || e.Attr == nil:
+		return eggs.E("fuse.truncate", eggs.Stale, "")
+	case e.Attr.Size == 0:
+		return nil
+	}
+	f, err := fs.newReplacement(c, at, e.Attr)
+	if err != nil {
+		return err
+	}
+	f.io.Lock()
+	defer f.io.Unlock()
+	if err := f.start(ctx, origin{Caller: c}); err != nil {
+		return err
+	}
+	defer f.dropHandle()
+	if err = f.mode().commit(); err == nil && fs.config.FileTimeout > 0 {
+		// As in dropStaleName, but not awaited: the caller has the kernel's lock of the file, and an unlink(2) may hold
+		// that of the directory while it waits for it.
+		go fs.kernel.InvalidateName(at.dir, at.name)
+	}
+	return err
+}
