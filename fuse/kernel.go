@@ -40,7 +40,7 @@ func (k kernel) isBefore(major, minor int) bool {
 	return err != nil || slices.Compare(version, []int{major, minor}) < 0
 }
 
-// writesLate reports whether the kernel is a vfs.LateWriter.
+// writesLate reports whether the kernel is a pagecache.LateWriter.
 func (k kernel) writesLate() bool { return k.isBefore(6, 16) }
 
 // dropsFailedNames reports whether a failed lookup may end the mounts on a name. 7.3 is the oldest version that is
@@ -93,7 +93,7 @@ func (m *Mounted) adaptToKernel() error {
 	f.vfs.SetMaxWrite(f.kernel.maxWrite(sysctlDir))
 	if f.kernel.writesLate() {
 		f.writeback = m.newLateWriter()
-		f.vfs.SetLateWriter(f.writeback)
+		f.vfs.Pages().LateWriter = f.writeback
 	}
 	if _, err := os.Stat("/proc/thread-self/children"); err != nil {
 		f.log.Warn("the kernel lacks CONFIG_PROC_CHILDREN: a file that a shell opens for a child may first be "+

@@ -222,7 +222,7 @@ func (m *Mounted) watchRequests() {
 			return
 		case <-tick.C:
 		}
-		f.vfs.CancelLeaseWaits(func(thread uint32) bool {
+		f.vfs.Pages().Waits.Cancel(func(thread uint32) bool {
 			return f.gate.closed.Load() || thread != 0 && procfs.Doomed(thread)
 		})
 		age := abandonAfter

@@ -24,7 +24,7 @@ const (
 	maxHoldWait = time.Second
 )
 
-// lateWriter implements vfs.LateWriter (docs/adr/0062).
+// lateWriter implements pagecache.LateWriter (docs/adr/0062).
 //
 // fusectl counts the requests that the kernel has made and not yet completed. When the handlers have as many, no write
 // is left in the kernel's queues or on its way to a handler.
@@ -63,7 +63,7 @@ func (w *lateWriter) poll(done func() bool) {
 	}
 }
 
-// AwaitWriteback implements vfs.LateWriter.
+// AwaitWriteback implements pagecache.LateWriter.
 func (w *lateWriter) AwaitWriteback(nodes []eggs.InodeID) error {
 	t, err := &w.fs.requests, w.err
 	if err == nil {
@@ -138,7 +138,7 @@ func (w *lateWriter) isQueueEmpty() (bool, error) {
 	return waiting <= 0, err
 }
 
-// AwaitHeldWriteback implements vfs.LateWriter. The kernel holds writeback back only under the inode's lock. It takes
+// AwaitHeldWriteback implements pagecache.LateWriter. The kernel holds writeback back only under the inode's lock. It takes
 // that lock to invalidate a name in the inode, before it finds that this is no directory.
 func (w *lateWriter) AwaitHeldWriteback(id eggs.InodeID) bool {
 	t, node := &w.fs.requests, w.fs.node(id)

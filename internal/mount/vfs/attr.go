@@ -276,20 +276,22 @@ func statVersion(ctx context.Context, f *file, id eggs.InodeID) (client.Attr, er
 // GetAttr answers stat(2). forIO: a read(2) or write(2) asks where the file ends.
 func (fs *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr, error) {
 	f := fs.inodes.file(node)
-	if f != nil && forIO && f.inode.pages.sizeIgnored.Swap(false) {
+	if f != nil && forIO && f.pages.TakeSizeIgnored() {
 		a := f.shownAttr()
 		return fs.statAttr(&a), nil
 	}
 	var drops uint64
 	if f != nil {
-		drops = f.inode.pages.drops.Load()
+		drops = f.pages.Drops()
 	}
 	a, err := fs.stat(ctx, node, forIO)
 	if err != nil {
 		return Attr{}, err
 	}
-	if f != nil && f.inode.pages.drops.Load() != drops {
-		f.storeSize(a.Size)
+	if f != nil && f.pages.Drops() != drops {
+		if s := f.info(); !s.unpublished && !s.ended {
+			f.pages.StoreSize(a.Size, f.lastByte(a.Size), func() bool { return f.info() == s })
+		}
 	}
 	return fs.statAttr(&a), nil
 }
@@ -328,8 +330,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 	}
 	if size != nil {
 		if f != nil {
-			f.truncations.Add(1)
-			defer f.truncations.Add(-1)
+			defer f.pages.Truncating()()
 		}
 		if err := fs.truncate(origin{c, h}, f, node, *size); err != nil {
 			return Attr{}, staleIfCollected(node, err)
@@ -343,8 +344,8 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 			return Attr{}, staleIfCollected(node, err)
 		}
 	}
-	if s.Mtime != nil && size == nil && f != nil && f.mappable.Load() {
-		if err := f.writeBackPages(); err != nil { // they would replace the time later
+	if s.Mtime != nil && size == nil && f != nil && f.pages.Mappable() {
+		if err := f.pages.WriteBack(); err != nil { // they would replace the time later
 			return Attr{}, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // lockUse is how programs have relied on locks of a changeable file. file.io guards the flags.
@@ -27,7 +28,7 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 	if c == nil {
 		return nil
 	}
-	defer c.dropStalePages(true)
+	defer c.settle(pagecache.Lock)
 	f.io.Lock()
 	defer f.io.Unlock()
 	if err := f.recoverName(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
+	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 )
@@ -22,10 +23,7 @@ type changeable struct {
 	indeterminate []indeterminateCommit
 	declined      eggs.InodeID // the newest version, if the readers keep an older one (kept.go)
 
-	turn          *registration.Lease // during a publish; may be nil
-	keepsPages    bool                // the lease covers the cached pages while the content moves to another version
-	grown, shrunk bool                // by other mounts' versions, since the kernel last asked for the end of the file
-	rejectedReads map[byteRange]bool  // by RejectsReadAhead, since the content last moved
+	turn *registration.Lease // during a publish; may be nil
 
 	lastCommit time.Time
 	commitTook time.Duration
@@ -57,8 +55,7 @@ func (f *changeable) placeWrite(by origin, off int64, appends bool) (int64, bool
 		return off, false
 	}
 	if off != f.body.Size() {
-		f.inode.pages.stale.Store(true)
-		f.shrunk = f.shrunk || off > f.body.Size()
+		f.pages.Misplaced(off > f.body.Size())
 	}
 	return f.body.Size(), true
 }
@@ -93,13 +90,13 @@ func (f *changeable) delaysRelease(h *Handle, start time.Time) bool {
 func (f *changeable) onRelease(h *Handle) {
 	due := f.unclosed == 0 || h.changed > f.publishes
 	if h.publishes && due && f.err == nil && f.on(onRelease) {
-		if err := f.commit(); err != nil && f.wroteBack.Load() { // it logs a failure
+		if err := f.commit(); err != nil && f.pages.WroteBack() { // it logs a failure
 			f.inode.lostMapping.Store(&err)
 		}
 	}
 	if f.err != nil && len(f.writable) == 0 && f.id != 0 {
 		f.revert()
-		f.dropStalePages(false)
+		f.settle(pagecache.Release)
 	}
 	if len(f.writable) == 0 && !f.state.unpublished() {
 		f.endLease()
@@ -201,14 +198,8 @@ func (f *changeable) visibility() visibility {
 func (*changeable) onSuperseded() {}
 
 func (f *changeable) onEnd() {
-	if f.id == 0 {
-		f.inode.pages.stale.Store(false) // nobody can open the node again
-		return
-	}
-	if f.inode.pages.suspect.Swap(false) || f.state.unpublished() || f.err != nil {
-		f.inode.pages.stale.Store(true)
-	}
-	if f.id != f.node || f.inode.version != 0 || f.inode.first != 0 || f.inode.pages.stale.Load() {
+	f.pages.Closed(f.id != 0, f.state.unpublished() || f.err != nil)
+	if f.id != 0 && (f.id != f.node || f.inode.version != 0 || f.inode.first != 0 || f.pages.Stale()) {
 		f.inode.version = f.id
 	}
 }
@@ -227,14 +218,6 @@ func (f *changeable) onLookup(ctx context.Context, at dentry, version *client.At
 // refresh leaves a file with changes alone, and also one that a program may write through a mapping: its pages are
 // parts of the version that it began with.
 func (f *changeable) refresh(ctx context.Context) error { return f.advanceUnmapped(ctx, false) }
-
-func (f *changeable) dropStalePages(wait bool) {
-	if wait {
-		f.fs.invalidateStale(f.inode)
-	} else if f.inode.pages.stale.Load() {
-		go f.fs.invalidateStale(f.inode)
-	}
-}
 
 func (f *changeable) listedNode(eggs.InodeID) eggs.InodeID { return f.node }
 

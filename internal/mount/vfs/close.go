@@ -107,7 +107,7 @@ func (f *file) countOpen(h *Handle) {
 			f.growth.begun = time.Now()
 		}
 		f.writable = append(f.writable, h)
-		f.mappable.Store(f.mappable.Load() || h.mayMap())
+		f.pages.SetMappable(f.pages.Mappable() || h.mayMap())
 	}
 }
 
@@ -120,7 +120,7 @@ func (f *file) release(h *Handle) {
 	}
 	f.countClosed(h)
 	f.writable = slices.DeleteFunc(f.writable, func(x *Handle) bool { return x == h })
-	f.mappable.Store(slices.ContainsFunc(f.writable, (*Handle).mayMap))
+	f.pages.SetMappable(slices.ContainsFunc(f.writable, (*Handle).mayMap))
 	f.mode().onRelease(h)
 	f.dropHandle()
 }

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // Mkdir creates a directory.
@@ -133,7 +134,9 @@ func (fs *FS) Rename(
 	if noReplace {
 		defer func() { err = fs.refusals.noteRename(ctx, c, from, to, err) }()
 	}
-	fs.awaitWritebackAt(from)
+	for _, f := range fs.inodes.filesAt(from) {
+		f.pages.AwaitQueued()
+	}
 	var moved client.Entry
 	if oldDir != newDir && fs.writeLeases() != nil {
 		moved, _ = fs.client.Lookup(ctx, oldDir, oldName) // the rename reports an error
@@ -149,8 +152,8 @@ func (fs *FS) Rename(
 	}
 	fs.names.renamed(from, to, false)
 	move.follow(to)
-	for _, f := range changeableOf(fs.inodes.filesAt(to)) {
-		f.dropStalePages(false)
+	for _, f := range fs.inodes.filesAt(to) {
+		f.settle(pagecache.Rename)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/nodes"
+	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -25,17 +26,14 @@ type file struct {
 	fs          *FS
 	node        eggs.InodeID
 	inode       *inode
-	opener      uint32 // the process that opened it first; 0: of another pid namespace
-	user        uint32 // the uid that opened it first, in whose turns its published content is read
-	forksAtOpen uint64 // Processes.Forks when it was opened
+	pages       *pagecache.Node // of inode
+	opener      uint32          // the process that opened it first; 0: of another pid namespace
+	user        uint32          // the uid that opened it first, in whose turns its published content is read
+	forksAtOpen uint64          // Processes.Forks when it was opened
 
-	// The following two may be read without a lock. Setting them takes io.
+	// It may be read without a lock. Setting it takes io.
 
-	changeable  atomic.Pointer[changeable] // nil: the file is write-once
-	mappable    atomic.Bool                // one of writable is open for reading, too, so that it may be mapped
-	wroteBack   atomic.Bool                // the kernel has written back pages of a mapping
-	unawaited   atomic.Pointer[error]      // why a call could not wait for such pages
-	truncations atomic.Int32               // in progress
+	changeable atomic.Pointer[changeable] // nil: the file is write-once
 
 	binding // under inodeTable.mu
 	io      ioMutex

@@ -16,23 +16,22 @@ import (
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/nodes"
+	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 )
 
 // Kernel controls the kernel's caches. All methods ignore a node that the kernel has forgotten.
 type Kernel interface {
-	// InvalidatePages writes back a node's dirty pages and drops all of them. It waits for reads and writes of them.
-	// It also drops the node's cached attributes. A LateWriter does not wait for writeback that had begun before.
-	InvalidatePages(node eggs.InodeID)
-	// InvalidateRange is InvalidatePages for the pages that have n bytes from off on.
-	InvalidateRange(node eggs.InodeID, off, n int64)
+	pagecache.Kernel
+	dentryCache
+}
+
+type dentryCache interface {
 	// InvalidateTimes drops the cached times of a directory. It waits for no request.
 	InvalidateTimes(dir eggs.InodeID)
 	// InvalidateName drops a cached name. It waits for the calls that have locked the directory.
 	InvalidateName(dir eggs.InodeID, name string)
-	// StorePage puts bytes into the page cache, and extends the size that the kernel has cached to their end.
-	StorePage(node eggs.InodeID, off int64, p []byte)
 }
 
 // Processes inspects the processes that use the mount. procfs.Inspector implements it and documents the methods.
@@ -96,14 +95,13 @@ type Caller struct {
 // A context argument must derive from Context. It cancels only the steps of a request that change nothing.
 type FS struct {
 	client Backend
-	kernel Kernel
+	kernel dentryCache
 	procs  Processes
 	config Config
 	log    *slog.Logger
 
-	mappings   MappingLister // procs, if it is one
-	lateWriter LateWriter    // nil: the kernel is none
-	maxWrite   int64         // bytes of the largest write request
+	mappings MappingLister // procs, if it is one
+	maxWrite int64         // bytes of the largest write request
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -120,8 +118,7 @@ type FS struct {
 	unsettled unsettled
 	refusals  refusals
 
-	leaseWaits leaseWaits
-	reads      readTimes
+	reads readTimes
 
 	closedVolumes sync.Map // the roots that CheckEnter refuses, each with an *atomic.Bool: that has been logged
 
@@ -137,6 +134,7 @@ func New(c Config) *FS {
 		inodes: newInodeTable(), maxWrite: MaxWrite,
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
+	fs.inodes.pages = pagecache.Cache{Kernel: c.Kernel, Context: ctx, Log: c.Logger}
 	fs.names, fs.nodes = fs.inodes.known, fs.inodes.nodes
 	fs.vias, _ = lru.New[eggs.InodeID, dentry](capacity.Of(maxHints)) // the sizes are positive
 	fs.explained, _ = lru.New[explanation, struct{}](capacity.Of(maxHints))

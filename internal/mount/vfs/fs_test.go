@@ -124,8 +124,10 @@ func TestTruncateNeedsNoPages(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		m.appendLine("f", "line\n")
 		n := m.open("f", unix.O_RDONLY).inode
-		n.pages.mu.Lock()
-		defer n.pages.mu.Unlock()
+		answered := make(chan struct{})
+		defer close(answered)
+		m.Pages().Kernel = hookedKernel{invalidating: func() { <-answered }}
+		n.pages.Outdated()
 		m.ok(m.resizeNode(n.id, 2))
 		m.published("f", "li")
 	})

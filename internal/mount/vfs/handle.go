@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/readqueue"
 	"eggsfs/internal/mount/filecache"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // ErrNotWritable is the error of a write through a handle that was not opened for writing.
@@ -127,10 +128,13 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	if f == nil {
 		return ErrNotWritable
 	}
-	defer func() { f.mode().dropStalePages(false) }() // the kernel holds the last page until it has this answer
+	defer f.settle(pagecache.Write)
 	var overtaken error
 	if writeback {
-		overtaken = f.noteWriteback()
+		overtaken = f.pages.NoteWriteback()
+	}
+	if overtaken != nil {
+		f.fs.log.Error("an unlock or a link may have missed writes through a mapping", "path", f.path(), "err", overtaken)
 	}
 	err := h.checkLocks()
 	if err == nil {
@@ -138,14 +142,14 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	}
 	if err != nil {
 		// The kernel has copied the bytes into its pages already. Some versions keep them there if the write fails.
-		f.inode.pages.stale.Store(true)
+		f.pages.Outdated()
 		if writeback {
 			f.reportLoss(opWriteBack, err)
 		}
 		return err
 	}
 	if !writeback && !h.direct.Load() {
-		f.dropRefilled(pagesOf(off, off+int64(len(p))))
+		f.pages.Wrote(pagecache.PagesOf(off, off+int64(len(p))))
 	}
 	// The kernel follows a synchronous write by FSYNC, except with direct I/O.
 	if flags&unix.O_DSYNC != 0 && !writeback && h.direct.Load() {
@@ -211,7 +215,7 @@ func (h *Handle) Flush(c Caller, lockOwner uint64) (err error) {
 	}
 	h.fs.unsettled.settleFile(h.file)
 	err = h.file.flush(h, c.PID)
-	h.file.mode().dropStalePages(true)
+	h.file.settle(pagecache.Publish)
 	h.dropStaleName()
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/nodes"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // inodeTable has one record for each node that is open or has changed, and finds open files by their names.
@@ -23,6 +24,7 @@ type inodeTable struct {
 	files       map[dentry][]*file        // names.go
 	openNames   map[dentry]*openName      // open_names.go
 	drafts      map[eggs.InodeID]standIn
+	pages       pagecache.Cache
 	lookedUp    map[*file]*time.Timer // placeholders that have a handle for their lookup, and its end
 	open        map[*file]struct{}
 	unpublished int // how many of open have something to publish
@@ -36,7 +38,7 @@ type inode struct {
 	name    *openName    // while there are handles
 	version eggs.InodeID // the newest one that this mount has seen; 0: the file has not changed
 	first   eggs.InodeID // of the file whose versions it shows; 0: the node itself
-	pages   pageCache    // not guarded by the table's mutex
+	pages   *pagecache.Node
 
 	finished    atomic.Bool           // its open file began as a published write-once file with content
 	standIn     *standIn              // may be nil
@@ -128,7 +130,7 @@ func (t *inodeTable) unassign(n *inode) {
 func (t *inodeTable) record(node eggs.InodeID) *inode {
 	n := t.byNode[node]
 	if n == nil {
-		n = &inode{id: node}
+		n = &inode{id: node, pages: t.pages.NewNode(node)}
 		t.byNode[node] = n
 	}
 	return n
@@ -143,7 +145,7 @@ func (t *inodeTable) prune(n *inode) {
 	if forgotten {
 		delete(t.opened, n.id)
 	}
-	if forgotten || n.version == 0 && n.first == 0 && n.standIn == nil && n.pages.valid() {
+	if forgotten || n.version == 0 && n.first == 0 && n.standIn == nil && n.pages.Valid() {
 		t.unassign(n)
 		delete(t.byNode, n.id)
 	}
@@ -198,7 +200,8 @@ func (t *inodeTable) insert(f *file) {
 	delete(t.drafts, f.node)
 	f.inode.standIn = nil
 	f.inode.finished.Store(false)
-	f.inode.pages.sizeIgnored.Store(false)
+	f.pages = f.inode.pages
+	f.pages.Opened()
 	if f.state.unpublished() {
 		t.unpublished++
 	}
@@ -285,7 +288,7 @@ func (t *inodeTable) setVersionLocked(node, id eggs.InodeID) (staleReaders bool)
 	}
 	n.version = id
 	if n.file == nil || n.file.id != id {
-		n.pages.stale.Store(true)
+		n.pages.Outdated()
 	}
 	return n.file == nil && n.handles > 0
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // TestForgetKeepsKnownNode: a node shows its newest version until the kernel has forgotten every lookup. Lookups that
@@ -45,9 +46,9 @@ func TestRecordOutlivesInvalidation(t *testing.T) {
 		h := m.open("log", toAppend)
 		m.ok(h.Flush(Caller{}, 0))
 		n := m.inodes.get(h.node)
-		m.kernel = hookedKernel{invalidating: h.Release}
-		n.pages.stale.Store(true)
-		m.invalidateStale(n)
+		m.Pages().Kernel = hookedKernel{invalidating: h.Release}
+		n.pages.Outdated()
+		n.pages.Settle(pagecache.Open)
 		if m.inodes.count() != 0 || m.inodes.get(h.node) != n {
 			m.t.Errorf("%d open files and record %p, want 0 and %p", m.inodes.count(), m.inodes.get(h.node), n)
 		}

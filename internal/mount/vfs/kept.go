@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/nodes"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // sampleBytes is how much is compared at each end of a version, if the next one has no lineage. Most files that a mount
@@ -85,7 +86,7 @@ func (f *changeable) yieldName(version *client.Attr) bool {
 	if s := f.info(); s.unpublished && s.orphan != superseded { // it is not behind, and an upload may hold io
 		return false
 	}
-	defer f.dropStalePages(true)
+	defer f.settle(pagecache.Stat)
 	f.io.Lock()
 	defer f.io.Unlock()
 	if !f.isBehind() || version.ID == f.id || f.info().ended {
@@ -110,7 +111,7 @@ func (t *inodeTable) fork(f *file, version eggs.InodeID) bool {
 		if t.use(node) == nodes.Unused {
 			n := t.record(node)
 			n.version = version
-			n.pages.stale.Store(true)
+			n.pages.Outdated()
 			t.assign(f.first, n)
 			return true
 		}

@@ -54,18 +54,6 @@ func TestSweepKeepsKnownDirectories(t *testing.T) {
 	})
 }
 
-// TestOldestRefillCounts: a write drops a page that was read during it, however many reads have followed.
-func TestOldestRefillCounts(t *testing.T) {
-	var r refills
-	r.beginDrop(byteRange{0, 1})()
-	for i := range int64(2 * maxRefills) {
-		r.noteRead(byteRange{i, i + 1})
-	}
-	if got := r.noteWrite(byteRange{0, 1}); got != (byteRange{0, 1}) {
-		t.Errorf("the stale bytes are %v, want the first", got)
-	}
-}
-
 // liveProcesses have one thread each, and never end.
 type liveProcesses struct{ Processes }
 

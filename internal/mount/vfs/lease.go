@@ -10,6 +10,7 @@ import (
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/pagecache"
 )
 
 var errLeaseLost = eggs.E("", eggs.Conflict,
@@ -58,7 +59,7 @@ type access struct {
 	kind     accessKind
 	off, end int64 // both are the new size for accessResize and accessExtend
 	by       origin
-	pages    byteRange // that the kernel may keep locked until the request is answered
+	pages    pagecache.Range // that the kernel may keep locked until the request is answered
 }
 
 type accessKind uint8
@@ -81,7 +82,7 @@ func (a access) writesHead() bool { return a.kind == accessWrite && a.off == 0 }
 // writeAccess returns the access of a WRITE request. The kernel may lock its last page.
 func writeAccess(by origin, off int64, n int, appends bool) access {
 	a := access{kind: accessWrite, off: off, end: off + int64(n), by: by}
-	a.pages = pagesOf(a.end-1, a.end)
+	a.pages = pagecache.PagesOf(a.end-1, a.end)
 	if appends {
 		a.kind = accessAppend
 	}
@@ -139,14 +140,14 @@ func (f *file) authorizeWrite(a access, writeback bool) error {
 // authorizeRead is authorize for a READ request. All handles share the kernel's pages, so all need the lease while one
 // is open for reading and writing. io must not be held.
 func (f *file) authorizeRead(by origin, off int64, n int) error {
-	if !f.isChangeable() || !f.mappable.Load() {
+	if !f.isChangeable() || !f.pages.Mappable() {
 		return nil
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
 	end := off + int64(n)
-	a := access{kind: accessRead, off: off, end: end, by: by, pages: pagesOf(off, end)}
-	defer f.inode.pages.refills.noteRead(a.pages)
+	a := access{kind: accessRead, off: off, end: end, by: by, pages: pagecache.PagesOf(off, end)}
+	defer f.pages.Reading(a.pages)
 	return f.authorize(f.fs.ctx, a)
 }
 
@@ -155,7 +156,7 @@ func (f *file) acquire(ctx context.Context, q writelease.Request, a access) erro
 	l := f.lease.Load()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer f.fs.leaseWaits.add(&leaseWait{node: f.node, pages: a.pages, thread: a.by.PID, cancel: cancel})()
+	defer f.fs.Pages().Waits.Add(f.node, a.pages, a.by.PID, cancel)()
 	f.io.Unlock()
 	err := l.Acquire(ctx, q)
 	f.io.Lock()
@@ -178,7 +179,7 @@ func (f *file) accessError(ctx context.Context, a access, err error) error {
 		f.fs.explainSecondWriter(at)
 		err = registration.ErrRefused
 	case refused && a.kind == accessRead && !a.by.h.mayWrite(): // it reads the published version
-		f.inode.pages.stale.Store(true)
+		f.pages.Outdated()
 		return nil
 	case refused, isOutage(err), kind == eggs.Canceled:
 	case kind == eggs.Evicted: // locks are lost, which fences all changes in the directory
@@ -354,7 +355,7 @@ func (f *file) endReservationIfTaken(ctx context.Context) error {
 func (f *file) loseName(how orphan, cause string) {
 	if f.body.Size() > 0 && f.state.unpublished() {
 		f.fs.log.Warn("an open file will not be published, and is kept for eggs undelete: "+cause,
-			"path", f.fs.describe(f.info().at))
+			"path", f.path())
 	}
 	f.becomeOrphan(how)
 	f.endLease()

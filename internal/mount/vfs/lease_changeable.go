@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // maxWideRecalls is after how many recalls a mount no longer asks for all bytes up to the next holder's. Ranks that
@@ -125,7 +126,7 @@ func (f *changeable) covers(s registration.LeaseState, q writelease.Request, a a
 func (f *changeable) widen(q writelease.Request, held writelease.Rights) *writelease.Request {
 	q.End = max(q.End, q.Start+1)
 	q.Limit = writelease.End
-	q.Continues = q.Mode == writelease.Write && f.split.possible && f.split.last.to == q.Start && q.Start > 0
+	q.Continues = q.Mode == writelease.Write && f.split.possible && f.split.last.To == q.Start && q.Start > 0
 	if q.Mode == writelease.Write && f.recalls >= maxWideRecalls {
 		q.Limit = q.End + min(held.RunBefore(q.Start), writelease.End-q.End)
 	}
@@ -161,8 +162,7 @@ func (f *changeable) beginAccess(ctx context.Context, a access, q writelease.Req
 		f.setEmptied(a.by.h)
 	case q.Mode == writelease.Replace && a.writesHead():
 		if f.showsRival() {
-			f.inode.pages.stale.Store(true)
-			f.shrunk = true
+			f.pages.Misplaced(true)
 			if err := f.setSize(a.by, 0); err != nil {
 				return err
 			}
@@ -172,8 +172,8 @@ func (f *changeable) beginAccess(ctx context.Context, a access, q writelease.Req
 	case a.changes() || !alone:
 		f.setStage(inPlace)
 	}
-	if a.kind == accessAppend && !alone && f.mappable.Load() { // the lease covers no pages
-		f.inode.pages.stale.Store(true)
+	if a.kind == accessAppend && !alone && f.pages.Mappable() { // the lease covers no pages
+		f.pages.Outdated()
 	}
 	return nil
 }
@@ -199,8 +199,7 @@ func (f *changeable) catchUpToLease(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.keepsPages = f.mappable.Load()
-	defer func() { f.keepsPages = false }()
+	defer f.pages.KeepLeased()()
 	switch {
 	case !isRegular(newest) || newest.ID == f.id:
 	case f.isPlaceholder():
@@ -220,7 +219,7 @@ func (f *changeable) catchUpToLease(ctx context.Context) error {
 }
 
 // renewLease replaces or ends a lease that no longer protects the file. io is held, and may be released meanwhile.
-func (f *changeable) renewLease(ctx context.Context, locked byteRange) error {
+func (f *changeable) renewLease(ctx context.Context, locked pagecache.Range) error {
 	if err := f.secureLease(ctx); err != nil || f.lease.Load() == nil {
 		return err
 	}
@@ -242,7 +241,7 @@ func (f *changeable) renewLease(ctx context.Context, locked byteRange) error {
 
 // surrender publishes the changes, and ends the lease after the kernel has dropped the pages, except for those that the
 // caller's request has locked. io is held, and is released meanwhile.
-func (f *changeable) surrender(locked byteRange) error {
+func (f *changeable) surrender(locked pagecache.Range) error {
 	if f.state.unpublished() {
 		if err := f.commit(); err != nil {
 			return err
@@ -252,8 +251,8 @@ func (f *changeable) surrender(locked byteRange) error {
 		defer l.End()
 	}
 	f.endLease()
-	defer f.fs.leaseWaits.add(&leaseWait{node: f.node, pages: locked})()
-	f.dropLeasedPages(byteRange{0, writelease.End})
+	defer f.fs.Pages().Waits.Add(f.node, locked, 0, nil)()
+	f.dropLeasedPages(pagecache.All)
 	return nil
 }
 
@@ -362,8 +361,8 @@ func (f *changeable) notePublished() {
 	f.leasedOn, f.naming, f.recalls = f.id, atPublish, 0
 	l := f.lease.Load()
 	if l == nil {
-		if f.mappable.Load() && f.fs.writeLeases() != nil { // no lease covers them
-			f.inode.pages.stale.Store(true)
+		if f.pages.Mappable() && f.fs.writeLeases() != nil { // no lease covers them
+			f.pages.Outdated()
 		}
 		return
 	}

@@ -138,7 +138,7 @@ func (f *file) announceBeforeStream() error {
 // would replace a complete file by an empty one. So does one with writes of a mapping, whose RELEASE may come later.
 func (list lockedFiles) publishAnnounced(from dentry) error {
 	for _, f := range changeableOf(list) {
-		incomplete := f.naming == announced || f.wroteBack.Load()
+		incomplete := f.naming == announced || f.pages.WroteBack()
 		if s := f.info(); incomplete && s.unpublished && s.linked && s.at == from && f.err == nil {
 			if err := f.commit(); err != nil {
 				return err

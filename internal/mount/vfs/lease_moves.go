@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // maxDelegateWait is how long a move waits for a mount that has the delegation of the old directory. That seldom writes
@@ -44,7 +45,7 @@ func (f *changeable) followLease(ctx context.Context, to dentry) error {
 	if err != nil || !f.info().linked {
 		return err
 	}
-	return f.renewLease(ctx, byteRange{})
+	return f.renewLease(ctx, pagecache.Range{})
 }
 
 func (f writeOnce) followLease(ctx context.Context, to dentry) error {

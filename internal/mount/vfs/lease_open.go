@@ -49,10 +49,10 @@ func (f *file) answerOpen() error {
 		return s.unpublished && s.linked && !s.replaces && f.err == nil && f.state != torn && f.body.Size() == 0 &&
 			!slices.ContainsFunc(f.writable, (*Handle).truncates)
 	}
-	for isUntouched() && !f.mappable.Load() && time.Since(f.growth.begun) < maxCreatorWait {
+	for isUntouched() && !f.pages.Mappable() && time.Since(f.growth.begun) < maxCreatorWait {
 		pause(&f.io)
 	}
-	if isUntouched() && f.mappable.Load() {
+	if isUntouched() && f.pages.Mappable() {
 		_ = f.mode().commit() // it logs a failure
 	}
 	return eggs.NotExist

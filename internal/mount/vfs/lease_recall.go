@@ -6,6 +6,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // leaseHolder implements registration.LeaseHolder, which documents the methods.
@@ -37,15 +38,15 @@ func (h leaseHolder) Announce() {
 	defer h.f.io.Unlock()
 	if err := h.f.announceBeforeStream(); err != nil {
 		h.f.fs.log.Warn("other mounts will not find a new file before it is published",
-			"path", h.f.fs.describe(h.f.info().at), "err", err)
+			"path", h.f.path(), "err", err)
 	}
 }
 
 // Lost leaves the changes to the next access or publish.
 func (h leaseHolder) Lost() {
-	if f := h.f; f.isChangeable() && f.mappable.Load() {
-		f.inode.pages.stale.Store(true)
-		f.fs.invalidateStale(f.inode)
+	if f := h.f; f.isChangeable() && f.pages.Mappable() {
+		f.pages.Outdated()
+		f.settle(pagecache.LeaseLoss)
 	}
 }
 
@@ -74,7 +75,7 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	if q.ReadOnly && f.stage != inPlace && f.state.unpublished() {
 		return eggs.Busy
 	}
-	for start := time.Now(); f.awaitsLineEnd(nil, start) || f.awaitsRestOfWrite(byteRange{q.Start, q.End}, start); {
+	for start := time.Now(); f.awaitsLineEnd(nil, start) || f.awaitsRestOfWrite(pagecache.Range{From: q.Start, To: q.End}, start); {
 		pause(&f.io)
 	}
 	if q.Mode == writelease.Replace && f.stage != inPlace && (f.state.unpublished() || f.hasEmptier()) {
@@ -103,14 +104,14 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	}
 	f.setStage(inPlace)
 	l.Restrict(q, until)
-	if f.split.last.to >= q.Start && f.split.last.from < until { // or a stream would pass that request forever
-		f.split.last = byteRange{}
+	if f.split.last.To >= q.Start && f.split.last.From < until { // or a stream would pass that request forever
+		f.split.last = pagecache.Range{}
 	}
 	if q.Mode == writelease.Read {
 		return nil
 	}
 	f.recalls++
-	f.dropLeasedPages(byteRange{q.Start, until})
+	f.dropLeasedPages(pagecache.Range{From: q.Start, To: until})
 	return f.publishFor(q) // the kernel may have written pages of a mapping back
 }
 
@@ -141,8 +142,7 @@ func (f *changeable) publishFor(q writelease.Request) error {
 	if f.err != nil || !f.state.unpublished() || !f.conflictsWith(q) {
 		return nil
 	}
-	f.keepsPages = f.mappable.Load()
-	defer func() { f.keepsPages = false }()
+	defer f.pages.KeepLeased()()
 	err := f.keepStream()
 	if err == nil {
 		err = f.commit()

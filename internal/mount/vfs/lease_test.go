@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/nodes"
+	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
@@ -347,7 +348,7 @@ func TestCanceledLeaseWait(t *testing.T) {
 		x, y := a.open("f", unix.O_RDWR), b.open("f", unix.O_RDWR)
 		a.writeAt(x, 0, "A")
 		x.file.io.Lock()
-		time.AfterFunc(2*minCancelAge, func() { b.CancelLeaseWaits(func(uint32) bool { return true }) })
+		time.AfterFunc(2*pagecache.MinCancelAge, func() { b.Pages().Waits.Cancel(func(uint32) bool { return true }) })
 		b.fails("write", tryWrite(y, 0, 1), eggs.Canceled)
 		x.file.io.Unlock()
 		a.closeFile(x)

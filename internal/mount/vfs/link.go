@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // ErrNoLink is the error of a link(2) that is not possible. Programs then copy or rename the file.
@@ -58,12 +59,12 @@ func (f *file) publishForLink() error {
 		return err
 	}
 	if f.fs.mayHaveDirtyPages(f.node) {
-		if err := f.writeBackPages(); err != nil {
+		if err := f.pages.WriteBack(); err != nil {
 			return err
 		}
 	}
 	f.fs.unsettled.settleFile(f)
-	defer func() { f.mode().dropStalePages(true) }()
+	defer f.settle(pagecache.Publish)
 	f.io.Lock()
 	defer f.io.Unlock()
 	switch {

@@ -94,7 +94,7 @@ func TestLockCostIsIndependentOfOtherLocks(t *testing.T) {
 				b.tryLock(last, flock(1, true), nil)
 				b.reads(held[0], "new")
 				var writtenBack atomic.Bool
-				b.processes.mapped, b.kernel = held[0].node, hookedKernel{invalidating: func() { writtenBack.Store(true) }}
+				b.processes.mapped, b.Pages().Kernel = held[0].node, hookedKernel{invalidating: func() { writtenBack.Store(true) }}
 				if b.ok(last.Unlock(flock(1, true))); !writtenBack.Load() {
 					t.Error("the unlock has not written a mapped file back")
 				}

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // maxPublishedAtUnlock is the size in bytes up to which an unlock publishes a file that is perhaps far from complete:
@@ -34,10 +35,10 @@ func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
 			err = f.failure()
 		case name == w.file, f.hasWriters(), s.usesLock(t.fs.inodes.openersOf(name)):
 			if search.mayBeDirty(f) {
-				t.fs.kernel.InvalidatePages(f.node) // this writes them back, as changes of the old version
+				t.fs.Pages().Drop(f.node) // this writes them back, as changes of the old version
 			}
-			if f.wroteBack.Load() || name == w.file && f.mappable.Load() {
-				err = t.fs.awaitWriteback(f)
+			if f.pages.WroteBack() || name == w.file && f.pages.Mappable() {
+				err = t.fs.Pages().AwaitWriteback(f.pages)
 			}
 			if err == nil {
 				err = f.catchUp(ctx, t.heldBefore(name))
@@ -62,12 +63,14 @@ func (t *locks) reconcileNodes(ctx context.Context, w *lockWait) error {
 		return !s.isLocked(f) && !s.usesLock(t.fs.inodes.openersOf(t.fs.inodes.openName(f.node)))
 	})
 	var search mappingSearch
+	var pages []*pagecache.Node
 	for _, f := range files {
+		pages = append(pages, f.pages)
 		if search.mayBeDirty(f) {
-			t.fs.kernel.InvalidatePages(f.node) // this writes them back
+			t.fs.Pages().Drop(f.node) // this writes them back
 		}
 	}
-	if err := t.fs.awaitWriteback(files...); err != nil {
+	if err := t.fs.Pages().AwaitWriteback(pages...); err != nil {
 		return err
 	}
 	if _, err := publishFiles(files); err != nil { // a loss is reported to the writers
@@ -85,7 +88,7 @@ func (t *locks) reconcileNodes(ctx context.Context, w *lockWait) error {
 // pages of a mapping.
 func (s lockScope) changed() (list []*file, incomplete error) {
 	for _, f := range s.mapped() {
-		s.fs.kernel.InvalidatePages(f.node) // this writes them back
+		s.fs.Pages().Drop(f.node) // this writes them back
 	}
 	incomplete = s.awaitWriteback()
 	for _, f := range s.files(func(f *file) bool {
@@ -149,7 +152,7 @@ func publishFiles(files []*file) (lost, err error) {
 			}
 		}
 		f.io.Unlock()
-		f.mode().dropStalePages(true)
+		f.settle(pagecache.Lock)
 	}
 	return lost, err
 }
@@ -191,7 +194,7 @@ func (f *file) failure() error {
 
 // isMapped reports whether a program has the file mapped for writing. io must not be held: it may be waiting for it.
 func (f *file) isMapped() bool {
-	return f.mappable.Load() && f.fs.procs.Mapped(possibleMappers(f), f.ino())
+	return f.pages.Mappable() && f.fs.procs.Mapped(possibleMappers(f), f.ino())
 }
 
 // possibleMappers returns the processes that may have mapped a file. Its io must not be held.
@@ -219,7 +222,7 @@ func (f writeOnce) adoptNewest(ctx context.Context, name *openName) error {
 	}
 	f.io.Unlock()
 	if adopts {
-		f.fs.kernel.InvalidatePages(f.node)
+		f.fs.Pages().Drop(f.node)
 	}
 	if eggs.KindOf(err) == eggs.NotExist {
 		return nil
@@ -231,7 +234,7 @@ func (f writeOnce) adoptNewest(ctx context.Context, name *openName) error {
 func (f writeOnce) adopt(at dentry, a client.Attr) {
 	f.endLease()
 	f.dropWriter()
-	f.inode.pages.stale.Store(true) // for readers of the file that the node was
+	f.pages.Outdated() // for readers of the file that the node was
 	f.body.Reset()
 	next := clean
 	if a.Size > 0 {
@@ -272,7 +275,7 @@ func (w *lockWait) needsWholeFile() bool {
 			return head[sqliteVersionAt] == sqliteWAL
 		}
 	}
-	if f.wroteBack.Load() { // this also finds the mapping of a process that cannot be inspected
+	if f.pages.WroteBack() { // this also finds the mapping of a process that cannot be inspected
 		return new(mappingSearch).mayBeDirty(f)
 	}
 	return f.isMapped()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // checkShare returns an error unless the cluster still has the share of a file. It waits while the client is in doubt.
@@ -49,7 +50,7 @@ func (t *locks) evict(file *openName, at dentry, err error) {
 func (t *locks) failHandle(h *Handle) {
 	if s := &h.name().share; s.eviction != nil && !slices.Contains(s.evicted, h) && h.closing() != isClosed {
 		s.evicted = append(s.evicted, h)
-		go t.fs.kernel.InvalidatePages(h.node) // so that reads fail, too; the caller may be one that holds a page
+		go t.fs.Pages().Drop(h.node) // so that reads fail, too; the caller may be one that holds a page
 	}
 }
 
@@ -119,7 +120,7 @@ func (s lockScope) drafts() (list []*file) {
 
 // abandonChanges keeps unpublished content as an unfinished version, and makes the file's writers fail.
 func (f *file) abandonChanges(cause error) {
-	defer func() { f.mode().dropStalePages(true) }()
+	defer f.settle(pagecache.Lock)
 	f.io.Lock()
 	defer f.io.Unlock()
 	if f.err == nil && f.state.unpublished() {

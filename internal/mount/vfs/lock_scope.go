@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/pagecache"
 )
 
 const (
@@ -87,7 +88,7 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 		tenure := s.fs.client.LeaseTenure(ctx, at.dir) // before the names are read
 		unchecked := s.files(func(f *file) bool {
 			c := f.changeable.Load()
-			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure || !f.inode.pages.valid()) &&
+			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure || !f.pages.Valid()) &&
 				f.at.dir == at.dir && f.inode.name != s.locked
 		})
 		targetOf, err := targetsIn(ctx, s.fs.client, at.dir, len(unchecked))
@@ -99,7 +100,7 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 			switch target, err := targetOf(i.at); {
 			case err != nil:
 				return nil, err
-			case i.linked && target != i.id || f.failure() != nil || !f.inode.pages.valid():
+			case i.linked && target != i.id || f.failure() != nil || !f.pages.Valid():
 				list = append(list, f)
 			case c != nil && i.linked:
 				c.checkedIn.Store(tenure)
@@ -146,7 +147,7 @@ func targetsIn(ctx context.Context, b Backend, dir eggs.InodeID, n int) (func(de
 
 // mapped returns the changeable files whose mappings may have dirty pages. An empty file has no pages.
 func (s lockScope) mapped() []*file {
-	list := s.files(func(f *file) bool { return f.mappable.Load() && f.isChangeable() && !hasNoContent(f) })
+	list := s.files(func(f *file) bool { return f.pages.Mappable() && f.isChangeable() && !hasNoContent(f) })
 	search := mappingSearch{others: s.locked.share.holders}
 	return slices.DeleteFunc(list, func(f *file) bool { return !search.mayBeDirty(f) })
 }
@@ -156,4 +157,18 @@ func hasNoContent(f *file) bool {
 	f.meta.Lock()
 	defer f.meta.Unlock()
 	return f.attr.Size == 0
+}
+
+// awaitWriteback returns when the files of the scope have the writes of their mappings, even of those that have ended.
+func (s lockScope) awaitWriteback() error {
+	if s.fs.Pages().LateWriter == nil {
+		return nil
+	}
+	var list []*pagecache.Node
+	for _, f := range s.files(func(f *file) bool {
+		return f.pages.Mappable() && (f.isChangeable() || f.inode.name == s.locked) && !hasNoContent(f)
+	}) {
+		list = append(list, f.pages)
+	}
+	return s.fs.Pages().AwaitForUnlock(list, func(n eggs.InodeID) bool { return s.fs.inodes.openName(n) == s.locked })
 }

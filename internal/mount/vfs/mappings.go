@@ -21,7 +21,7 @@ type processMappings struct {
 // mayBeDirty reports whether a file has to be written back. That is also so if one of its processes cannot be
 // inspected. Its io must not be held.
 func (s *mappingSearch) mayBeDirty(f *file) bool {
-	if !f.mappable.Load() {
+	if !f.pages.Mappable() {
 		return false
 	}
 	pids := slices.Concat(possibleMappers(f), s.others)

@@ -59,9 +59,6 @@ type mode interface {
 	onLookup(ctx context.Context, at dentry, version *client.Attr) (useOpenFile bool, err error)
 	// refresh adopts the newest version that another mount has published.
 	refresh(ctx context.Context) error
-	// dropStalePages invalidates cached pages that are not the file's content. A request must not wait if the kernel
-	// needs its answer before it can drop pages.
-	dropStalePages(wait bool)
 
 	// These need no lock.
 

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/nodes"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // Create creates a file and opens it. After Kind Stale the kernel looks the name up again.
@@ -209,7 +210,7 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 	n, f, direct := t.byNode[node], t.fileLocked(node), !fs.nodes.MayCache(node)
 	t.mu.RUnlock()
 	if f == nil && n != nil { // it may have been changeable, or have been overwritten under its node
-		fs.invalidateStale(n)
+		n.pages.Settle(pagecache.Open)
 	}
 	id := version
 	if f != nil {
@@ -243,7 +244,7 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 		id = node
 	}
 	fs.inodes.addHandle(h, id, at, named)
-	h.keepCache = !direct && (n == nil || !n.pages.stale.Load())
+	h.keepCache = !direct && (n == nil || !n.pages.Stale())
 	return nil
 }
 

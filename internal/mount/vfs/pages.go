@@ -1,64 +1,107 @@
 package vfs
 
 import (
-	"math"
-	"sync/atomic"
+	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/pagecache"
 )
 
-// pageCache tracks the pages that the kernel has cached for a node.
-type pageCache struct {
-	stale       atomic.Bool   // some may be of another version
-	suspect     atomic.Bool   // some may be, but only of changes that took no lease: reads and writes do not drop them
-	mu          ioMutex       // held while the kernel drops them
-	dropping    atomic.Bool   // set with mu, before stale is cleared
-	drops       atomic.Uint64 // how often it has
-	sizeIgnored atomic.Bool   // it ignores the answers to requests from before a drop, and so the new size
-	refills     refills
-}
+// Pages returns the state of the kernel's page cache.
+func (fs *FS) Pages() *pagecache.Cache { return &fs.inodes.pages }
 
-// valid reports whether the pages are neither stale nor being dropped.
-func (p *pageCache) valid() bool { return !p.stale.Load() && !p.suspect.Load() && !p.dropping.Load() }
-
-// invalidateStale makes the kernel drop a node's pages if they are stale. file.io must not be held: the kernel waits
-// for requests that read or write these pages.
-func (fs *FS) invalidateStale(n *inode) {
-	n.pages.mu.Lock() // a second caller has to wait for the first one's invalidation
-	defer n.pages.mu.Unlock()
-	n.pages.dropping.Store(true)
-	defer n.pages.dropping.Store(false)
-	suspect := n.pages.suspect.Swap(false)
-	if n.pages.stale.Swap(false) || suspect {
-		defer n.pages.refills.beginDrop(byteRange{0, math.MaxInt64})()
-		fs.kernel.InvalidatePages(n.id)
-		n.pages.drops.Add(1)
-		n.pages.sizeIgnored.Store(true)
+// settle ends a request. Only the pages of a changeable file are dropped while it is open. io must not be held, unless
+// the request does not wait.
+func (f *file) settle(r pagecache.Request) {
+	if f.isChangeable() {
+		f.pages.Settle(r)
 	}
 }
 
-// storeSize makes the kernel accept the size of a file that has grown, by giving it the last byte. When the kernel has
-// dropped pages since a GETATTR, it passes the answer on to stat(2) but does not use it. A mapping of that size would
-// end in SIGBUS.
-func (f *file) storeSize(size int64) {
-	pages := &f.inode.pages
-	pages.mu.Lock()
-	defer pages.mu.Unlock()
-	before, last := f.info(), make([]byte, 1)
-	if size == 0 || before.unpublished || before.ended || pages.stale.Load() {
-		return
+// dropLeasedPages follows the loss of a right to some bytes. io is held, and is released meanwhile.
+func (f *changeable) dropLeasedPages(bytes pagecache.Range) {
+	if f.pages.Mappable() {
+		f.io.Unlock()
+		defer f.io.Lock()
+		f.pages.RangeLost(bytes)
 	}
-	if n, err := f.read(last, size-1, false); n == 0 || err != nil || f.info() != before {
-		return
+}
+
+// contentMoved follows a change of the content by another mount's version. io is held.
+func (f *changeable) contentMoved(oldSize int64) {
+	f.pages.ContentChanged(oldSize, f.body.Size())
+	f.behind = false
+}
+
+// lastByte returns the last byte of a file of that size, or nil. io must not be held.
+func (f *file) lastByte(size int64) []byte {
+	last := make([]byte, 1)
+	if n, err := f.read(last, max(size-1, 0), false); size == 0 || n == 0 || err != nil {
+		return nil
 	}
-	f.fs.kernel.StorePage(f.node, size-1, last)
-	if f.info() != before { // the file has changed meanwhile
-		f.fs.kernel.InvalidatePages(f.node)
-	}
+	return last
+}
+
+// RejectsReadAhead is that of pagecache.Node.
+func (h *Handle) RejectsReadAhead(off int64, want, got int) bool {
+	return !h.direct.Load() && h.inode.pages.RejectsReadAhead(off, want, got)
 }
 
 // mayHaveDirtyPages reports whether the kernel may hold data that a program wrote through a mapping, even in a hole.
 func (fs *FS) mayHaveDirtyPages(node eggs.InodeID) bool {
 	f := fs.inodes.file(node)
-	return f != nil && f.mappable.Load()
+	return f != nil && f.pages.Mappable()
+}
+
+// leaseForReading follows an open for reading and writing. The pages that were cached without a lease stay only if no
+// other mount writes the file.
+func (f *file) leaseForReading(ctx context.Context, by origin) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if err := f.authorize(ctx, access{kind: accessOpen, by: by}); err != nil {
+		return err
+	}
+	if l := f.lease.Load(); l != nil && !l.State().Rights.IsAll() {
+		f.pages.Outdated()
+	}
+	return nil
+}
+
+// GetAttr is FS.GetAttr for a read(2) or lseek(2) that asks where the file ends. Through a descriptor for reading and
+// writing, that includes what other mounts have written.
+func (h *Handle) GetAttr(ctx context.Context) (Attr, error) {
+	f, fs := h.file, h.fs
+	if f == nil || !h.mayMap() || !f.isChangeable() || fs.writeLeases() == nil || fs.inodes.hasPlaceholder(f.node) {
+		return fs.GetAttr(ctx, h.node, true)
+	}
+	drops := f.pages.Drops()
+	f.io.Lock()
+	err := f.authorize(ctx, access{kind: accessRead, off: writelease.End - 1, end: writelease.End, by: origin{h: h}})
+	grown := err == nil && f.pages.TakeGrowth()
+	f.io.Unlock()
+	if err == nil {
+		err = f.mode().refresh(ctx) // for the versions of mounts that take no lease
+	}
+	if err != nil {
+		return Attr{}, err
+	}
+	f.settle(pagecache.Read)
+	a, err := fs.nodeAttr(ctx, f.node)
+	if err != nil {
+		return Attr{}, err
+	}
+	if (grown || f.pages.Drops() != drops) && !f.isMapped() {
+		f.pages.ForceSize(a.Size, f.lastByte(a.Size))
+	}
+	return fs.statAttr(&a), nil
+}
+
+// needsLeaseForSize reports whether the kernel must ask for the size before each read at the end of the file.
+func (f *file) needsLeaseForSize() bool {
+	if !f.pages.Mappable() || !f.isChangeable() || f.fs.writeLeases() == nil {
+		return false
+	}
+	l := f.lease.Load()
+	return l == nil || !l.State().Rights.IsAll()
 }

@@ -16,7 +16,7 @@ func (m *testFS) refusesWrite(h *Handle, n int, want eggs.Kind) {
 	m.t.Helper()
 	synctest.Wait()
 	var dropped atomic.Bool
-	m.kernel = hookedKernel{invalidating: func() { dropped.Store(true) }}
+	m.Pages().Kernel = hookedKernel{invalidating: func() { dropped.Store(true) }}
 	m.fails("write", tryWrite(h, 0, n), want)
 	synctest.Wait()
 	if !dropped.Load() {
@@ -60,11 +60,11 @@ func TestLockDropsStalePagesOfOtherFiles(t *testing.T) {
 		b.ok(data.file.mode().refresh(b.ctx))
 		for _, state := range []string{"adopted", "already checked"} {
 			b.tryLock(lock, flock(1, true), nil)
-			if !data.inode.pages.valid() {
+			if !data.inode.pages.Valid() {
 				t.Errorf("the lock has left stale pages of a file that was %s", state)
 			}
 			b.ok(lock.Unlock(flock(1, true)))
-			data.inode.pages.stale.Store(true)
+			data.inode.pages.Outdated()
 		}
 	})
 }

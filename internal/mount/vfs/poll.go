@@ -5,6 +5,8 @@ import (
 	"context"
 	"maps"
 	"time"
+
+	"eggsfs/internal/mount/pagecache"
 )
 
 // pollInterval is how often open changeable files are compared with what other mounts have published. The collector
@@ -160,7 +162,7 @@ func (f *file) resumeStream(off int64) error {
 // publishLog publishes what programs have added to a file that they keep open. A log is read from the front, so that
 // each part of it is whole.
 func (f *changeable) publishLog() {
-	defer f.mode().dropStalePages(true)
+	defer f.settle(pagecache.Publish)
 	f.io.Lock()
 	defer f.io.Unlock()
 	complete := f.isLogDue() && f.awaitWriteEnd()

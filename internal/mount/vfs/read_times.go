@@ -85,7 +85,7 @@ func (fs *FS) expireSymlinks() {
 		r.symlinks = map[eggs.InodeID]struct{}{}
 		r.mu.Unlock()
 		for node := range cached {
-			fs.kernel.InvalidatePages(node)
+			fs.Pages().Drop(node)
 		}
 	}
 }

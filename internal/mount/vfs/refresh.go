@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // update makes a node show the newest version of its file. The kernel's pages are dropped before it is told the new
@@ -28,7 +29,7 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 		a, err = fs.followRename(ctx, node, at)
 	}
 	if a != nil && fs.inodes.setVersion(node, a.ID) {
-		fs.kernel.InvalidatePages(node)
+		fs.Pages().Drop(node)
 	}
 	return err
 }
@@ -38,7 +39,7 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 func (fs *FS) showVersion(version *client.Attr, at dentry, twin eggs.InodeID) eggs.InodeID {
 	node, staleReaders := fs.inodes.show(version, at, fs.viaOf(at), twin)
 	if staleReaders {
-		fs.kernel.InvalidatePages(node)
+		fs.Pages().Drop(node)
 	}
 	return node
 }
@@ -49,7 +50,7 @@ func (f *file) update(ctx context.Context) error {
 		return f.updatePlaceholder(ctx)
 	}
 	err := f.mode().refresh(ctx)
-	f.mode().dropStalePages(true)
+	f.settle(pagecache.Stat)
 	return err
 }
 
@@ -110,7 +111,7 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 	if keeps, err := f.keepsVersion(a); keeps || err != nil {
 		return nil, err
 	}
-	if mappers = slices.Concat(f.mappers, f.writersNow()); !unmapped && len(mappers) > 0 && f.mappable.Load() {
+	if mappers = slices.Concat(f.mappers, f.writersNow()); !unmapped && len(mappers) > 0 && f.pages.Mappable() {
 		return mappers, nil
 	}
 	if s.unpublished {

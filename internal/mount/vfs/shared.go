@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/nodes"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // openChangeable opens a file of a directory whose files may change. All its handles on this mount share one file,
@@ -26,7 +27,7 @@ func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
 	if err = f.mayOpen(ctx, h, truncates); err == nil && h.mayMap() && !truncates {
 		err = f.leaseForReading(ctx, by)
 	}
-	f.mode().dropStalePages(true)
+	f.settle(pagecache.Open)
 	if err == nil && truncates {
 		err = f.empty(ctx, by)
 	}
@@ -118,7 +119,7 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 	f.body.SetBase(reader, a.Size)
 	t.insert(f)
 	if cmp.Or(f.inode.version, nodes.Base(f.node)) != f.id {
-		f.inode.pages.stale.Store(true)
+		f.pages.Outdated()
 	}
 	return f
 }
@@ -173,7 +174,7 @@ func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int
 	if err != nil {
 		return err
 	}
-	defer f.mode().dropStalePages(false) // until it has the answer, the kernel cannot write back and drop a dirty page
+	defer f.settle(pagecache.Truncate)
 	defer f.release(h)
 	if err := f.mayOpen(ctx, h, size == 0); err != nil {
 		return err

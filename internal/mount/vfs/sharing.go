@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/share"
+	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -91,7 +92,7 @@ func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64
 	if len(extents) == 0 {
 		return 0, eggs.Unsupported
 	}
-	defer func() { f.mode().dropStalePages(false) }()
+	defer f.settle(pagecache.Write)
 	return f.shareExtents(origin{c, h}, off, src, extents)
 }
 

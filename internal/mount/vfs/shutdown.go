@@ -110,7 +110,7 @@ func (fs *FS) saveFiles(open map[*file]bool) {
 		fs.outcome.setUnsaved(f, true)
 		wg.Go(func() {
 			defer fs.outcome.setUnsaved(f, false)
-			if f.mappable.Load() {
+			if f.pages.Mappable() {
 				fs.outcome.writeBack(f)
 			}
 			fs.unsettled.settleFile(f)
@@ -125,14 +125,14 @@ func (o *outcome) writeBack(f *file) {
 	fs := f.fs
 	o.writing.Store(f, nil)
 	defer o.writing.Delete(f)
-	if err := f.writeBackPages(); err != nil {
+	if err := f.pages.WriteBack(); err != nil {
 		fs.log.Warn("changes of a mapped file since the last msync(2) may be lost",
-			"path", fs.describe(f.info().at), "err", err)
+			"path", f.path(), "err", err)
 	}
-	if c, ok := fs.kernel.(Connection); ok && c.Disconnected() && f.isMapped() {
+	if c, ok := fs.config.Kernel.(Connection); ok && c.Disconnected() && f.isMapped() {
 		// Nothing tells whether it had dirty pages. If the shutdown failed, systemd would undo the operator's unmount.
 		fs.log.Warn("the kernel's connection has ended: changes of a mapped file since the last msync(2) may be lost",
-			"path", fs.describe(f.info().at))
+			"path", f.path())
 	}
 }
 
@@ -153,7 +153,7 @@ func (f *file) save(wasOpen bool) {
 		if err := f.mode().commit(); err != nil && !f.reported {
 			f.reportLoss("publish", err)
 		} else if !f.state.unpublished() {
-			f.fs.log.Info("published an open file", "path", f.fs.describe(f.info().at))
+			f.fs.log.Info("published an open file", "path", f.path())
 		}
 	case s.unpublished && s.linked && f.body.Size() == 0:
 		f.fs.log.Info("discarded an empty open file", "path", f.fs.describe(s.at))
@@ -176,7 +176,7 @@ func (f *file) reportLoss(operation string, cause error) {
 	if fs.ctx.Err() != nil && eggs.KindOf(cause) == eggs.Canceled {
 		cause = ErrTooLate
 	}
-	name := fs.describe(f.info().at)
+	name := f.path()
 	if fs.outcome.addLoss(f, fmt.Errorf("shutdown: %s %s: %w", operation, name, cause)) {
 		fs.log.Error("an open file has lost data", "path", name, "err", cause)
 	}
@@ -200,6 +200,8 @@ func (fs *FS) describe(at dentry) string {
 	return name
 }
 
+func (f *file) path() string { return f.fs.describe(f.info().at) }
+
 func (o *outcome) setUnsaved(f *file, unsaved bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -213,7 +215,7 @@ func (o *outcome) unsavedPaths() (paths []string) {
 	o.mu.Unlock()
 	for f, unsaved := range all {
 		if unsaved {
-			paths = append(paths, f.fs.describe(f.info().at))
+			paths = append(paths, f.path())
 		}
 	}
 	slices.Sort(paths)

@@ -23,7 +23,7 @@ func TestShutdownReportsStuckWriteback(t *testing.T) {
 		m.open("f", unix.O_RDWR)
 		stuck := make(chan struct{})
 		defer close(stuck)
-		m.kernel = hookedKernel{invalidating: func() { <-stuck }}
+		m.Pages().Kernel = hookedKernel{invalidating: func() { <-stuck }}
 		err := m.Shutdown(noRequests)
 		if !errors.Is(err, ErrTooLate) || !strings.Contains(err.Error(), "write back mapped pages of f: ") {
 			m.t.Errorf("Shutdown: %v, want the loss of f", err)

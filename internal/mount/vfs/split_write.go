@@ -4,6 +4,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"eggsfs/internal/mount/pagecache"
 )
 
 // MaxWrite is the size in bytes of the largest write request, which is the kernel's own limit.
@@ -22,7 +24,7 @@ type splitWrite struct {
 	queued atomic.Int32 // requests that wait for file.io, which guards the other fields
 
 	possible bool
-	last     byteRange // of the last request, if possible is set
+	last     pagecache.Range // of the last request, if possible is set
 	lastAt   time.Time
 	next     chan struct{} // closed by the next request, if a poll waits for it
 
@@ -45,7 +47,7 @@ func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
 	page := int64(os.Getpagesize())
 	s.possible = (off+n)%page == 0 && (n < page || n > h.fs.maxWrite-page)
 	if s.possible {
-		s.last, s.lastAt = byteRange{off, off + n}, time.Now()
+		s.last, s.lastAt = pagecache.Range{From: off, To: off + n}, time.Now()
 	}
 	if s.possible && appends {
 		s.appender, s.appendedAt = h, time.Now()
@@ -70,13 +72,13 @@ const splitRecallTime = 100 * time.Millisecond
 // awaitsRestOfWrite reports whether a recall of bytes that began at start has to wait for the next request of a
 // write(2) to them. Otherwise each of two overlapping writes could win a part. That request may itself wait for a
 // lease.
-func (f *changeable) awaitsRestOfWrite(bytes byteRange, start time.Time) bool {
+func (f *changeable) awaitsRestOfWrite(bytes pagecache.Range, start time.Time) bool {
 	s := &f.split
-	overlaps := s.possible && s.last.from < bytes.to && bytes.from < s.last.to && s.lastAt.Sub(start) < splitRecallTime
+	overlaps := s.possible && s.last.From < bytes.To && bytes.From < s.last.To && s.lastAt.Sub(start) < splitRecallTime
 	if !overlaps || time.Since(s.lastAt) >= splitWriteTime {
 		return false
 	}
-	next, _ := f.fs.leaseWaits.lockedIn(f.node, byteRange{s.last.to, s.last.to + MaxWrite})
+	next, _ := f.fs.Pages().Waits.LockedIn(f.node, pagecache.Range{From: s.last.To, To: s.last.To + MaxWrite})
 	return time.Since(s.lastAt) < splitRecallTime || s.queued.Load() > 0 || len(next) > 0
 }
 

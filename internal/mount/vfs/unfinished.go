@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/pagecache"
 )
 
 // makeDurable does the work of Fsync for an open file.
@@ -14,7 +15,7 @@ func (f *file) makeDurable() (err error) {
 		if err == nil {
 			_ = f.mode().refresh(f.fs.ctx) // an error does not make the file less durable
 		}
-		f.mode().dropStalePages(true)
+		f.settle(pagecache.Publish)
 	}()
 	f.io.Lock()
 	defer f.io.Unlock()

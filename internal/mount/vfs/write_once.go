@@ -21,7 +21,7 @@ func (f writeOnce) onFirstChange(e event) error {
 	base := f.currentAttr()
 	base.ID = f.id // and not the node
 	f.setBase(base)
-	f.inode.pages.stale.Store(true) // for readers of the published file
+	f.pages.Outdated() // for readers of the published file
 	return nil
 }
 
@@ -271,7 +271,7 @@ func (f writeOnce) allowChanges(ctx context.Context) error {
 		f.setState(clean)
 	}
 	f.endLease()
-	f.inode.pages.stale.Store(true)
+	f.pages.Outdated()
 	f.changeable.Store(&changeable{file: f.file, displaces: s.replaces && s.id == 0 && f.blank == notBlank})
 	return nil
 }
@@ -297,5 +297,4 @@ func (f writeOnce) listedNode(id eggs.InodeID) eggs.InodeID { return cmp.Or(id, 
 
 func (writeOnce) onEnd()                        {}
 func (writeOnce) refresh(context.Context) error { return nil }
-func (writeOnce) dropStalePages(bool)           {}
 func (writeOnce) xattrLimit() int               { return eggs.MaxXattrBytes }

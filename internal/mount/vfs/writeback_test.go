@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,11 +14,12 @@ import (
 type lateKernel struct {
 	h            *Handle
 	queued, held []int64 // offsets
-	err          error   // why it cannot wait
+	truncating   atomic.Bool
+	err          error // why it cannot wait
 }
 
 func (k *lateKernel) AwaitHeldWriteback(eggs.InodeID) bool {
-	if k.h.file.truncations.Load() > 0 {
+	if k.truncating.Load() {
 		return false
 	}
 	k.queued, k.held = append(k.queued, k.held...), nil
@@ -44,7 +46,7 @@ func TestLateWriteback(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runChangeable(t, func(m *testFS) {
 				k := &lateKernel{}
-				m.SetLateWriter(k)
+				m.Pages().LateWriter = k
 				m.appendLine("f", "....")
 				k.h = m.open("f", unix.O_RDWR)
 				if name == "unlock" {
@@ -62,7 +64,7 @@ func TestLateWriteback(t *testing.T) {
 // lockOnLateKernel opens and locks the file f, whose content is "....".
 func lockOnLateKernel(m *testFS) *lateKernel {
 	k := &lateKernel{}
-	m.SetLateWriter(k)
+	m.Pages().LateWriter = k
 	m.appendLine("f", "....")
 	k.h = m.open("f", unix.O_RDWR)
 	m.tryLock(k.h, flock(1, true), nil)
@@ -75,8 +77,9 @@ func TestUnlockOutlastsTruncation(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		k := lockOnLateKernel(m)
 		k.held = []int64{1}
-		k.h.file.truncations.Add(1)
-		time.AfterFunc(3*time.Second, func() { k.h.file.truncations.Add(-1) })
+		k.truncating.Store(true)
+		end := k.h.file.pages.Truncating()
+		time.AfterFunc(3*time.Second, func() { k.truncating.Store(false); end() })
 		m.ok(k.h.Unlock(flock(1, true)))
 		m.published("f", ".m..")
 	})
@@ -100,7 +103,7 @@ func TestOvertakenWritebackIsReported(t *testing.T) {
 func TestRenameFollowsWriteback(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		k := &lateKernel{}
-		m.SetLateWriter(k)
+		m.Pages().LateWriter = k
 		m.appendLine("f", "....")
 		k.h = m.open("f", unix.O_RDWR)
 		m.ok(k.h.Flush(Caller{}, 0))

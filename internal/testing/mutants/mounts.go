@@ -11,8 +11,8 @@ var (
 	}
 	stalePages = patch.Patch{
 		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
-		Cuts: patch.Replace("internal/mount/vfs/pages.go", "if n.pages.stale.Swap(false) || suspect {",
-			"if (n.pages.stale.Swap(false) || suspect) && !OFF {"),
+		Cuts: patch.Replace("internal/mount/pagecache/node.go", "if n.stale.Swap(false) || suspect {",
+			"if (n.stale.Swap(false) || suspect) && !OFF {"),
 	}
 	lostAppend = patch.Patch{
 		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile

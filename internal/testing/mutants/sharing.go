@@ -53,7 +53,8 @@ var Sharing = []SharingBug{
 			"|| !f.conflictsWith(q) || OFF {")),
 	// A holder gives up bytes, and its kernel keeps their pages.
 	sharingBug("recall-keeps-pages", "ranks", "a rank reads all earlier writes",
-		patch.Skip("internal/mount/vfs/lease_pages.go", "f.fs.kernel.InvalidateRange(f.node, from, to-from)")),
+		patch.Skip("internal/mount/pagecache/waits.go",
+			"n.cache.Kernel.InvalidateRange(n.id, from, to-from)")),
 	// A reader gets a new version that does not continue its own.
 	sharingBug("reader-follows-rewrite", "readers", "a reader sees one version",
 		patch.Replace("internal/mount/vfs/kept.go",

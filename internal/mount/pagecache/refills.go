@@ -1,4 +1,4 @@
-package vfs
+package pagecache
 
 import (
 	"slices"
@@ -24,16 +24,16 @@ type refills struct {
 	mu       sync.Mutex
 	dropping int
 	dropped  bool
-	read     []byteRange
+	read     []Range
 }
 
 // beginDrop precedes an invalidation, and returns the function that follows it.
-func (r *refills) beginDrop(pages byteRange) (end func()) {
+func (r *refills) beginDrop(pages Range) (end func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.dropping++
 	r.dropped = true
-	r.read = slices.DeleteFunc(r.read, func(x byteRange) bool { return pages.from <= x.from && x.to <= pages.to })
+	r.read = slices.DeleteFunc(r.read, func(x Range) bool { return pages.From <= x.From && x.To <= pages.To })
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -41,48 +41,49 @@ func (r *refills) beginDrop(pages byteRange) (end func()) {
 	}
 }
 
-// noteRead precedes the read of the content.
-func (r *refills) noteRead(pages byteRange) {
+// Reading precedes the read of the content for some pages.
+func (n *Node) Reading(pages Range) {
+	r := &n.refills
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.dropped {
 		return
 	}
 	if len(r.read) == maxRefills {
-		r.read[1] = byteRange{min(r.read[0].from, r.read[1].from), max(r.read[0].to, r.read[1].to)}
+		r.read[1] = Range{min(r.read[0].From, r.read[1].From), max(r.read[0].To, r.read[1].To)}
 		r.read = r.read[1:]
 	}
 	r.read = append(r.read, pages)
 }
 
 // noteWrite follows a write, and returns those of its pages that may lack it.
-func (r *refills) noteWrite(pages byteRange) byteRange {
+func (r *refills) noteWrite(pages Range) Range {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	stale := byteRange{pages.to, pages.from}
+	stale := Range{pages.To, pages.From}
 	for _, x := range r.read {
-		if from, to := max(x.from, pages.from), min(x.to, pages.to); from < to {
-			stale = byteRange{min(stale.from, from), max(stale.to, to)}
+		if from, to := max(x.From, pages.From), min(x.To, pages.To); from < to {
+			stale = Range{min(stale.From, from), max(stale.To, to)}
 		}
 	}
 	r.read, r.dropped = nil, r.dropping > 0
 	return stale
 }
 
-// dropRefilled follows a write through the page cache. io must not be held.
-func (f *file) dropRefilled(pages byteRange) {
-	stale := f.inode.pages.refills.noteWrite(pages)
-	if stale.from >= stale.to {
+// Wrote follows a write through the page cache.
+func (n *Node) Wrote(pages Range) {
+	stale := n.refills.noteWrite(pages)
+	if stale.From >= stale.To {
 		return
 	}
 	dropped := make(chan struct{})
 	go func() {
 		defer close(dropped)
-		f.fs.kernel.InvalidateRange(f.node, stale.from, stale.to-stale.from)
+		n.cache.Kernel.InvalidateRange(n.id, stale.From, stale.To-stale.From)
 	}()
 	select {
 	case <-dropped:
 	case <-time.After(maxRefillWait):
-		f.inode.pages.refills.beginDrop(stale)() // it may still end during the next write
+		n.refills.beginDrop(stale)() // it may still end during the next write
 	}
 }
