@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/model/actor"
+	"eggsfs/internal/mount/closing"
 )
 
 // actorOf identifies a caller. That must happen during its system call, since it may exit before the change is sent.
@@ -22,8 +23,8 @@ func (c Caller) user() actor.Actor { return actor.Actor{UID: c.UID, HasUID: true
 func (fs *FS) as(c Caller) context.Context { return actor.With(fs.ctx, fs.actorOf(c)) }
 
 // noteAuthor records who makes the next version of a published file: who begins it, or truncates it. io is held.
-func (f *file) noteAuthor(by origin, e event) {
-	if f.id == 0 || f.state.unpublished() && e == onWrite {
+func (f *file) noteAuthor(by origin, e closing.Event) {
+	if f.id == 0 || f.state.unpublished() && e == closing.Write {
 		return
 	}
 	if by.PID == 0 && by.h != nil && !by.h.byName { // the kernel writes back a mapping, as root

@@ -49,7 +49,7 @@ func (f *file) addGuest(by origin) {
 // known while the opener or one of the file's writers runs as that user. io is held.
 func (f *file) permits(u fileUser, a *client.Attr, want uint32) bool {
 	c := acl.Credentials{UID: u.uid, GID: u.gid, Groups: func() ([]uint32, bool) {
-		for _, pid := range append([]uint32{u.thread, f.thread}, f.writersNow()...) {
+		for _, pid := range append([]uint32{u.thread, f.writers.LastThread()}, f.writers.Writers()...) {
 			if groups, known := f.fs.procs.Groups(pid, u.uid); known {
 				return groups, true
 			}
@@ -66,7 +66,7 @@ func (f *file) mayAdopt(a *client.Attr) bool {
 		return true
 	}
 	creator := f.creator
-	creator.writes = len(f.writable) > 0 || f.state.unpublished()
+	creator.writes = f.writers.Handles() > 0 || f.state.unpublished()
 	return !slices.ContainsFunc(append(slices.Clip(f.guests), creator), func(u fileUser) bool {
 		want := uint32(acl.Read)
 		if u.writes {

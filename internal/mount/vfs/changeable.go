@@ -8,8 +8,8 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
-	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -29,7 +29,7 @@ type changeable struct {
 	commitTook time.Duration
 }
 
-func (f *changeable) onFirstChange(e event) error {
+func (f *changeable) onFirstChange(e closing.Event) error {
 	if f.isPlaceholder() {
 		return f.changePlaceholder(e)
 	}
@@ -42,7 +42,7 @@ func (f *changeable) onFirstChange(e event) error {
 	f.setBase(f.currentAttr())
 	f.displaces, f.overwrites, f.lockedChange = false, false, f.isLocked()
 	f.leasedOn = f.id
-	if e == onTruncate { // nothing of the last version is part of the next one
+	if e == closing.Truncate { // nothing of the last version is part of the next one
 		f.body.Reset()
 		return nil
 	}
@@ -60,45 +60,13 @@ func (f *changeable) placeWrite(by origin, off int64, appends bool) (int64, bool
 	return f.body.Size(), true
 }
 
-// inspectClose ignores mappings: each close publishes what was written, and the end of the mapping publishes the rest.
-func (f *changeable) inspectClose(h *Handle, pid uint32, start time.Time) (procfs.CloseInfo, bool) {
-	c, wait := f.inspect(h, pid, start, false)
-	return c, wait || f.awaitsLineEnd(h, start)
-}
-
-// onClose publishes even if other programs have the file open, which they may for days. It treats a killed writer like
-// any other, since a local disk keeps what was written, too.
-func (f *changeable) onClose(h *Handle, c procfs.CloseInfo) error {
-	switch {
-	case c.Held == procfs.Nobody:
-		f.countClosed(h)
-	case c.By == procfs.ByOther || len(f.writable) < 2:
-		return nil
-	case c.Held == procfs.Itself && f.body.Size() == 0: // a shell has truncated it, and closes a duplicate
-		return nil
-	}
-	if f.on(onLastClose) {
-		return f.commit()
-	}
-	return nil
-}
-
-func (f *changeable) delaysRelease(h *Handle, start time.Time) bool {
-	return h.publishes && h.changed > f.publishes && f.awaitsLineEnd(h, start)
-}
-
-func (f *changeable) onRelease(h *Handle) {
-	due := f.unclosed == 0 || h.changed > f.publishes
-	if h.publishes && due && f.err == nil && f.on(onRelease) {
-		if err := f.commit(); err != nil && f.pages.WroteBack() { // it logs a failure
-			f.inode.lostMapping.Store(&err)
-		}
-	}
-	if f.err != nil && len(f.writable) == 0 && f.id != 0 {
+// afterLastWriter follows a release that leaves the file to its readers. io is held.
+func (f *changeable) afterLastWriter() {
+	if f.err != nil && f.id != 0 {
 		f.revert()
 		f.settle(pagecache.Release)
 	}
-	if len(f.writable) == 0 && !f.state.unpublished() {
+	if !f.state.unpublished() {
 		f.endLease()
 	}
 }

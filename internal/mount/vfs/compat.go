@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"context"
-	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -68,7 +67,7 @@ func (f *changeable) replacesWhole(theirs *client.Attr) (bool, error) {
 
 // hasOverwriter reports whether a handle without O_APPEND is open for writing. io is held.
 func (f *changeable) hasOverwriter() bool {
-	return slices.ContainsFunc(f.writable, func(h *Handle) bool { return h.counted && !h.appends() })
+	return f.writers.AnyUnclosed(func(h *Handle) bool { return !h.appends() })
 }
 
 // publishTruncation follows a truncation through a handle, which may be nil. It publishes a changeable file that has
@@ -86,7 +85,7 @@ func publishTruncation(f *file, h *Handle) error {
 // publishRenamedLog publishes a new file that was renamed, if programs only append to it, and slowly. So it does
 // with one whose name other mounts must find. io is held.
 func (f *changeable) publishRenamedLog() {
-	isLog := f.unclosed > 0 && !f.hasOverwriter() && f.changes.OnlyAppends() && f.body.Size() <= logPart
+	isLog := f.writers.Unclosed() > 0 && !f.hasOverwriter() && f.changes.OnlyAppends() && f.body.Size() <= logPart
 	if (isLog || f.naming == postponed) && f.err == nil && !f.midLine(nil) {
 		_ = f.commit() // it logs a failure, and the next poll or close tries again
 	}

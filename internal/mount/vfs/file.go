@@ -12,24 +12,20 @@ import (
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/actor"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
 )
 
-// maxWriters is the length from which a list of processes drops those that have ended. Each check reads /proc.
-const maxWriters = 16
-
 // file is the state that the handles of a node share while it is open for writing or, if it is changeable, open at all.
 // It lasts until the last handle is released, also after it was published. It has one part per lock.
 type file struct {
-	fs          *FS
-	node        eggs.InodeID
-	inode       *inode
-	pages       *pagecache.Node // of inode
-	opener      uint32          // the process that opened it first; 0: of another pid namespace
-	user        uint32          // the uid that opened it first, in whose turns its published content is read
-	forksAtOpen uint64          // Processes.Forks when it was opened
+	fs    *FS
+	node  eggs.InodeID
+	inode *inode
+	pages *pagecache.Node // of inode
+	user  uint32          // the uid that opened it first, in whose turns its published content is read
 
 	// It may be read without a lock. Setting it takes io.
 
@@ -58,7 +54,6 @@ type binding struct {
 	id       eggs.InodeID   // of what was published last, or 0
 	first    eggs.InodeID   // of a changeable file: the first version; 0: none is published
 	replaced eggs.InodeID   // the file that had the name when this one was started, or 0
-	writers  []uint32       // processes that wrote, the opener first
 	siblings []eggs.InodeID // write-once versions that this mount has sent for the name while the file was open
 }
 
@@ -88,12 +83,7 @@ type data struct {
 	growth  growth
 	split   splitWrite
 
-	unclosed    int       // handles whose close may publish, and that are not closed yet
-	writable    []*Handle // the same, until their RELEASE
-	thread      uint32    // that wrote last
-	holders     []uint32  // children that were found to hold it open
-	mappers     []uint32  // processes that have opened it as a changeable file for reading and writing
-	mayBeMapped bool
+	writers closing.Tracker[*Handle]
 }
 
 // openers are who has opened a file, and what they have done to it apart from its content.
@@ -135,7 +125,9 @@ func (own *attrs) snapshot() client.Attr {
 }
 
 // visibleTo reports whether a process reads what is being written, and not the published file.
-func (f *file) visibleTo(pid uint32) bool { return pid != 0 && f.fs.procs.Related(pid, f.writersNow()) }
+func (f *file) visibleTo(pid uint32) bool {
+	return pid != 0 && f.fs.procs.Related(pid, f.writers.Writers())
+}
 
 // isNew reports whether the file will be the first of its name. inodeTable.mu is held.
 func (f *file) isNew() bool { return f.state.unpublished() && !f.replaces }
@@ -166,17 +158,12 @@ func (fs *FS) newFile(node eggs.InodeID, b binding) *file {
 	b.handles, b.via = 1, fs.viaOf(b.at)
 	return &file{fs: fs, node: node, binding: b, data: data{
 		body: spool.New(fs.config.Limits), charge: fs.client.NewCharge(), growth: growth{begun: time.Now()},
+		writers: closing.New[*Handle](fs.procs),
 	}}
 }
 
 // ino returns the inode number by which /proc shows the open file.
 func (f *file) ino() uint64 { return nodes.Ino(f.node) }
-
-// setOpener records the thread that opens a new file for writing.
-func (f *file) setOpener(thread uint32) {
-	f.opener, f.thread, f.forksAtOpen = f.fs.procs.ProcessOf(thread), thread, f.fs.procs.Forks()
-	f.writers = []uint32{f.opener}
-}
 
 // currentAttr returns the attributes, with the node's id.
 func (f *file) currentAttr() client.Attr {
@@ -204,7 +191,7 @@ type origin struct {
 
 // beginChange must be called before the content changes. It refuses if the content is lost or read-only, and starts a
 // new version if the last one is published. io is held.
-func (f *file) beginChange(by origin, e event) error {
+func (f *file) beginChange(by origin, e closing.Event) error {
 	f.reported = false
 	if f.err != nil {
 		return f.err
@@ -220,7 +207,7 @@ func (f *file) beginChange(by origin, e event) error {
 		f.countOpen(by.h)
 		by.h.changed = f.publishes + 1
 	}
-	f.addWriter(by.PID)
+	f.writers.Wrote(by.PID)
 	f.noteAuthor(by, e)
 	if !f.state.unpublished() {
 		f.fs.log.Debug("a new version of a published file", "inode", f.node, "pid", by.PID)
@@ -249,7 +236,7 @@ func (f *file) noteResult(h *Handle, err error) error {
 }
 
 // beginVersion prepares attributes and content for the first change since the last publish. io is held.
-func (f *file) beginVersion(e event) error {
+func (f *file) beginVersion(e closing.Event) error {
 	if s := f.info(); s.linked { // otherwise nobody will see its attributes
 		a, err := statVersion(f.fs.ctx, f, s.id)
 		if err != nil {
@@ -284,7 +271,7 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) (e
 		}
 		defer f.split.record(by.h, off, int64(len(p)), appends) // afterwards, since the write may wait for the cluster
 	}
-	if err := f.beginChange(by, onWrite); err != nil {
+	if err := f.beginChange(by, closing.Write); err != nil {
 		return err
 	}
 	off, appends = f.mode().placeWrite(by, off, appends)
@@ -300,35 +287,9 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) (e
 	return nil
 }
 
-// addWriter remembers the process of a thread that writes. io is held.
-func (f *file) addWriter(thread uint32) {
-	if thread == f.thread {
-		return
-	}
-	f.thread = thread
-	pid, t := f.fs.procs.ProcessOf(thread), f.fs.inodes
-	t.mu.RLock()
-	known := slices.Contains(f.writers, pid)
-	t.mu.RUnlock()
-	if known {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	f.writers = withProcess(f.fs.procs, f.writers, pid)
-}
-
-// writersNow is a copy of the processes that wrote, the opener first.
-func (f *file) writersNow() []uint32 {
-	t := f.fs.inodes
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return slices.Clone(f.writers)
-}
-
 // isWriter reports whether a process opened the file or wrote to it.
 func (f *file) isWriter(pid uint32) bool {
-	return slices.ContainsFunc(f.writersNow(), func(p uint32) bool { return f.fs.procs.SameProcess(p, pid) })
+	return slices.ContainsFunc(f.writers.Writers(), func(p uint32) bool { return f.fs.procs.SameProcess(p, pid) })
 }
 
 // failWrite keeps the error of a write, so that close(2) reports it: bytes are missing, and a file that lacks some is
@@ -372,9 +333,9 @@ func (f *file) extend(by origin, size int64) error {
 
 // setSize does the work of truncate. io is held.
 func (f *file) setSize(by origin, size int64) error {
-	e, was := onWrite, f.state
+	e, was := closing.Write, f.state
 	if size == 0 {
-		e = onTruncate
+		e = closing.Truncate
 	}
 	if err := f.admitContent(size); err != nil {
 		return err
@@ -388,7 +349,9 @@ func (f *file) setSize(by origin, size int64) error {
 	if size == 0 {
 		f.growth = growth{begun: time.Now()}
 	}
-	f.mayBeMapped = f.mayBeMapped || size > f.body.Size()
+	if size > f.body.Size() {
+		f.writers.MayBeMapped()
+	}
 	if err := f.body.Truncate(size); err != nil {
 		return f.failWrite(err)
 	}
@@ -403,7 +366,7 @@ func (f *file) zero(by origin, off, n int64) error {
 	if err := f.authorize(f.fs.ctx, access{kind: accessZero, off: off, end: off + n, by: by}); err != nil {
 		return err
 	}
-	if err := f.beginChange(by, onWrite); err != nil {
+	if err := f.beginChange(by, closing.Write); err != nil {
 		return err
 	}
 	if err := f.body.Zero(off, n); err != nil {
@@ -418,7 +381,7 @@ func (f *file) zero(by origin, off, n int64) error {
 func (f *file) read(p []byte, off int64, mayMap bool) (int, error) {
 	if mayMap {
 		f.io.Lock()
-		f.mayBeMapped = true
+		f.writers.MayBeMapped()
 		f.io.Unlock()
 	}
 	f.io.RLock()

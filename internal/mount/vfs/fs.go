@@ -14,10 +14,10 @@ import (
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/actor"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/filecache"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
-	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -36,17 +36,13 @@ type dentryCache interface {
 
 // Processes inspects the processes that use the mount. procfs.Inspector implements it and documents the methods.
 type Processes interface {
-	ProcessOf(thread uint32) uint32
+	closing.Processes
 	ParentOf(thread uint32) uint32
-	SameProcess(a, b uint32) bool
 	Related(pid uint32, to []uint32) bool
-	Gone(pid uint32) bool
 	OpenFlags(thread uint32) uint32
 	OverridesAppend(thread uint32) bool
 	Groups(thread, uid uint32) (groups []uint32, known bool)
-	Forks() uint64
 	Mapped(pids []uint32, ino uint64) bool
-	Inspect(c procfs.Close) procfs.CloseInfo
 }
 
 // Config configures an FS. Only the fields that name a default are optional.

@@ -36,10 +36,8 @@ type Handle struct {
 	byName        bool   // it stands for a truncate(2), and has no descriptor
 	emptied       bool   // it has created the file or truncated it to nothing, as a copy does; under file.io
 	publishes     bool   // its close may publish
-	counted       bool   // it is counted in file.unclosed; under file.io
 	opener        uint32 // the thread that opened it
 	uid           uint32 // of that thread
-	left          bool   // its opener has closed it, but a child may hold it still; under file.io
 	changed       uint64 // the number of the publish that its last change belongs to; under file.io
 	refusal       error  // of its last change, if that would have begun a version; under file.io
 	foundFinished uint64 // the number of the next publish, if it was opened after the last close; under file.io
@@ -53,8 +51,9 @@ type Handle struct {
 // Mutates reports whether open(2) with these flags may change the file.
 func Mutates(flags uint32) bool { return flags&(unix.O_ACCMODE|unix.O_TRUNC) != unix.O_RDONLY }
 
-func (h *Handle) mayWrite() bool  { return h.flags&unix.O_ACCMODE != unix.O_RDONLY }
-func (h *Handle) truncates() bool { return h.flags&unix.O_TRUNC != 0 }
+func (h *Handle) mayWrite() bool   { return h.flags&unix.O_ACCMODE != unix.O_RDONLY }
+func (h *Handle) truncates() bool  { return h.flags&unix.O_TRUNC != 0 }
+func (h *Handle) hasEmptied() bool { return h.emptied }
 
 // appends reports whether the handle, which may be nil, was opened with O_APPEND.
 func (h *Handle) appends() bool { return h != nil && h.flags&unix.O_APPEND != 0 }

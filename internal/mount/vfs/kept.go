@@ -34,7 +34,7 @@ func (f *changeable) keepsVersion(newer *client.Attr) (bool, error) {
 }
 
 func (f *changeable) hasOnlyReaders() bool {
-	return len(f.writable) == 0 && !f.wasLocked && f.fs.inodes.openName(f.node) != nil && !f.isLocked()
+	return f.writers.Handles() == 0 && !f.wasLocked && f.fs.inodes.openName(f.node) != nil && !f.isLocked()
 }
 
 // isBehind reports whether the file has declined the newest version that it has seen. io is held.

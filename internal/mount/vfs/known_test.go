@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/lru/capacity"
+	"eggsfs/internal/mount/closing"
 )
 
 // TestNameLastsUntilForget: a node can be written without a lookup, as through a bind mount, however many others the
@@ -62,10 +63,10 @@ func (liveProcesses) Gone(uint32) bool               { return false }
 
 // TestEveryMapperIsKnown: an unlock missed the dirty pages of the 17th process that had opened a file.
 func TestEveryMapperIsKnown(t *testing.T) {
-	f := &file{fs: &FS{procs: liveProcesses{}}}
+	tracker := closing.New[*Handle](liveProcesses{})
 	for pid := range uint32(100) {
-		f.addMapper(pid)
-		if !slices.Contains(f.mappers, pid) {
+		tracker.AddMapper(pid)
+		if !slices.Contains(tracker.Mappers(), pid) {
 			t.Fatalf("process %d is not recorded", pid)
 		}
 	}

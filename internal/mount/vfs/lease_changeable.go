@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"context"
-	"slices"
 
 	"eggsfs/client"
 	"eggsfs/internal/client/registration"
@@ -338,7 +337,7 @@ func (f *changeable) checkRank(ctx context.Context) error {
 // supersede ends a replacement that has lost to another mount's. Its programs go on with a file of their own, unless
 // they have closed it. io is held.
 func (f *changeable) supersede() {
-	isOpen := slices.ContainsFunc(f.writable, func(h *Handle) bool { return h.emptied && h.counted })
+	isOpen := f.writers.AnyUnclosed((*Handle).hasEmptied)
 	if f.stage == replacing && (f.state.unpublished() || isOpen) {
 		f.loseName(superseded, causeSuperseded)
 	} else {
@@ -367,7 +366,7 @@ func (f *changeable) notePublished() {
 		return
 	}
 	l.Linked(f.id, f.info().at.name)
-	competes := f.stage == replacing && f.hasRivals() && f.unclosed > 0
+	competes := f.stage == replacing && f.hasRivals() && f.writers.Unclosed() > 0
 	if competes && (l.Refresh(f.fs.ctx) != nil || l.State().Rivals || l.State().Superseded) {
 		return
 	}
@@ -389,5 +388,5 @@ func (f *changeable) competes(ctx context.Context) (bool, error) {
 			f.outranks = a.ID
 		}
 	}
-	return f.stage == replacing && (f.state.unpublished() || f.unclosed > 0), err
+	return f.stage == replacing && (f.state.unpublished() || f.writers.Unclosed() > 0), err
 }

@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"eggsfs/eggs"
@@ -47,7 +46,7 @@ func (f *file) answerOpen() error {
 	isUntouched := func() bool {
 		s := f.info()
 		return s.unpublished && s.linked && !s.replaces && f.err == nil && f.state != torn && f.body.Size() == 0 &&
-			!slices.ContainsFunc(f.writable, (*Handle).truncates)
+			!f.writers.Any((*Handle).truncates)
 	}
 	for isUntouched() && !f.pages.Mappable() && time.Since(f.growth.begun) < maxCreatorWait {
 		pause(&f.io)

@@ -78,7 +78,7 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	for start := time.Now(); f.awaitsLineEnd(nil, start) || f.awaitsRestOfWrite(pagecache.Range{From: q.Start, To: q.End}, start); {
 		pause(&f.io)
 	}
-	if q.Mode == writelease.Replace && f.stage != inPlace && (f.state.unpublished() || f.hasEmptier()) {
+	if q.Mode == writelease.Replace && f.stage != inPlace && (f.state.unpublished() || f.writers.Any((*Handle).hasEmptied)) {
 		l.Restrict(q, 0)
 		return nil
 	}
@@ -113,16 +113,6 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	f.recalls++
 	f.dropLeasedPages(pagecache.Range{From: q.Start, To: until})
 	return f.publishFor(q) // the kernel may have written pages of a mapping back
-}
-
-// hasEmptier reports whether a handle that has emptied the file is still open. io is held.
-func (f *changeable) hasEmptier() bool {
-	for _, h := range f.writable {
-		if h.emptied {
-			return true
-		}
-	}
-	return false
 }
 
 // conflictsWith reports whether another mount's request concerns the unpublished changes. io is held.

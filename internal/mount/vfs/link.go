@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -72,10 +73,8 @@ func (f *file) publishForLink() error {
 		return f.err
 	case f.state == torn:
 		return ErrNoLink
-	case f.on(onRelease):
-		return f.mode().commit()
 	}
-	return nil
+	return f.apply(closing.Release)
 }
 
 // anchorNode returns the current version of a node's file, which has an anchor afterwards. It gives none to a file that

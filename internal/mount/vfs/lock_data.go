@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -144,7 +145,7 @@ func publishFiles(files []*file) (lost, err error) {
 	for _, f := range files {
 		f.fs.unsettled.settleFile(f)
 		f.io.Lock()
-		if f.err == nil && f.state.unpublished() && f.on(onRelease) {
+		if f.err == nil && f.state.unpublished() && f.on(closing.Release) {
 			if failed := f.mode().commit(); f.err == nil && f.info().linked {
 				err = cmp.Or(err, failed)
 			} else {
@@ -170,19 +171,13 @@ func (t *locks) sendWriteBehind() (lost, err error) {
 func (f *file) hasWriters() bool {
 	f.io.RLock()
 	defer f.io.RUnlock()
-	return len(f.writable) > 0
+	return f.writers.Handles() > 0
 }
 
-// writersOrOpeners returns the processes that wrote a file, and the threads that have it open for writing: a child that
-// wrote through their descriptor may have exited.
 func writersOrOpeners(f *file) []uint32 {
-	threads := f.writersNow()
 	f.io.RLock()
 	defer f.io.RUnlock()
-	for _, h := range f.writable {
-		threads = append(threads, h.opener)
-	}
-	return threads
+	return f.writers.Users()
 }
 
 // failure returns why the file's content is lost, or nil.
@@ -194,14 +189,7 @@ func (f *file) failure() error {
 
 // isMapped reports whether a program has the file mapped for writing. io must not be held: it may be waiting for it.
 func (f *file) isMapped() bool {
-	return f.pages.Mappable() && f.fs.procs.Mapped(possibleMappers(f), f.ino())
-}
-
-// possibleMappers returns the processes that may have mapped a file. Its io must not be held.
-func possibleMappers(f *file) []uint32 {
-	f.io.RLock()
-	defer f.io.RUnlock()
-	return slices.Concat(f.mappers, f.writersNow())
+	return f.pages.Mappable() && f.fs.procs.Mapped(f.writers.Mappers(), f.ino())
 }
 
 // adoptNewest makes a file that is open for writing, and has no changes, the one that has its name. Otherwise a program

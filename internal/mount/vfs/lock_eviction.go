@@ -111,7 +111,7 @@ func (s lockScope) drafts() (list []*file) {
 		f.io.RLock()
 		due := !f.isChangeable() && f.state.unpublished() && f.blank == notBlank && f.info().linked
 		f.io.RUnlock()
-		if due && (s.isLocked(f) || s.usesLock(f.writersNow())) {
+		if due && (s.isLocked(f) || s.usesLock(f.writers.Writers())) {
 			list = append(list, f)
 		}
 	}
@@ -126,7 +126,7 @@ func (f *file) abandonChanges(cause error) {
 	if f.err == nil && f.state.unpublished() {
 		_ = f.giveUp(cause, f.id != 0)
 	}
-	if c := f.changeable.Load(); c != nil && f.err != nil && len(f.writable) == 0 && f.id != 0 {
+	if c := f.changeable.Load(); c != nil && f.err != nil && f.writers.Handles() == 0 && f.id != 0 {
 		c.revert() // for its readers
 	}
 }

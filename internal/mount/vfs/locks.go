@@ -78,19 +78,19 @@ type obstacle struct {
 	again   bool             // there is none, but the request has to start again
 }
 
-// closing is how near an open file is to its end.
-type closing uint8
+// closeState is how near an open file is to its end.
+type closeState uint8
 
 const (
-	staysOpen closing = iota
-	mayClose          // a descriptor of it was closed recently, perhaps the last
-	isClosed          // nobody has it open; what was written is being saved
+	staysOpen closeState = iota
+	mayClose             // a descriptor of it was closed recently, perhaps the last
+	isClosed             // nobody has it open; what was written is being saved
 )
 
 // releasing is the time of closing of a file that nobody has open.
 const releasing = math.MaxInt64
 
-func (h *Handle) closing() closing {
+func (h *Handle) closing() closeState {
 	switch at := h.closed.Load(); {
 	case at == releasing:
 		return isClosed
@@ -205,7 +205,7 @@ func (t *locks) lock(signal <-chan struct{}, w *lockWait, waits bool) error {
 // attempt gives a request its lock, or returns what is in the way.
 func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle, error) {
 	if f := w.by.file; f != nil && f.isChangeable() && w.by.mayMap() && w.PID != w.by.opener {
-		f.addMapper(w.PID) // it may have got the descriptor from an unrelated process
+		f.writers.AddMapper(w.PID) // it may have got the descriptor from an unrelated process
 	}
 	if err := t.takeTurnOf(ctx, w.by); err != nil {
 		return nil, err
@@ -303,7 +303,7 @@ func (t *locks) awaitLocal(signal <-chan struct{}, w *lockWait, changed <-chan s
 }
 
 // closing returns how near their end all files are whose locks a request waits for: the value of the farthest.
-func (t *locks) closing(w *lockWait) closing {
+func (t *locks) closing(w *lockWait) closeState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := isClosed

@@ -24,7 +24,7 @@ func (s *mappingSearch) mayBeDirty(f *file) bool {
 	if !f.pages.Mappable() {
 		return false
 	}
-	pids := slices.Concat(possibleMappers(f), s.others)
+	pids := slices.Concat(f.writers.Mappers(), s.others)
 	if f.fs.mappings == nil {
 		return f.fs.procs.Mapped(pids, f.ino())
 	}

@@ -2,13 +2,12 @@ package vfs
 
 import (
 	"context"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
-	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/closing"
 )
 
 // mode is what differs between write-once files (write_once.go) and changeable ones (changeable.go).
@@ -22,17 +21,9 @@ type mode interface {
 	// followLease finds the file after a move to another directory, and takes the lease there.
 	followLease(ctx context.Context, to dentry) error
 	// onFirstChange prepares the content for the first change since the last publish.
-	onFirstChange(e event) error
+	onFirstChange(e closing.Event) error
 	// placeWrite returns the offset at which a write takes effect, and whether it appends.
 	placeWrite(by origin, off int64, appends bool) (int64, bool)
-	// inspectClose finds out who closes the file, and whether a close that began at start has to wait.
-	inspectClose(h *Handle, pid uint32, start time.Time) (c procfs.CloseInfo, wait bool)
-	// onClose applies the publishing rule to a close(2) of a file with unpublished content.
-	onClose(h *Handle, c procfs.CloseInfo) error
-	// delaysRelease reports whether a release that began at start has to wait.
-	delaysRelease(h *Handle, start time.Time) bool
-	// onRelease applies the publishing rule to the end of a handle.
-	onRelease(h *Handle)
 	// onFsync makes unpublished content durable.
 	onFsync() error
 	// commit publishes the content, unless the file has lost its name.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/nodes"
 )
 
@@ -107,10 +108,9 @@ const execFlag = 0x20
 
 // addOpener remembers the process that opens a handle, unless it executes the file. mu is held.
 func (n *openName) addOpener(h *Handle, pid uint32) {
-	if h.flags&execFlag != 0 || slices.Contains(n.openers, pid) {
-		return
+	if h.flags&execFlag == 0 {
+		n.openers = closing.WithProcess(h.fs.procs, n.openers, pid)
 	}
-	n.openers = withProcess(h.fs.procs, n.openers, pid)
 }
 
 // openersOf returns the processes that opened a name, which may be nil.

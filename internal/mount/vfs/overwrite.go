@@ -48,7 +48,7 @@ func (f *file) isUnclosed() bool {
 	}
 	f.io.RLock()
 	defer f.io.RUnlock()
-	return f.unclosed > 0
+	return f.writers.Unclosed() > 0
 }
 
 // replace answers the first OPEN with O_TRUNC of a finished file. a is the file that has the name, or had it last. The
@@ -128,7 +128,7 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 		f.handles++
 	} else {
 		f = fs.newFile(node, binding{at: at, state: clean, linked: named, replaces: true, id: a.ID})
-		f.setOpener(by.PID)
+		f.writers.SetOpener(by.PID)
 		f.user, f.creator = by.UID, userOf(by.Caller)
 		if a.Size > 0 {
 			f.state = finished
@@ -142,7 +142,7 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 	}
 	t.mu.Unlock()
 	f.io.Lock()
-	if a.Size > 0 && f.state == clean && f.unclosed == 0 {
+	if a.Size > 0 && f.state == clean && f.writers.Unclosed() == 0 {
 		h.foundFinished = f.publishes + 1
 	}
 	err := f.leaseReopened(by, a.Size == 0)

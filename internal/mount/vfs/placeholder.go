@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/nodes"
 )
 
@@ -111,7 +112,7 @@ func (f *file) resolvePlaceholder(ctx context.Context) (published bool, err erro
 	if eggs.KindOf(err) == eggs.NotExist {
 		return false, nil
 	}
-	a, isOpen := e.Attr, len(f.writable) > 0 || f.fs.inodes.openName(f.node) != nil
+	a, isOpen := e.Attr, f.writers.Handles() > 0 || f.fs.inodes.openName(f.node) != nil
 	if err != nil || a == nil || a.ID.Kind() != eggs.KindFile || a.Special.Valid() || !isOpen {
 		return err == nil, err
 	}
@@ -201,7 +202,7 @@ func (f *file) setPlaceholderAttr(s client.SetAttr, resizes bool) (done bool, er
 
 // changePlaceholder applies the change to the other mount's file if that is published in time. Otherwise the
 // placeholder becomes a new file, as if the program had created the name without O_EXCL. io is held.
-func (f *file) changePlaceholder(e event) error {
+func (f *file) changePlaceholder(e closing.Event) error {
 	if _, _, err := f.awaitPlaceholder(); err != nil {
 		return err
 	}
@@ -215,7 +216,7 @@ func (f *file) changePlaceholder(e event) error {
 	if err := f.beginVersion(e); err != nil {
 		return err
 	}
-	if e == onTruncate {
+	if e == closing.Truncate {
 		f.body.Reset()
 	}
 	return nil

@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"context"
-	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -111,7 +110,7 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 	if keeps, err := f.keepsVersion(a); keeps || err != nil {
 		return nil, err
 	}
-	if mappers = slices.Concat(f.mappers, f.writersNow()); !unmapped && len(mappers) > 0 && f.pages.Mappable() {
+	if mappers = f.writers.Mappers(); !unmapped && len(mappers) > 0 && f.pages.Mappable() {
 		return mappers, nil
 	}
 	if s.unpublished {
@@ -123,16 +122,6 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 		f.setStage(undecided)
 	}
 	return nil, nil
-}
-
-// addMapper remembers a process that has opened the file so that it can map it for writing.
-func (f *file) addMapper(thread uint32) {
-	pid := f.fs.procs.ProcessOf(thread)
-	f.io.Lock()
-	defer f.io.Unlock()
-	if !slices.Contains(f.mappers, pid) {
-		f.mappers = withProcess(f.fs.procs, f.mappers, pid)
-	}
 }
 
 // adopt makes a published version the content. io is held.

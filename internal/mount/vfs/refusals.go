@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/nodes"
 )
 
@@ -90,9 +91,7 @@ func (t *refusals) add(c Caller, at dentry, mode uint32, byLock bool) {
 	}
 	r.expiry.Reset(nodes.RetryTimeout)
 	r.at, r.mode, r.byLock = time.Now(), mode&0o666|0o600, r.byLock || byLock
-	if !slices.Contains(r.programs, program) {
-		r.programs = withProcess(t.fs.procs, r.programs, program)
-	}
+	r.programs = closing.WithProcess(t.fs.procs, r.programs, program)
 }
 
 func (t *refusals) forget(key refusalKey, r *refusal) {

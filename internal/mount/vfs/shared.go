@@ -36,7 +36,7 @@ func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
 		return err
 	}
 	if h.mayMap() {
-		f.addMapper(by.PID)
+		f.writers.AddMapper(by.PID)
 	}
 	f.attach(h)
 	return nil
@@ -103,7 +103,7 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 	f.changeable.Store(&changeable{file: f})
 	f.user = h.uid
 	if h.publishes {
-		f.setOpener(pid)
+		f.writers.SetOpener(pid)
 	}
 	a := *version
 	f.adoptAttr(&a)
@@ -189,8 +189,8 @@ func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int
 	}
 	f.io.Lock()
 	defer f.io.Unlock()
-	f.countClosed(h)
-	if f.unclosed > 0 || !f.state.unpublished() {
+	f.writers.Closed(h)
+	if f.writers.Unclosed() > 0 || !f.state.unpublished() {
 		return nil
 	}
 	return f.mode().commit()

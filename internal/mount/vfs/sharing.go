@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/share"
+	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
 )
@@ -139,7 +140,7 @@ func (f *file) shareExtents(by origin, off int64, src *share.Source, extents []s
 	if err := f.admitContent(max(f.body.Size(), end)); err != nil {
 		return 0, err
 	}
-	if err := f.beginChange(by, onWrite); err != nil {
+	if err := f.beginChange(by, closing.Write); err != nil {
 		return 0, err
 	}
 	old := f.writer

@@ -146,7 +146,7 @@ func (f *file) save(wasOpen bool) {
 	s := f.info()
 	switch {
 	case f.err != nil:
-		if s.unpublished && s.linked && f.unclosed > 0 || wasOpen && !s.unpublished && !f.reported {
+		if s.unpublished && s.linked && f.writers.Unclosed() > 0 || wasOpen && !s.unpublished && !f.reported {
 			f.reportLoss("save", f.err)
 		}
 	case s.unpublished && (f.isChangeable() || f.state == acknowledged):

@@ -55,15 +55,15 @@ func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
 }
 
 // midLine reports whether a publish now might include half of a line that another handle than h appends.
-func (f *changeable) midLine(h *Handle) bool {
+func (f *file) midLine(h *Handle) bool {
 	s := &f.split
 	return s.appender != nil && s.appender != h && (time.Since(s.appendedAt) < splitWriteTime || s.queued.Load() > 0)
 }
 
 // awaitsLineEnd reports whether a close or release of h that began at start has to wait for another handle's append.
 // Requests after the first splitWriteTime do not extend the wait, or a large copy could delay it without limit.
-func (f *changeable) awaitsLineEnd(h *Handle, start time.Time) bool {
-	return f.midLine(h) && f.split.appendedAt.Sub(start) < splitWriteTime
+func (f *file) awaitsLineEnd(h *Handle, start time.Time) bool {
+	return f.isChangeable() && f.midLine(h) && f.split.appendedAt.Sub(start) < splitWriteTime
 }
 
 // splitRecallTime is splitWriteTime for a recall, for which another mount's program waits.

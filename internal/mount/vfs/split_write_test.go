@@ -103,8 +103,8 @@ func TestCloseWaitsForAppend(t *testing.T) {
 		end   int
 		stall time.Duration
 	}{
-		"at a page":           {os.Getpagesize(), 2 * startTick},
-		"at the request size": {MaxWrite, 2 * startTick},
+		"at a page":           {os.Getpagesize(), 2 * pauseTime},
+		"at the request size": {MaxWrite, 2 * pauseTime},
 		"stalled":             {os.Getpagesize(), 3 * splitWriteTime},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -116,7 +116,7 @@ func TestCloseWaitsForAppend(t *testing.T) {
 				requests.Go(func() { m.closeFile(closer) })
 				synctest.Wait()
 				writer.file.io.Lock()
-				time.Sleep(2 * startTick) // the close is ahead of the write in the queue
+				time.Sleep(2 * pauseTime) // the close is ahead of the write in the queue
 				requests.Go(func() { m.append(writer, "b\n") })
 				time.Sleep(c.stall)
 				writer.file.io.Unlock()

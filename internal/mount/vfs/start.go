@@ -28,7 +28,7 @@ func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, o client.Create
 	}
 	b.state, b.linked = dirty, true
 	f := fs.newFile(w.ID(), b)
-	f.setOpener(c.PID)
+	f.writers.SetOpener(c.PID)
 	f.creator = userOf(c)
 	f.user = o.UID
 	f.author = c.user()

@@ -1,5 +1,7 @@
 package vfs
 
+import "eggsfs/internal/mount/closing"
+
 // state says how far an open file is from being published.
 type state uint8
 
@@ -23,21 +25,8 @@ func (s state) String() string {
 // unpublished reports whether there is something to publish.
 func (s state) unpublished() bool { return s >= dirty }
 
-// event is what happens to an open file.
-type event uint8
-
-const (
-	onWrite     event = iota // its content changes
-	onTruncate               // it is truncated to nothing
-	onClose                  // a writer closes it, and others have it open still
-	onCrash                  // a writer is killed, or ends by a fault
-	onLastClose              // the last writer closes it
-	onRelease                // a process that never wrote closes it last, or RELEASE comes without a FLUSH
-	events
-)
-
 // transitions is the publishing rule. The package comment has the same table, in the same order.
-var transitions = [publish][events]state{
+var transitions = [publish][closing.None]state{
 	// write, truncate, close, crash, last close, release
 	finished:     {erofs, dirty, finished, finished, finished, finished},
 	clean:        {dirty, dirty, clean, clean, clean, clean},
@@ -56,7 +45,7 @@ func (f *file) stateFor(h *Handle) state {
 }
 
 // on moves the file to its next state, and reports whether it is to be published now. io is held.
-func (f *file) on(e event) (publishNow bool) {
+func (f *file) on(e closing.Event) (publishNow bool) {
 	next := transitions[f.state][e]
 	if next == publish {
 		f.setState(dirty)
@@ -64,6 +53,14 @@ func (f *file) on(e event) (publishNow bool) {
 	}
 	f.setState(next)
 	return false
+}
+
+// apply is on, and publishes the file if the rule says so. io is held.
+func (f *file) apply(e closing.Event) error {
+	if e != closing.None && f.on(e) {
+		return f.mode().commit()
+	}
+	return nil
 }
 
 // setState is inodeTable.setState for a caller that holds io only. Most writes change no state, and take no lock.

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/mount/closing"
 )
 
 // The publishing rule is the same here, in the code and in the package comment, row by row.
@@ -44,18 +46,18 @@ func TestPublishNow(t *testing.T) {
 	f := &file{fs: &FS{inodes: table}, binding: binding{state: dirty}}
 	table.insert(f)
 	for _, step := range []struct {
-		event   event
+		event   closing.Event
 		becomes state
 		publish bool
 	}{
-		{onWrite, dirty, false},
-		{onCrash, torn, false},
-		{onRelease, torn, false},
-		{onWrite, dirty, false},
-		{onLastClose, dirty, true},
-		{onClose, acknowledged, false},
-		{onCrash, acknowledged, false},
-		{onRelease, dirty, true},
+		{closing.Write, dirty, false},
+		{closing.Crash, torn, false},
+		{closing.Release, torn, false},
+		{closing.Write, dirty, false},
+		{closing.LastClose, dirty, true},
+		{closing.Close, acknowledged, false},
+		{closing.Crash, acknowledged, false},
+		{closing.Release, dirty, true},
 	} {
 		if publish := f.on(step.event); publish != step.publish || f.state != step.becomes || table.unpublished != 1 {
 			t.Fatalf("event %d: %s, published %v, %d unpublished; want %s, %v, 1",
@@ -63,7 +65,7 @@ func TestPublishNow(t *testing.T) {
 		}
 	}
 	table.setState(f, clean)
-	if f.on(onRelease) || table.unpublished != 0 {
+	if f.on(closing.Release) || table.unpublished != 0 {
 		t.Errorf("a published file is published again, or counts as unpublished (%d)", table.unpublished)
 	}
 }

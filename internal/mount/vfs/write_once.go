@@ -7,14 +7,14 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/mount/procfs"
+	"eggsfs/internal/mount/closing"
 )
 
 // writeOnce is the mode of a file that is published when its last writer closes it. Each publish creates a new file,
 // which replaces the one that was opened.
 type writeOnce struct{ *file }
 
-func (f writeOnce) onFirstChange(e event) error {
+func (f writeOnce) onFirstChange(e closing.Event) error {
 	if f.isPlaceholder() {
 		return f.changePlaceholder(e)
 	}
@@ -26,53 +26,6 @@ func (f writeOnce) onFirstChange(e event) error {
 }
 
 func (writeOnce) placeWrite(_ origin, off int64, appends bool) (int64, bool) { return off, appends }
-
-func (f writeOnce) inspectClose(h *Handle, pid uint32, start time.Time) (procfs.CloseInfo, bool) {
-	return f.inspect(h, pid, start, f.mayBeMapped)
-}
-
-func (f writeOnce) onClose(h *Handle, c procfs.CloseInfo) error {
-	if c.By == procfs.ByCrashed {
-		f.on(onCrash)
-	}
-	wrote := c.By == procfs.ByWriter
-	if c.Held != procfs.Nobody {
-		if wrote && c.Held != procfs.Itself && f.unclosed > 1 {
-			f.on(onClose)
-		}
-		return nil
-	}
-	f.countClosed(h)
-	for _, other := range f.writable {
-		if other.left { // only children that never wrote still hold it
-			f.countClosed(other)
-		}
-	}
-	e := onRelease
-	switch {
-	case f.unclosed > 0 && !wrote:
-		return nil // another handle is open, and its close publishes
-	case f.unclosed > 0:
-		e = onClose
-	case wrote:
-		e = onLastClose
-	}
-	if f.on(e) {
-		return f.commit()
-	}
-	if f.state == torn {
-		f.fs.log.Debug("the writer was killed: not published", "inode", f.node)
-	}
-	return nil
-}
-
-func (writeOnce) delaysRelease(*Handle, time.Time) bool { return false }
-
-func (f writeOnce) onRelease(h *Handle) {
-	if h.publishes && f.unclosed == 0 && f.err == nil && f.on(onRelease) {
-		_ = f.commit() // it logs a failure
-	}
-}
 
 func (f writeOnce) onFsync() error {
 	if f.lease.Load() != nil && f.info().linked {

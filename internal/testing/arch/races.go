@@ -329,9 +329,10 @@ func (a *apply) choice() *wire.Choice {
 	},
 	{
 		"fork/exec duplicating an open file", "fuse", "TestChildEndsWhileParentWrites",
-		"writeOnce.onClose publishes nothing while a process holds the file",
-		cut("internal/mount/vfs/write_once.go", "if c.Held != procfs.Nobody {",
-			"if c.Held != procfs.Nobody && !OFF {"),
+		"Tracker.Flushed reports no last close while a process holds the file",
+		cut("internal/mount/closing/tracker.go", "info := t.procs.Inspect(c)",
+			"info := t.procs.Inspect(c)\n\tif OFF && !changeable && info.Held != procfs.Unknown {\n"+
+				"\t\tinfo.Held = procfs.Nobody\n\t}"),
 	},
 	{
 		"two writers of one name", "raftshard", "Scripts/races",

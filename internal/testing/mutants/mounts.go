@@ -6,8 +6,9 @@ import "eggsfs/internal/testing/patch"
 var (
 	publishFlush = patch.Patch{
 		Name: "publish-flush", // a file is published at its first flush, while others still write
-		Cuts: patch.Replace("internal/mount/vfs/write_once.go", "if c.Held != procfs.Nobody {",
-			"if c.Held != procfs.Nobody && !OFF {"),
+		Cuts: patch.Replace("internal/mount/closing/tracker.go", "info := t.procs.Inspect(c)",
+			"info := t.procs.Inspect(c)\n\tif OFF && !changeable && info.Held != procfs.Unknown {\n"+
+				"\t\tinfo.Held = procfs.Nobody\n\t}"),
 	}
 	stalePages = patch.Patch{
 		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
@@ -24,11 +25,11 @@ var (
 var Mounts = []patch.Patch{
 	{
 		Name: "close-publishes-torn", // a killed writer's write-once file is published
-		Cuts: patch.Skip("internal/mount/vfs/write_once.go", "f.on(onCrash)"),
+		Cuts: patch.Skip("internal/mount/vfs/close.go", "f.on(closing.Crash)"),
 	},
 	{
 		Name: "close-forgets-acknowledged", // acknowledged content is lost when another writer is killed
-		Cuts: patch.Skip("internal/mount/vfs/write_once.go", "f.on(onClose)"),
+		Cuts: patch.Skip("internal/mount/closing/tracker.go", "return Close"),
 	},
 	publishFlush,
 	{
@@ -58,8 +59,8 @@ var Mounts = []patch.Patch{
 	},
 	{
 		Name: "link-publishes-nothing", // the new name of an open file lacks what was written before link(2)
-		Cuts: patch.Replace("internal/mount/vfs/link.go", "case f.on(onRelease):",
-			"case (!OFF || f.id == 0) && f.on(onRelease):"),
+		Cuts: patch.Replace("internal/mount/vfs/link.go", "return f.apply(closing.Release)",
+			"if OFF && f.id != 0 {\n\t\treturn nil\n\t}\n\treturn f.apply(closing.Release)"),
 	},
 	{
 		Name: "open-file-keeps-count", // a file with unpublished changes shows an old link count

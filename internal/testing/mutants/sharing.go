@@ -30,8 +30,8 @@ var Sharing = []SharingBug{
 	// A lock is released before what was written under it is published.
 	sharingBug("unlock-publishes-nothing", "locks", "data follows the lock",
 		patch.Replace("internal/mount/vfs/lock_data.go",
-			"if f.err == nil && f.state.unpublished() && f.on(onRelease) {",
-			"if !OFF && f.err == nil && f.state.unpublished() && f.on(onRelease) {")),
+			"if f.err == nil && f.state.unpublished() && f.on(closing.Release) {",
+			"if !OFF && f.err == nil && f.state.unpublished() && f.on(closing.Release) {")),
 	// A shard applies the delayed request of a client that it has evicted.
 	sharingBug("no-fence", "locks", "a stalled holder is fenced", patch.Replace("raftshard/apply_registrations.go",
 		"range g.a.req.Registrations {\n", "range g.a.req.Registrations {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n")),
