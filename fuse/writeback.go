@@ -138,7 +138,9 @@ func (w *lateWriter) isQueueEmpty() (bool, error) {
 	return waiting <= 0, err
 }
 
-// AwaitHeldWriteback implements pagecache.LateWriter. The kernel holds writeback back only under the inode's lock. It takes
+// AwaitHeldWriteback implements pagecache.LateWriter.
+//
+// The kernel holds writeback back only under the inode's lock. It takes
 // that lock to invalidate a name in the inode, before it finds that this is no directory.
 func (w *lateWriter) AwaitHeldWriteback(id eggs.InodeID) bool {
 	t, node := &w.fs.requests, w.fs.node(id)

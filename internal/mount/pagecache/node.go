@@ -1,8 +1,8 @@
 // Package pagecache tracks what the kernel has cached of a file, and decides when it has to drop that. No other package
 // of a mount's semantics invalidates or stores pages. It knows no cluster, name or content.
 //
-// Callers report facts, such as Node.ContentChanged, and end each request with Node.Settle. A method that has the kernel
-// drop or write back pages waits for the requests that use them, so the caller must hold no lock that these need.
+// Callers report facts, such as Node.ContentChanged, and end each request with Node.Settle. A method that drops or
+// writes back pages waits for the requests that use them, so the caller must hold no lock that these need.
 package pagecache
 
 import (

@@ -112,7 +112,7 @@ func (fs *FS) findLinked(ctx context.Context, at dentry, id, first eggs.InodeID)
 func (f *file) refreshLinks(ctx context.Context) {
 	s := f.info()
 	at := s.at
-	if !s.linked && !at.inAnchor() { // another mount may have linked it before it lost its name
+	if !s.HasName() && !at.inAnchor() { // another mount may have linked it before it lost its name
 		at, _ = f.fs.findHome(ctx, s.origin)
 	}
 	if !at.inAnchor() {

@@ -66,7 +66,7 @@ func (f *file) observe(ctx context.Context) (*client.Attr, error) {
 		f.meta.Lock()
 		base, changes, earlier := f.base, f.baseChanges, f.observed
 		f.meta.Unlock()
-		if !s.unpublished || !s.linked || s.origin == 0 || base.ID == 0 {
+		if !s.unpublished || !s.HasName() || s.origin == 0 || base.ID == 0 {
 			return nil, nil
 		}
 		a, err := f.fs.currentVersion(ctx, s.at, s.origin, &base)
@@ -167,7 +167,7 @@ func (f *file) chooseAttrBase(theirs *client.Attr) {
 // visibleVersion returns the version that other mounts see of a file with unpublished changes, or 0, and merges its
 // attributes. io is held.
 func (f *file) visibleVersion() (eggs.InodeID, error) {
-	if s := f.info(); s.id == 0 || !s.linked {
+	if s := f.info(); s.id == 0 || !s.HasName() {
 		return 0, nil
 	}
 	a, err := f.mode().publishedVersion()

@@ -49,8 +49,8 @@ func (fs *FS) checkBound(ctx context.Context, h *Handle) error {
 func (fs *FS) isOutdated(ctx context.Context, h *Handle) (bool, error) {
 	if f := h.file; f != nil {
 		c := f.changeable.Load()
-		if s := f.info(); c == nil || !s.linked {
-			return !s.linked, nil
+		if s := f.info(); c == nil || !s.HasName() {
+			return !s.HasName(), nil
 		}
 		f.io.Lock()
 		defer f.io.Unlock()

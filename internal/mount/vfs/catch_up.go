@@ -35,7 +35,7 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 		return err
 	}
 	s, locked := f.info(), c.isLocked()
-	if f.changeable.Load() != c || f.err != nil || s.ended || !s.linked {
+	if f.changeable.Load() != c || f.err != nil || s.ended || !s.HasName() {
 		return nil
 	}
 	c.wasLocked = c.wasLocked || locked
@@ -81,7 +81,7 @@ func (f *changeable) sharesLocksWith(newer *client.Attr) bool {
 	}
 }
 
-func (f *changeable) isLocked() bool { return f.fs.locks.held(f.fs.inodes.openName(f.node)) }
+func (f *file) isLocked() bool { return f.fs.locks.held(f.fs.inodes.openName(f.node)) }
 
 // locksAreLocal reports whether other mounts do not see this mount's locks.
 func (f *changeable) locksAreLocal() bool { return f.fs.locks.areLocal() }

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
@@ -18,8 +19,10 @@ import (
 type changeable struct {
 	*file
 	lockUse
-	displaces     bool // a new file that takes its name from another one, and is no version of that
-	overwrites    bool // the changes replace another mount's version whole
+	behind        bool         // other holders may have published bytes that the lease now covers
+	unlocated     bool         // and the file may have left the lease's directory
+	outranks      eggs.InodeID // a version of another replacement, which has not ended this one
+	overwrites    bool         // the changes replace another mount's version whole
 	indeterminate []indeterminateCommit
 	declined      eggs.InodeID // the newest version, if the readers keep an older one (kept.go)
 
@@ -40,7 +43,7 @@ func (f *changeable) onFirstChange(e closing.Event) error {
 		return eggs.E("fuse.write", eggs.NoSpace, "the extended attributes exceed the limit of a changeable file")
 	}
 	f.setBase(f.currentAttr())
-	f.displaces, f.overwrites, f.lockedChange = false, false, f.isLocked()
+	f.overwrites, f.lockedChange = false, f.isLocked()
 	f.leasedOn = f.id
 	if e == closing.Truncate { // nothing of the last version is part of the next one
 		f.body.Reset()
@@ -102,11 +105,19 @@ func (f *changeable) commit() error {
 	if err := f.recoverName(); err != nil {
 		return err
 	}
-	if s := f.info(); !s.linked && s.orphan != movedAway {
+	if s := f.info(); !s.HasName() && s.Standing != claim.MovedAway {
 		return f.orphanError()
 	}
 	start := time.Now()
-	next, err := f.sendVersion()
+	var next *client.Succession
+	var err error
+	if f.changes.Appends() {
+		err = f.keepStream()
+	}
+	if err == nil {
+		next, err = f.sendVersion()
+		f.endTurn()
+	}
 	if next == nil && err == nil {
 		return f.orphanError()
 	}
@@ -131,7 +142,7 @@ func (f *changeable) commit() error {
 		return err
 	}
 	f.fs.names.put(f.node, f.info().at)
-	f.committed(next.First, start)
+	f.committed(next, start)
 	f.setLineage(next.Lineage(f.id))
 	f.notePublished()
 	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
@@ -143,7 +154,7 @@ func (f *changeable) publishedVersion() (*client.Attr, error) { return f.locate(
 func (f *changeable) beforeRename() error {
 	_, err := f.resolveIndeterminate()
 	switch s := f.info(); {
-	case err != nil || !s.linked || s.ended:
+	case err != nil || !s.HasName() || s.ended:
 	case s.id != 0:
 		_, err = f.locate(f.fs.ctx)
 	case f.lease.Load() != nil && s.unpublished:
@@ -161,9 +172,6 @@ func (f *changeable) visibility() visibility {
 	}
 	return toNobody
 }
-
-// onSuperseded does nothing: locate finds out what has the name.
-func (*changeable) onSuperseded() {}
 
 func (f *changeable) onEnd() {
 	f.pages.Closed(f.id != 0, f.state.unpublished() || f.err != nil)

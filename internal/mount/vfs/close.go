@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/procfs"
 )
@@ -22,7 +23,8 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 		if f.awaitsLineEnd(h, start) {
 			continue
 		}
-		c := procfs.Close{PID: pid, Ino: f.ino(), Writes: h.mayWrite(), Empty: f.body.Size() == 0, Torn: f.state == torn}
+		c := procfs.Close{PID: pid, Ino: f.ino(), Writes: h.mayWrite(), Empty: f.body.Size() == 0}
+		c.Torn = f.state == torn
 		if e, crashed := f.writers.Flushed(h, c, f.isChangeable(), time.Since(start)); e != closing.AskAgain {
 			f.fs.log.Debug("close", "inode", f.node, "pid", pid, "state", f.state, "event", e, "crashed", crashed)
 			if crashed {
@@ -33,7 +35,9 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 	}
 	f.writers.Closed(h)
 	if f.err != nil && f.writers.Unclosed() == 0 && !f.isChangeable() {
-		f.hideIncomplete()
+		if f.hasName() && f.state.unpublished() { // it must be gone when close(2) returns; RELEASE keeps the content
+			f.unlink(claim.Incomplete)
+		}
 		f.releaseLease()
 	}
 	return f.err
@@ -44,18 +48,6 @@ func pause(io sync.Locker) {
 	io.Unlock()
 	time.Sleep(pauseTime)
 	io.Lock()
-}
-
-// hideIncomplete takes the name from a write-once file that lacks a write, so that it is gone when close(2) returns.
-// The last RELEASE, which comes later, keeps the content as an unfinished version. io is held.
-func (f *file) hideIncomplete() {
-	t := f.fs.inodes
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if f.linked && f.state.unpublished() {
-		t.unlink(f)
-		f.orphan = incomplete
-	}
 }
 
 // countOpen notes that a handle is open whose close may publish. io is held.
@@ -96,7 +88,7 @@ func (f *file) dropHandle() {
 		return
 	}
 	f.endLease()
-	if f.refused || s.unpublished && (s.linked || s.orphan != notOrphan) {
+	if f.refused || s.unpublished && (s.HasName() || s.IsOrphan()) {
 		f.archiveUnfinished()
 	}
 	if f.writer != nil {

@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 )
 
 // This file has the fallbacks for clusters without registrations, shared spans or hard links, and for clusters and
@@ -86,7 +87,7 @@ func publishTruncation(f *file, h *Handle) error {
 // with one whose name other mounts must find. io is held.
 func (f *changeable) publishRenamedLog() {
 	isLog := f.writers.Unclosed() > 0 && !f.hasOverwriter() && f.changes.OnlyAppends() && f.body.Size() <= logPart
-	if (isLog || f.naming == postponed) && f.err == nil && !f.midLine(nil) {
+	if (isLog || f.claim.Now().Naming == claim.Postponed) && f.err == nil && !f.midLine(nil) {
 		_ = f.commit() // it logs a failure, and the next poll or close tries again
 	}
 }

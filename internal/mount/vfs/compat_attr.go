@@ -14,9 +14,9 @@ import (
 
 // mergeLateAttr gives the version that was just published what was changed of the last one while it was sent. io is
 // held.
-func (f *file) mergeLateAttr() error {
+func (f *file) mergeLateAttr(link *client.Succession) error {
 	fs := f.fs
-	if f.base.ID == 0 || f.inherits {
+	if f.base.ID == 0 || link.Private.Inherits {
 		return nil
 	}
 	last, err := fs.client.Stat(fs.ctx, f.base.ID)

@@ -1,16 +1,15 @@
 package vfs
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/spool"
 )
 
@@ -35,54 +34,6 @@ var (
 func isUnmergeable(err error) bool {
 	e, _ := errors.AsType[*eggs.Error](err)
 	return e != nil && (e.Err == errLocalLocks || e.Err == errTooManyRanges || e.Err == errDenied)
-}
-
-// sendVersion commits the next version of a changeable file. Its link names the version that it replaces, so the shard
-// refuses it if another mount was faster. The changes are then replayed on that mount's version.
-//
-// It returns nil if there is nothing to publish, or no name to publish under. io is held.
-func (f *changeable) sendVersion() (*client.Succession, error) {
-	if f.changes.Appends() {
-		if err := f.keepStream(); err != nil {
-			return nil, err
-		}
-	}
-	defer f.endTurn()
-	for try, notFree := 0, 0; ; try++ {
-		if err := f.secureLease(f.fs.ctx); err != nil || !f.info().linked && f.orphan != movedAway {
-			return nil, err
-		}
-		if f.needsTurn(try) {
-			f.takeTurn()
-		}
-		next, err := f.prepareSuccession()
-		if next == nil {
-			return nil, err
-		}
-		if lost, err := f.lostLeaseElsewhere(); err != nil {
-			return nil, err
-		} else if lost {
-			continue
-		}
-		next.New = next.New && (notFree < maxFreeTries || f.lease.Load() != nil || f.isGuarded())
-		_, err = f.send(next)
-		wasTaken := eggs.KindOf(err) == eggs.Exist
-		if !f.lostRace(err) && !wasTaken || try == maxConflicts {
-			return next, err
-		}
-		if failed := f.afterLostRace(next); failed != nil || wasTaken && f.isExclusive() {
-			return next, cmp.Or(failed, err)
-		}
-		if notFree++; !next.New {
-			notFree = 0
-		}
-		if !f.body.Streaming() { // a stream's writer has the only copy of the bytes, and is closed again
-			f.dropWriter()
-		}
-		if try > 0 {
-			time.Sleep(rand.N(min(time.Millisecond<<min(try, 10), maxConflictPause)))
-		}
-	}
 }
 
 // lostLeaseElsewhere reports whether the lease is in a directory that the file has left, and has ended. No fence
@@ -112,52 +63,6 @@ func (f *changeable) keepStream() error {
 	return f.body.ToOverlay()
 }
 
-// prepareSuccession finds the version that the next one replaces, and rebases content and attributes onto it. It
-// returns nil if no change is left, or if the file has become an orphan. io is held.
-func (f *changeable) prepareSuccession() (*client.Succession, error) {
-	newest, err := f.newest(f.fs.ctx)
-	locked, shared := f.lockedChange || f.isLocked(), !f.locksAreLocal()
-	switch {
-	case err != nil:
-		return nil, err
-	case newest == nil && f.identity() != 0:
-		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
-		return nil, f.checkRank(f.fs.ctx) // a replacement that has lost is not told of moves
-	case !f.info().linked:
-		return nil, nil
-	case !isRegular(newest):
-		// Most new files are neither locked nor appended to. They need no hidden attribute, and may be written behind.
-		plain := !locked && !f.changes.Appends()
-		next := &client.Succession{
-			First: f.node, New: f.isExclusive() || newest == nil && !f.displaces, MayDefer: plain && !f.isExclusive(),
-			Empties: true, SharedLocks: shared && !plain,
-		}
-		if !next.New && f.isGuarded() {
-			return f.guard(next)
-		}
-		return next, nil
-	case !f.mayAdopt(newest):
-		return nil, f.adoptionError()
-	case f.overtaken && locked && !f.changes.OnlyAppends():
-		return nil, f.staleError(errLocalLocks)
-	case newest.ID == f.id:
-		f.mergeAttr(newest)
-	default:
-		if err := f.rebase(newest, locked); err != nil || !f.state.unpublished() || !f.info().linked {
-			return nil, err
-		}
-	}
-	next := &client.Succession{
-		First: f.first, Replaces: newest.ID, Base: newest.Lineage,
-		Empties: f.changes.BeganEmpty(), Rewrites: !f.changes.Continues(), SharedLocks: shared,
-	}
-	// The collector must not thin out a version that has lost a conflict, or one that its readers cannot retain.
-	if !f.overwrites && (f.fs.client.SharesSpans() || newest.Size <= maxResend) {
-		next.Follows = f.id
-	}
-	return next, nil
-}
-
 // isRegular reports whether a, which may be nil, is a regular file.
 func isRegular(a *client.Attr) bool {
 	return a != nil && a.ID.Kind() == eggs.KindFile && !a.Special.Valid()
@@ -172,7 +77,7 @@ func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
 	switch at := f.info().at; {
 	case f.identity() != 0:
 		a, err = f.locate(ctx)
-	case !f.displaces && !f.isExclusive():
+	case !f.claim.Now().Displaces() && !f.isExclusive():
 		var e client.Entry
 		if e, err = f.fs.client.Lookup(ctx, at.dir, at.name); eggs.KindOf(err) == eggs.NotExist {
 			err = nil
@@ -195,7 +100,9 @@ func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
 		return nil, err
 	}
 	if joins, err := f.mayJoin(ctx, a); !joins {
-		f.displaces = err == nil
+		if err == nil {
+			f.claim.On(claim.Unrelated)
+		}
 		return nil, err
 	}
 	return a, nil
@@ -204,7 +111,7 @@ func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
 // rebase resolves a write conflict: it makes another mount's version the one that the changes build on. locked: a
 // program relied on a lock when it made them. The file is clean afterwards if nothing is left to publish. io is held.
 func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
-	if err := f.checkRank(f.fs.ctx); err != nil || !f.info().linked {
+	if err := f.checkRank(f.fs.ctx); err != nil || !f.hasName() {
 		return err
 	}
 	whole := f.stage == replacing
@@ -319,13 +226,13 @@ func (fs *FS) statDecided(id eggs.InodeID) (client.Attr, error) {
 // orphanError returns the error of a close(2) or fsync(2) that had no name to publish under. As on a local disk, a
 // program that writes to a removed file gets none, unless it may rely on a lock. That can be of any file in the
 // directory: SQLite locks its database, and commits to its log. io is held.
-func (f *changeable) orphanError() error {
+func (f *file) orphanError() error {
 	s := f.info()
-	switch s.orphan {
-	case notOrphan, superseded:
-		return nil
-	case movedAway:
+	switch {
+	case s.Standing == claim.MovedAway:
 		return f.staleError(errMovedAway)
+	case s.Standing != claim.Removed || !f.isChangeable():
+		return nil
 	}
 	if err := f.fs.client.CheckLocks(f.fs.ctx, s.at.dir); err != nil {
 		return err

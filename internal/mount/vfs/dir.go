@@ -178,7 +178,8 @@ func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace b
 		return err
 	}
 	if f != nil {
-		if s := f.info(); (!over || s.visibility == toAll) && s.id == 0 && s.unpublished && s.linked && s.at == from {
+		s := f.info()
+		if (!over || s.visibility == toAll) && s.id == 0 && s.unpublished && s.HasName() && s.at == from {
 			err = fs.renameNew(ctx, c, f, to, noReplace)
 			if c := f.changeable.Load(); c != nil && err == nil {
 				c.publishRenamedLog()
@@ -265,7 +266,7 @@ func (fs *FS) renameNew(ctx context.Context, c Caller, f *file, to dentry, noRep
 	if there && e.Target.IsDir() {
 		return eggs.IsDir
 	}
-	wasExclusive := f.exclusive
+	wasExclusive := f.isExclusive()
 	mayChange, err := fs.mayChange(ctx, to.dir)
 	if err == nil {
 		err = f.retarget(ctx, to, noReplace)
@@ -273,16 +274,16 @@ func (fs *FS) renameNew(ctx context.Context, c Caller, f *file, to dentry, noRep
 	if err != nil {
 		return err
 	}
-	if s := f.info(); s.replaces && f.isChangeable() { // what it had displaced must not come back
+	if s := f.info(); s.Taken && f.isChangeable() { // what it had displaced must not come back
 		err = fs.client.Unlink(fs.as(c), s.at.dir, s.at.name, 0)
 	}
 	if err != nil && eggs.KindOf(err) != eggs.NotExist { // the file keeps its old name
 		f.unreserve()
-		f.exclusive = wasExclusive
+		f.claim.SetExclusive(wasExclusive)
 		return err
 	}
 	f.releaseLease()
-	f.renamed, f.joins = true, 0
+	f.joins = 0
 	if there {
 		f.author = fs.actorOf(c)
 	}
@@ -292,11 +293,9 @@ func (fs *FS) renameNew(ctx context.Context, c Caller, f *file, to dentry, noRep
 	t.unlinkAll(to, f)
 	t.moveOpenName(f.at, to)
 	t.move(f, to)
-	f.replaces, f.blank = there, notBlank
-	f.idle = false
+	f.claim.Renamed(there)
 	if mayChange {
 		f.changeable.CompareAndSwap(nil, &changeable{file: f})
-		f.changeable.Load().displaces = true
 	} else {
 		f.changeable.Store(nil)
 	}
@@ -340,12 +339,12 @@ func lockInOrder(list []*file) lockedFiles {
 // If that fails, or a file must not replace another one, only the published name keeps the new directory.
 func (list lockedFiles) moveRegistrations(from, to dentry) {
 	for _, f := range list {
-		if s := f.info(); from.dir == to.dir || !s.linked || s.at != to || s.id != 0 || f.writer == nil {
+		if s := f.info(); from.dir == to.dir || !s.HasName() || s.at != to || s.id != 0 || f.writer == nil {
 			continue
 		}
-		if exclusive := f.exclusive; exclusive || f.retarget(f.fs.ctx, to, false) != nil {
+		if exclusive := f.isExclusive(); exclusive || f.retarget(f.fs.ctx, to, false) != nil {
 			f.unreserve()
-			f.exclusive = exclusive
+			f.claim.SetExclusive(exclusive)
 		}
 	}
 }
@@ -353,7 +352,7 @@ func (list lockedFiles) moveRegistrations(from, to dentry) {
 // unlock ends a change of names. Files that have lost theirs release their reservations.
 func (list lockedFiles) unlock() {
 	for _, f := range list {
-		if !f.info().linked {
+		if !f.hasName() {
 			f.releaseLease()
 			f.unreserve()
 		}

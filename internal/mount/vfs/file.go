@@ -12,6 +12,7 @@ import (
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/actor"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
@@ -31,25 +32,21 @@ type file struct {
 
 	changeable atomic.Pointer[changeable] // nil: the file is write-once
 
-	binding // under inodeTable.mu
+	claim   claim.Claim // whether it has its name changes under inodeTable.mu, and its intent under io
+	binding             // under inodeTable.mu
 	io      ioMutex
 	data    // under io
 	meta    sync.Mutex
 	attrs   // under meta
 }
 
-// binding is a file's name, state and users. Changing state, orphan, blank, id or first takes io as well, so that
+// binding is a file's name, state and users. Changing state, id or first takes io as well, so that
 // either lock is enough to read them.
 type binding struct {
 	at       dentry
 	via      dentry // while at is in an anchor: the name through which it is written
 	state    state
-	linked   bool // it has its name, or will get it
-	replaces bool // the cluster has a file under that name
-	pending  bool // it waits for its lease, and no lookup finds it
 	ended    bool // its last handle is gone
-	orphan   orphan
-	blank    blankness
 	handles  int
 	id       eggs.InodeID   // of what was published last, or 0
 	first    eggs.InodeID   // of a changeable file: the first version; 0: none is published
@@ -64,17 +61,14 @@ type data struct {
 
 	body      spool.File
 	err       error  // why the content is lost
-	inherits  bool   // the writer's link takes over late changes of attributes
 	writer    Writer // of what will be published; nil after a publish
 	writerFor dentry // the name for which writer was created
-	exclusive bool   // O_EXCL or RENAME_NOREPLACE gave it its name: see isExclusive
 	publishes uint64 // how many there were
 	durable   bool   // a program has called fsync(2), so that its close waits until the file is durable
 	synced    bool   // fsync(2) has nothing to do: all that was written is durable
 	sent      Writer // has all content, and its Close has failed
 	refused   bool   // the publish has failed for good, and the content is not archived yet
 	reported  bool   // the last close(2) has failed, and nothing was written since
-	deleted   bool   // it has lost its name, and is known to have no other
 	charge    *client.Charge
 	counted   linkSize // as resizeLink has reported it
 
@@ -90,7 +84,6 @@ type data struct {
 type openers struct {
 	creator fileUser   // whose open(2) has begun it
 	guests  []fileUser // the others, while it has no version
-	idle    bool       // it was opened with O_TRUNC to replace a file, and has not been changed or renamed since
 
 	author actor.Actor // who replaces the version that has the name, when the file is published
 }
@@ -129,34 +122,31 @@ func (f *file) visibleTo(pid uint32) bool {
 	return pid != 0 && f.fs.procs.Related(pid, f.writers.Writers())
 }
 
-// isNew reports whether the file will be the first of its name. inodeTable.mu is held.
-func (f *file) isNew() bool { return f.state.unpublished() && !f.replaces }
-
-// fileInfo is a consistent copy of a file's binding.
+// fileInfo is a consistent copy of a file's binding and claim.
 type fileInfo struct {
-	at, via           dentry // via is at, unless that is in an anchor
-	linked            bool
-	unpublished       bool
-	replaces, pending bool
-	ended             bool
-	orphan            orphan
-	visibility        visibility
-	id, origin        eggs.InodeID
+	claim.State
+	at, via            dentry // via is at, unless that is in an anchor
+	unpublished, ended bool
+	visibility         visibility
+	id, origin         eggs.InodeID
 }
 
 func (f *file) info() fileInfo {
 	f.fs.inodes.mu.RLock()
 	defer f.fs.inodes.mu.RUnlock()
 	return fileInfo{
-		f.at, f.shownName(), f.linked, f.state.unpublished(), f.replaces, f.pending, f.ended, f.orphan,
-		f.mode().visibility(), f.id, f.origin(),
+		f.claim.Now(), f.at, f.shownName(), f.state.unpublished(), f.ended, f.mode().visibility(), f.id, f.origin(),
 	}
 }
 
+func (f *file) hasName() bool            { return f.claim.Now().HasName() }
+func (f *file) standing() claim.Standing { return f.claim.Now().Standing }
+func (f *file) isExclusive() bool        { return f.claim.Now().Exclusive }
+
 // newFile returns a file with one handle, which is not in the inode table yet.
-func (fs *FS) newFile(node eggs.InodeID, b binding) *file {
+func (fs *FS) newFile(node eggs.InodeID, b binding, c claim.State) *file {
 	b.handles, b.via = 1, fs.viaOf(b.at)
-	return &file{fs: fs, node: node, binding: b, data: data{
+	return &file{fs: fs, node: node, claim: claim.New(c), binding: b, data: data{
 		body: spool.New(fs.config.Limits), charge: fs.client.NewCharge(), growth: growth{begun: time.Now()},
 		writers: closing.New[*Handle](fs.procs),
 	}}
@@ -196,7 +186,7 @@ func (f *file) beginChange(by origin, e closing.Event) error {
 	if f.err != nil {
 		return f.err
 	}
-	if f.orphan == movedAway {
+	if f.standing() == claim.MovedAway {
 		return f.staleError(errMovedAway)
 	}
 	if transitions[f.stateFor(by.h)][e] == erofs {
@@ -216,8 +206,7 @@ func (f *file) beginChange(by origin, e closing.Event) error {
 		}
 	}
 	f.on(e)
-	f.setBlank(notBlank)
-	f.idle = false
+	f.claim.On(claim.Change)
 	if by.ClearSetID {
 		f.meta.Lock()
 		f.attr.Mode = by.modeAfterChange(&f.attr)
@@ -237,7 +226,7 @@ func (f *file) noteResult(h *Handle, err error) error {
 
 // beginVersion prepares attributes and content for the first change since the last publish. io is held.
 func (f *file) beginVersion(e closing.Event) error {
-	if s := f.info(); s.linked { // otherwise nobody will see its attributes
+	if s := f.info(); s.HasName() { // otherwise nobody will see its attributes
 		a, err := statVersion(f.fs.ctx, f, s.id)
 		if err != nil {
 			return err

@@ -133,7 +133,8 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 		overtaken = f.pages.NoteWriteback()
 	}
 	if overtaken != nil {
-		f.fs.log.Error("an unlock or a link may have missed writes through a mapping", "path", f.path(), "err", overtaken)
+		f.fs.log.Error("an unlock or a link may have missed writes through a mapping",
+			"path", f.path(), "err", overtaken)
 	}
 	err := h.checkLocks()
 	if err == nil {

@@ -83,7 +83,7 @@ func (t *inodeTable) use(node eggs.InodeID) nodes.Use {
 		return nodes.Waiting
 	case n == nil || n.file == nil && n.handles == 0:
 		return nodes.Unused
-	case n.file == nil || !n.file.linked && nodes.IsTwin(node):
+	case n.file == nil || !n.file.hasName() && nodes.IsTwin(node):
 		return nodes.Taken
 	case n.file.state.unpublished():
 		return nodes.Written
@@ -208,7 +208,7 @@ func (t *inodeTable) insert(f *file) {
 	if others := t.files[f.at]; len(others) > 0 { // some of these versions may be on their way
 		f.siblings = slices.Clone(others[0].siblings)
 	}
-	if f.linked {
+	if f.hasName() {
 		t.files[f.at] = append(t.files[f.at], f)
 	}
 }
@@ -224,12 +224,10 @@ func (t *inodeTable) remove(f *file) bool {
 	f.mode().onEnd()
 	f.ended = true
 	t.setState(f, clean)
-	if f.linked { // linked stays set, so that a listing that began earlier shows the file
-		t.removeDentry(f)
-	}
+	t.removeDentry(f) // its claim stays, so that a listing that began earlier shows the file
 	delete(t.open, f)
 	f.inode.file = nil
-	if (f.id == 0 || f.inode.unused) && f.replaces && !f.isChangeable() {
+	if (f.id == 0 || f.inode.unused) && f.claim.Now().Taken && !f.isChangeable() {
 		f.inode.standIn = &standIn{attr: f.currentAttr(), at: f.at}
 	}
 	t.prune(f.inode)

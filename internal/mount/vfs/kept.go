@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
 )
@@ -39,7 +40,7 @@ func (f *changeable) hasOnlyReaders() bool {
 
 // isBehind reports whether the file has declined the newest version that it has seen. io is held.
 func (f *changeable) isBehind() bool {
-	return f.orphan == superseded || f.declined != 0 && f.hasOnlyReaders()
+	return f.standing() == claim.Superseded || f.declined != 0 && f.hasOnlyReaders()
 }
 
 // isContinuedBy reports whether a newer version begins with the file's content. io is held.
@@ -83,7 +84,7 @@ func (f *changeable) matches(other *client.Attr, ifCollected bool, n int64, offs
 // yieldName gives the file's name another node if the file is behind the version that a lookup has found, and reports
 // whether it did. If no id is free for that node, the readers have to follow.
 func (f *changeable) yieldName(version *client.Attr) bool {
-	if s := f.info(); s.unpublished && s.orphan != superseded { // it is not behind, and an upload may hold io
+	if s := f.info(); s.unpublished && s.Standing != claim.Superseded { // it is not behind, and an upload may hold io
 		return false
 	}
 	defer f.settle(pagecache.Stat)
@@ -125,7 +126,7 @@ func (t *inodeTable) forked() map[*file]bool {
 	defer t.mu.RUnlock()
 	files := map[*file]bool{}
 	for f := range t.open {
-		if node := t.nodes.Of(f.first); f.first != 0 && node != f.node && f.linked && f.isChangeable() {
+		if node := t.nodes.Of(f.first); f.first != 0 && node != f.node && f.hasName() && f.isChangeable() {
 			files[f] = true
 			if current := t.fileLocked(node); current != nil && current.isChangeable() {
 				files[current] = true

@@ -290,7 +290,7 @@ func (fs *FS) nameOfVersion(node, id eggs.InodeID) (dentry, bool) {
 func (fs *FS) nameOfNode(node eggs.InodeID) (at dentry, named bool) {
 	if f := fs.inodes.file(node); f != nil { // first: an open file records its name before it ends
 		s := f.info()
-		return s.at, s.linked
+		return s.at, s.HasName()
 	}
 	return fs.names.get(node)
 }

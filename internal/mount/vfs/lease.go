@@ -10,6 +10,7 @@ import (
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -23,7 +24,6 @@ type leasing struct {
 	// leasedOn is the newest version that is known to precede the unpublished changes. Any later one conflicts with
 	// them, unless the lease has held meanwhile.
 	leasedOn eggs.InodeID
-	renamed  bool // it was renamed before its first publish, and takes its name without a lease
 
 	// Write-once files.
 	written   bool // it has content that the lease protects
@@ -35,13 +35,9 @@ type leasing struct {
 	inPlaceBefore int64
 
 	// Changeable files.
-	grants    uint64       // of the lease, as last seen
-	behind    bool         // other holders may have published bytes that the lease now covers
-	unlocated bool         // and the file may have left the lease's directory
-	recalls   int          // of ranges to write, since the last publish
-	outranks  eggs.InodeID // a version of another replacement, which has not ended this one
-	joins     eggs.InodeID // the first version of a new file, if a rival has published that
-	naming    naming
+	grants  uint64       // of the lease, as last seen
+	recalls int          // of ranges to write, since the last publish
+	joins   eggs.InodeID // the first version of a new file, if a rival has published that
 }
 
 // stage says whether the unpublished content is a replacement: it began empty, and was first written at offset 0
@@ -99,7 +95,7 @@ func (f *file) authorize(ctx context.Context, a access) error {
 		return nil
 	}
 	for f.err == nil {
-		if s := f.info(); !s.linked || s.ended {
+		if s := f.info(); !s.HasName() || s.ended {
 			break
 		}
 		q, err := f.mode().checkLease(ctx, a)
@@ -129,7 +125,7 @@ func (f *file) authorizeWrite(a access, writeback bool) error {
 	if a.kind == accessAppend && a.off != f.body.Size() && f.fs.procs.OverridesAppend(a.by.PID) {
 		a.kind = accessWrite
 	}
-	if f.naming == postponed && a.end > f.fs.config.Limits.FileMemory {
+	if f.claim.Now().Naming == claim.Postponed && a.end > f.fs.config.Limits.FileMemory {
 		if err := f.announceBeforeStream(); err != nil {
 			return err
 		}
@@ -186,7 +182,7 @@ func (f *file) accessError(ctx context.Context, a access, err error) error {
 		return nil
 	case !a.changes(): // this mount can no longer write the file, and reads it like any other
 		return nil
-	case f.mode().beforeRename() == nil && !f.info().linked: // its directory is removed
+	case f.mode().beforeRename() == nil && !f.hasName(): // its directory is removed
 		return nil
 	}
 	err = &eggs.Error{Op: "fuse.lease", Inode: at.dir, Name: at.name, Kind: kind, Err: err}
@@ -304,7 +300,7 @@ func (f *file) nameLease(next *client.Succession) {
 			link.First, link.InPlace = uint64(next.First), f.written && f.stage == inPlace
 		}
 		next.MayDefer = next.MayDefer && s.Delegated && s.Trusted && !s.Lost
-	} else if f.renamed && f.fs.writeLeases() != nil {
+	} else if f.claim.Now().Intent == claim.Rename && f.fs.writeLeases() != nil {
 		link = &writelease.Link{}
 	}
 	next.Private = &private.Link[client.Attr]{Lease: link}
@@ -352,7 +348,7 @@ func (f *file) endReservationIfTaken(ctx context.Context) error {
 }
 
 // loseName makes the file an orphan whose content is kept as a version of the name. io is held.
-func (f *file) loseName(how orphan, cause string) {
+func (f *file) loseName(how claim.Standing, cause string) {
 	if f.body.Size() > 0 && f.state.unpublished() {
 		f.fs.log.Warn("an open file will not be published, and is kept for eggs undelete: "+cause,
 			"path", f.path())
@@ -386,5 +382,5 @@ func (f *file) verifyName(ctx context.Context, at dentry) bool {
 	}
 	_ = f.updateName() // the publish finds out otherwise
 	s := f.info()
-	return s.linked && s.at == at && s.visibility != toNobody
+	return s.HasName() && s.at == at && s.visibility != toNobody
 }

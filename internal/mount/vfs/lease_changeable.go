@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -18,8 +19,8 @@ func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Requ
 	if f.lease.Load() == nil && !f.takesLease(a) {
 		return nil, nil
 	}
-	for f.err == nil && f.info().linked {
-		if err := f.renewLease(ctx, a.pages); err != nil || !f.info().linked {
+	for f.err == nil && f.hasName() {
+		if err := f.renewLease(ctx, a.pages); err != nil || !f.hasName() {
 			return nil, err
 		}
 		l := f.lease.Load()
@@ -285,7 +286,7 @@ func (f *changeable) retakeLease(ctx context.Context) error {
 	} else if f.id != 0 && f.changes.OnlyAppends() {
 		mode = writelease.Append
 	}
-	if err := f.checkUnchanged(ctx); err != nil || !f.info().linked { // first, so that it recalls nobody in vain
+	if err := f.checkUnchanged(ctx); err != nil || !f.hasName() { // first, so that it recalls nobody in vain
 		return err
 	}
 	if err := f.transferLease(ctx, f.nextLease(), mode); err != nil {
@@ -339,7 +340,7 @@ func (f *changeable) checkRank(ctx context.Context) error {
 func (f *changeable) supersede() {
 	isOpen := f.writers.AnyUnclosed((*Handle).hasEmptied)
 	if f.stage == replacing && (f.state.unpublished() || isOpen) {
-		f.loseName(superseded, causeSuperseded)
+		f.loseName(claim.Superseded, causeSuperseded)
 	} else {
 		f.endLease()
 	}
@@ -357,7 +358,7 @@ func (f *changeable) mergesExactly() bool {
 
 // notePublished follows the publish of a version. A replacement ends here, unless it has rivals. io is held.
 func (f *changeable) notePublished() {
-	f.leasedOn, f.naming, f.recalls = f.id, atPublish, 0
+	f.leasedOn, f.recalls = f.id, 0
 	l := f.lease.Load()
 	if l == nil {
 		if f.pages.Mappable() && f.fs.writeLeases() != nil { // no lease covers them
@@ -376,7 +377,7 @@ func (f *changeable) notePublished() {
 // competes reports whether the file is a replacement beside others, and so follows no version. It notices when one of
 // them has won. io is held.
 func (f *changeable) competes(ctx context.Context) (bool, error) {
-	if s := f.info(); !f.hasRivals() || !s.linked || s.id == 0 || f.err != nil {
+	if s := f.info(); !f.hasRivals() || !s.HasName() || s.id == 0 || f.err != nil {
 		return false, nil
 	}
 	if f.stage == undecided {

@@ -8,15 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/writelease"
-)
-
-// naming says when other mounts learn of a new changeable file.
-type naming uint8
-
-const (
-	atPublish naming = iota // with its first version, like a write-once file
-	postponed               // as soon as another client could notice that it is missing
-	announced               // it has an empty first version, and no other yet
+	"eggsfs/internal/mount/claim"
 )
 
 var errNameTaken = eggs.E("fuse.create", eggs.Stale, "another mount has created the name since its lookup")
@@ -29,7 +21,7 @@ func (h *Handle) announces() bool { return h.mayMap() && !h.truncates() }
 // with errNameTaken if a changeable file exists by now, and the kernel will try again. io is held.
 func (f *file) leaseNewFile(ctx context.Context, by origin) error {
 	h, at := by.h, f.at
-	emptied := f.replaces || h.flags&(unix.O_TRUNC|unix.O_EXCL) != 0
+	emptied := f.claim.Now().Taken || h.flags&(unix.O_TRUNC|unix.O_EXCL) != 0
 	id, q := eggs.InodeID(0), writelease.Whole(writelease.None)
 	if f.isChangeable() {
 		emptied = emptied && !h.appends() && !h.announces()
@@ -47,7 +39,7 @@ func (f *file) leaseNewFile(ctx context.Context, by origin) error {
 	if err != nil {
 		return err
 	}
-	if f.exclusive {
+	if f.isExclusive() {
 		l.Ask(writelease.Whole(writelease.None)) // it must recall nothing if the name is refused
 		err = f.writer.Reserve(ctx, at.dir, at.name)
 	} else if l.Ask(q); !at.inAnchor() {
@@ -65,7 +57,7 @@ func (f *file) leaseNewFile(ctx context.Context, by origin) error {
 		return &eggs.Error{Op: "fuse.create", Inode: at.dir, Name: at.name, Kind: eggs.KindOf(err), Err: err}
 	case !f.isChangeable():
 		return writeOnce{f}.noteLeased(ctx)
-	case s.Target != 0 && f.exclusive:
+	case s.Target != 0 && f.isExclusive():
 		return eggs.Exist
 	case s.Target != 0 && !by.lastTry:
 		return errNameTaken
@@ -75,7 +67,7 @@ func (f *file) leaseNewFile(ctx context.Context, by origin) error {
 
 // beginNaming follows the creation of a file by a handle that announces it. io is held.
 func (f *changeable) beginNaming() error {
-	f.naming = postponed
+	f.claim.SetNaming(claim.Postponed)
 	if f.lease.Load().Postpone() {
 		return nil
 	}
@@ -85,10 +77,10 @@ func (f *changeable) beginNaming() error {
 // announce links an empty first version of a file whose name is postponed. The content stays unpublished. If the name
 // is taken, it leaves the file to its publish. io is held.
 func (f *changeable) announce() error {
-	if s := f.info(); f.naming != postponed || s.id != 0 || !s.linked || s.ended || f.err != nil {
+	if s := f.info(); f.claim.Now().Naming != claim.Postponed || s.id != 0 || !s.HasName() || s.ended || f.err != nil {
 		return nil
 	}
-	f.naming = atPublish
+	f.claim.SetNaming(claim.AtPublish)
 	if f.writer == nil || f.writer.Size() > 0 { // a publish has failed
 		return f.commit()
 	}
@@ -107,13 +99,13 @@ func (f *changeable) announce() error {
 			return err
 		}
 	}
-	f.writer, f.guests, f.naming = nil, nil, announced
+	f.writer, f.guests = nil, nil
+	f.claim.SetNaming(claim.Announced)
 	base := f.currentAttr()
 	base.ID, base.Size, base.Lineage = w.ID(), 0, next.Lineage(w.ID())
 	f.setBase(base)
 	f.setFirst(f.node)
 	f.setVersion(&f.base)
-	f.setBlank(notBlank)
 	if f.changes.Blank() {
 		f.setState(clean)
 	}
@@ -138,8 +130,8 @@ func (f *file) announceBeforeStream() error {
 // would replace a complete file by an empty one. So does one with writes of a mapping, whose RELEASE may come later.
 func (list lockedFiles) publishAnnounced(from dentry) error {
 	for _, f := range changeableOf(list) {
-		incomplete := f.naming == announced || f.pages.WroteBack()
-		if s := f.info(); incomplete && s.unpublished && s.linked && s.at == from && f.err == nil {
+		incomplete := f.claim.Now().Naming == claim.Announced || f.pages.WroteBack()
+		if s := f.info(); incomplete && s.unpublished && s.HasName() && s.at == from && f.err == nil {
 			if err := f.commit(); err != nil {
 				return err
 			}
@@ -195,7 +187,7 @@ func (f *changeable) continuesName(ctx context.Context, theirs *client.Attr) (bo
 			return true, ignoreNotExist(err)
 		}
 	}
-	f.loseName(removed, causeDisplaced)
+	f.loseName(claim.Removed, causeDisplaced)
 	return false, nil
 }
 

@@ -20,7 +20,7 @@ const maxDelegateWait = 2 * time.Second
 func (f *file) followMove(to dentry) error {
 	l := f.lease.Load()
 	err := f.mode().followLease(f.fs.ctx, to)
-	if f.err != nil || !f.info().linked {
+	if f.err != nil || !f.hasName() {
 		f.endLease()
 	}
 	switch {
@@ -42,7 +42,7 @@ func (f *changeable) followLease(ctx context.Context, to dentry) error {
 	} else if err == nil {
 		_, err = f.locate(ctx)
 	}
-	if err != nil || !f.info().linked {
+	if err != nil || !f.hasName() {
 		return err
 	}
 	return f.renewLease(ctx, pagecache.Range{})
@@ -56,7 +56,7 @@ func (f writeOnce) followLease(ctx context.Context, to dentry) error {
 	e, err := f.fs.client.Lookup(ctx, to.dir, to.name)
 	if err == nil && e.Target == l.State().File {
 		f.relink(to)
-	} else if _, err = f.locate(ctx); err != nil || !f.info().linked {
+	} else if _, err = f.locate(ctx); err != nil || !f.hasName() {
 		return err
 	}
 	return f.renewLease(ctx)

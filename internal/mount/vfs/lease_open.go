@@ -45,7 +45,7 @@ func (fs *FS) AwaitCreator(ctx context.Context, c Caller, dir eggs.InodeID, name
 func (f *file) answerOpen() error {
 	isUntouched := func() bool {
 		s := f.info()
-		return s.unpublished && s.linked && !s.replaces && f.err == nil && f.state != torn && f.body.Size() == 0 &&
+		return s.unpublished && s.HasName() && !s.Taken && f.err == nil && f.state != torn && f.body.Size() == 0 &&
 			!f.writers.Any((*Handle).truncates)
 	}
 	for isUntouched() && !f.pages.Mappable() && time.Since(f.growth.begun) < maxCreatorWait {

@@ -6,6 +6,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -20,7 +21,7 @@ func (h leaseHolder) Recall(l *registration.Lease, q writelease.Request) error {
 	switch {
 	case f.lease.Load() != l || f.fs.ctx.Err() != nil: // it is about to end
 		return eggs.Unavailable
-	case f.err != nil || !f.info().linked && f.orphan != movedAway:
+	case f.err != nil || !f.hasName() && f.standing() != claim.MovedAway:
 		f.endLease()
 		return nil
 	case q.Mode == writelease.Follow:
@@ -75,10 +76,12 @@ func (f *changeable) onRecall(l *registration.Lease, q writelease.Request) error
 	if q.ReadOnly && f.stage != inPlace && f.state.unpublished() {
 		return eggs.Busy
 	}
-	for start := time.Now(); f.awaitsLineEnd(nil, start) || f.awaitsRestOfWrite(pagecache.Range{From: q.Start, To: q.End}, start); {
+	wanted := pagecache.Range{From: q.Start, To: q.End}
+	for start := time.Now(); f.awaitsLineEnd(nil, start) || f.awaitsRestOfWrite(wanted, start); {
 		pause(&f.io)
 	}
-	if q.Mode == writelease.Replace && f.stage != inPlace && (f.state.unpublished() || f.writers.Any((*Handle).hasEmptied)) {
+	mayReplace := f.state.unpublished() || f.writers.Any((*Handle).hasEmptied)
+	if q.Mode == writelease.Replace && f.stage != inPlace && mayReplace {
 		l.Restrict(q, 0)
 		return nil
 	}
@@ -138,7 +141,7 @@ func (f *changeable) publishFor(q writelease.Request) error {
 		err = f.commit()
 	}
 	switch {
-	case err == nil || f.err != nil || !f.info().linked: // a loss is reported to the file's writers
+	case err == nil || f.err != nil || !f.hasName(): // a loss is reported to the file's writers
 		return nil
 	case isOutage(err):
 		return eggs.Unavailable

@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
+	"eggsfs/internal/mount/claim"
 )
 
 const (
@@ -84,7 +85,7 @@ func (f writeOnce) checkStillEmpty(ctx context.Context, newest eggs.InodeID) err
 
 // leaseByName gives a file without changes a lease on whatever has its name, unless it has one. io is held.
 func (f writeOnce) leaseByName(ctx context.Context) error {
-	if f.lease.Load() != nil || f.fs.writeLeases() == nil || f.state.unpublished() || !f.info().linked {
+	if f.lease.Load() != nil || f.fs.writeLeases() == nil || f.state.unpublished() || !f.hasName() {
 		return nil
 	}
 	if err := f.transferLease(ctx, f.newLease(0, true, true), writelease.None); err != nil {
@@ -129,7 +130,7 @@ func (f writeOnce) renewLease(ctx context.Context) error {
 		s = l.State()
 	}
 	if s.Superseded {
-		f.loseName(removed, causeSuperseded)
+		f.loseName(claim.Removed, causeSuperseded)
 		return nil
 	}
 	if !s.Lost && !moved {
@@ -164,7 +165,7 @@ func (f writeOnce) leaseAgain(ctx context.Context) error {
 	case err != nil:
 		return err
 	case e.Target == 0 && at == (dentry{}):
-		f.loseName(removed, causeDisplaced)
+		f.loseName(claim.Removed, causeDisplaced)
 		return nil
 	case e.Target != f.id && !f.isSiblings(e.Target):
 		return errSecondWriter
@@ -194,7 +195,7 @@ func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
 		}
 		switch now := l.State(); {
 		case now.Superseded:
-			f.loseName(removed, causeSuperseded)
+			f.loseName(claim.Removed, causeSuperseded)
 		case now.File != s.File:
 			continue
 		case found, to.inAnchor() && !now.Lost && !f.retaken: // an anchor has only versions of one file
@@ -212,9 +213,9 @@ func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
 		case e.Target.IsDir() && f.body.Size() > 0: // the name can have no version that would keep the content
 			return e, f.giveUp(f.errorOf("fuse.publish", eggs.IsDir, "a directory has taken the name"), false)
 		case to == at && e.Target == 0:
-			f.loseName(movedAway, "another client has moved it, and this mount has not found it")
+			f.loseName(claim.MovedAway, "another client has moved it, and this mount has not found it")
 		default:
-			f.loseName(removed, causeDisplaced)
+			f.loseName(claim.Removed, causeDisplaced)
 		}
 		return client.Entry{}, nil
 	}
@@ -271,49 +272,6 @@ func (f writeOnce) relink(to dentry) {
 	default:
 		f.fs.inodes.relink(f.file, to)
 	}
-}
-
-// leasedSuccession returns the condition of the link, and merges the attributes of the version that it replaces. It
-// returns nil if the file is not to be published. try counts from 0. io is held.
-func (f writeOnce) leasedSuccession(try int) (*client.Succession, error) {
-	ctx := f.fs.ctx
-	if err := f.renewLease(ctx); err != nil || !f.info().linked {
-		return nil, err
-	}
-	if f.lease.Load().State().File != 0 {
-		if err := f.endReservationIfTaken(ctx); err != nil {
-			return nil, err
-		}
-	}
-	if f.isExclusive() || try == 0 && f.lease.Load().State().File == 0 { // the name is usually still free
-		return &client.Succession{New: true, MayDefer: true}, nil
-	}
-	e, err := f.locate(ctx)
-	if err != nil || !f.info().linked {
-		return nil, err
-	}
-	s := f.lease.Load().State()
-	if s.Dir != f.info().at.dir {
-		return f.leasedSuccession(try)
-	}
-	isSiblings := f.isSiblings(e.Target)
-	if e.Target != 0 && e.Target != f.leasedOn && !f.written && (!isSiblings || f.isIdle()) {
-		f.yield()
-		return nil, nil
-	}
-	sameFile := !f.unrelated && !s.Unleased && !isSiblings
-	if own := f.currentAttr(); sameFile && f.base.ID == 0 && isRegular(e.Attr) && !grantsMore(e.Attr, &own) {
-		f.chooseAttrBase(e.Attr) // both have created it, and it may have been made private since
-	}
-	f.mergeReplaced(e, sameFile)
-	if e.Target != f.origin() && f.isGuarded() {
-		if _, err := f.guard(&client.Succession{}); err != nil {
-			return nil, err
-		}
-	} else if isSiblings && try >= maxSiblingRaces {
-		return &client.Succession{}, nil
-	}
-	return &client.Succession{New: e.Target == 0, Replaces: e.Target, MayDefer: true}, nil
 }
 
 // noteSending tells the other open files of the name that a version of this mount may get it. Among them, the last

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 )
 
 // Bounds of the search for a file that another mount has renamed. Each takes about a second.
@@ -16,17 +17,6 @@ const (
 )
 
 var errMovedAway = eggs.E("", eggs.Conflict, "another mount has moved the file, and this one has not found it")
-
-// orphan says how an open file has lost its name: to another mount, if it is changeable or has hard links.
-type orphan uint8
-
-const (
-	notOrphan  orphan = iota
-	removed           // or replaced by another file
-	movedAway         // to a name that this mount has not come across
-	superseded        // it is a replacement of a changeable file, and one that began later has been published
-	incomplete        // a write-once file was closed after a failed write
-)
 
 // lookupVersion returns what has a name, if that is a version of the file whose first version is first. Otherwise it
 // returns nil.
@@ -44,7 +34,7 @@ func (fs *FS) lookupVersion(ctx context.Context, at dentry, first eggs.InodeID) 
 // locate returns the newest version of a changeable file that has been published. It follows another mount's rename.
 // It returns nil when the file has become an orphan. io is held.
 func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
-	if f.orphan == superseded {
+	if f.standing() == claim.Superseded {
 		return nil, nil
 	}
 	at, first := f.info().at, f.identity()
@@ -65,9 +55,9 @@ func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 	if a != nil {
 		f.link(homeOf(a, at))
 	} else if moved {
-		f.becomeOrphan(movedAway)
+		f.becomeOrphan(claim.MovedAway)
 	} else {
-		f.becomeOrphan(removed)
+		f.becomeOrphan(claim.Removed)
 	}
 	return a, nil
 }
@@ -76,12 +66,8 @@ func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 func (f *changeable) identity() eggs.InodeID { return cmp.Or(f.first, f.joins) }
 
 // becomeOrphan records that another mount has taken the file's name. io is held.
-func (f *file) becomeOrphan(how orphan) {
-	t := f.fs.inodes
-	t.mu.Lock()
-	t.unlink(f)
-	f.orphan = how
-	t.mu.Unlock()
+func (f *file) becomeOrphan(how claim.Standing) {
+	f.unlink(how)
 	if f.info().at.inAnchor() {
 		f.leaveAnchor()
 	}
@@ -139,7 +125,7 @@ func (f *file) updateName() error {
 
 // seenAt follows another mount's rename to a name under which a lookup has found the file, in any directory.
 func (f *changeable) seenAt(ctx context.Context, at dentry) error {
-	if s := f.info(); s.linked && s.at == at {
+	if s := f.info(); s.HasName() && s.at == at {
 		return nil
 	}
 	f.io.Lock()
@@ -153,7 +139,7 @@ func (f *changeable) seenAt(ctx context.Context, at dentry) error {
 
 // link gives the file the name that it has in the cluster. io is held.
 func (f *changeable) link(at dentry) {
-	if s := f.info(); !s.ended && s.orphan != superseded && (!s.linked || s.at != at) {
+	if s := f.info(); !s.ended && s.Standing != claim.Superseded && (!s.HasName() || s.at != at) {
 		f.fs.sawLinks.CompareAndSwap(false, at.inAnchor())
 		f.fs.inodes.relink(f.file, at)
 		f.fs.names.put(f.node, at)

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
 )
@@ -98,10 +99,10 @@ func (s lockScope) changed() (list []*file, incomplete error) {
 		locked := s.isLocked(f)
 		f.io.RLock()
 		c, size := f.changeable.Load(), f.body.Size()
-		due := f.err == nil && f.state.unpublished() && f.info().linked
+		due := f.err == nil && f.state.unpublished() && f.hasName()
 		harmless := size <= maxPublishedAtUnlock && (c == nil || !c.midLine(nil))
 		if c == nil { // a program that locks an empty new file may only be finding out whether locks work
-			due = due && locked && harmless && f.state != torn && (size > 0 || f.info().replaces)
+			due = due && locked && harmless && f.state != torn && (size > 0 || f.claim.Now().Taken)
 		}
 		f.io.RUnlock()
 		if due && (locked || harmless || s.usesLock(writersOrOpeners(f))) {
@@ -146,7 +147,7 @@ func publishFiles(files []*file) (lost, err error) {
 		f.fs.unsettled.settleFile(f)
 		f.io.Lock()
 		if f.err == nil && f.state.unpublished() && f.on(closing.Release) {
-			if failed := f.mode().commit(); f.err == nil && f.info().linked {
+			if failed := f.mode().commit(); f.err == nil && f.hasName() {
 				err = cmp.Or(err, failed)
 			} else {
 				lost = cmp.Or(lost, failed)
@@ -234,7 +235,8 @@ func (f writeOnce) adopt(at dentry, a client.Attr) {
 	t.relink(f.file, at)
 	f.fs.updateName(&a, at)
 	t.mu.Lock()
-	f.id, f.replaces = a.ID, true
+	f.id = a.ID
+	f.claim.On(claim.Join)
 	t.setState(f.file, next)
 	t.mu.Unlock()
 	f.adoptAttr(&a)

@@ -109,7 +109,7 @@ func (t *locks) settleEvicted(by *Handle, file *openName, pid uint32) {
 func (s lockScope) drafts() (list []*file) {
 	for _, f := range s.files(func(f *file) bool { return f.state.unpublished() }) {
 		f.io.RLock()
-		due := !f.isChangeable() && f.state.unpublished() && f.blank == notBlank && f.info().linked
+		due := !f.isChangeable() && f.state.unpublished() && !f.claim.Now().IsBlank() && f.hasName()
 		f.io.RUnlock()
 		if due && (s.isLocked(f) || s.usesLock(f.writers.Writers())) {
 			list = append(list, f)

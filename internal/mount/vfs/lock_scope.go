@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -45,7 +46,7 @@ func (s lockScope) files(which func(*file) bool) (list []*file) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for f := range t.open {
-		if !f.pending && which(f) && (f.inode.name == s.locked ||
+		if f.standing() != claim.Pending && which(f) && (f.inode.name == s.locked ||
 			slices.ContainsFunc(s.locked.share.names, func(at dentry) bool {
 				return at.dir == f.at.dir || at.dir == f.shownName().dir
 			})) {
@@ -100,9 +101,9 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 			switch target, err := targetOf(i.at); {
 			case err != nil:
 				return nil, err
-			case i.linked && target != i.id || f.failure() != nil || !f.pages.Valid():
+			case i.HasName() && target != i.id || f.failure() != nil || !f.pages.Valid():
 				list = append(list, f)
-			case c != nil && i.linked:
+			case c != nil && i.HasName():
 				c.checkedIn.Store(tenure)
 			}
 		}

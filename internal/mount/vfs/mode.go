@@ -28,6 +28,9 @@ type mode interface {
 	onFsync() error
 	// commit publishes the content, unless the file has lost its name.
 	commit() error
+	// succession returns the condition of the next link, or nil if the file is not to be published. try counts from 0,
+	// and notFree is how many tries in a row have found that a name was not free after all.
+	succession(try, notFree int) (*client.Succession, error)
 	// publishedVersion returns the version that other mounts see while the file has unpublished changes, or nil.
 	publishedVersion() (*client.Attr, error)
 	// beforeRename updates the file's name before this mount renames or removes it.
@@ -38,8 +41,6 @@ type mode interface {
 	// These are called with inodeTable.mu held.
 
 	visibility() visibility
-	// onSuperseded handles the publish of another file under the name of this one, which has no changes.
-	onSuperseded()
 	// onEnd leaves in the inode table what the node needs after the last handle. io is held, too.
 	onEnd()
 

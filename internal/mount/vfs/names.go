@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/nodes"
 )
 
@@ -26,11 +27,16 @@ const (
 )
 
 // unlink removes an open file's name, so that it will not be published. mu is held.
-func (t *inodeTable) unlink(f *file) {
-	if f.linked {
-		f.linked = false
-		t.removeDentry(f)
-	}
+func (t *inodeTable) unlink(f *file, how claim.Standing) {
+	t.removeDentry(f)
+	f.claim.Become(how)
+}
+
+// unlink is inodeTable.unlink for a caller that does not hold mu.
+func (f *file) unlink(how claim.Standing) {
+	f.fs.inodes.mu.Lock()
+	defer f.fs.inodes.mu.Unlock()
+	f.fs.inodes.unlink(f, how)
 }
 
 func (t *inodeTable) removeDentry(f *file) {
@@ -55,9 +61,9 @@ func (t *inodeTable) supersede(f *file) {
 		case x == f:
 		case x.lease.Load() != nil && !f.isChangeable() && !slices.Contains(x.siblings, f.id): // see replacesOtherFile
 		case x.state.unpublished():
-			x.replaces = true
-		default:
-			x.mode().onSuperseded()
+			x.claim.FoundTaken()
+		case !x.isChangeable(): // otherwise locate finds out what has the name
+			t.unlink(x, claim.Unlinked)
 		}
 	}
 }
@@ -89,9 +95,9 @@ func (fs *FS) lookupUnpublished(ctx context.Context, at dentry, pid uint32) (Ent
 func (fs *FS) visible(at dentry, pid uint32) (f *file, replaces bool) {
 	for _, f := range slices.Backward(fs.inodes.filesAt(at)) {
 		s := f.info()
-		named := s.at == at && s.linked && !s.pending
+		named := s.at == at && s.Standing == claim.Named
 		if named && (s.visibility == toAll || s.visibility == toWriters && f.visibleTo(pid)) {
-			return f, s.replaces
+			return f, s.Taken
 		}
 	}
 	return nil, false
@@ -99,7 +105,10 @@ func (fs *FS) visible(at dentry, pid uint32) (f *file, replaces bool) {
 
 // isListed reports whether a listing needs the file: its name may have no entry in the cluster. That includes a
 // changeable file that was renamed over another one, which another mount may remove. inodeTable.mu is held.
-func (f *file) isListed() bool { return !f.pending && (f.isNew() || f.mode().visibility() == toAll) }
+func (f *file) isListed() bool {
+	isNew := f.state.unpublished() && !f.claim.Now().Taken
+	return f.standing() != claim.Pending && (isNew || f.mode().visibility() == toAll)
+}
 
 // newIn lists the unpublished files with new names in a directory.
 func (t *inodeTable) newIn(dir eggs.InodeID) []*file {
@@ -146,8 +155,8 @@ func (t *inodeTable) unlinked(at dentry) {
 // unlinkAll removes a name from all its open files but keep. mu is held.
 func (t *inodeTable) unlinkAll(at dentry, keep *file) {
 	for _, f := range slices.Clone(t.files[at]) {
-		if f != keep && !f.pending { // one that waits for its lease gets the name after this
-			t.unlink(f)
+		if f != keep && f.standing() != claim.Pending { // one that waits for its lease gets the name after this
+			t.unlink(f, claim.Unlinked)
 		}
 	}
 }
@@ -158,12 +167,12 @@ func (t *inodeTable) renamed(from, to dentry, before lockedFiles) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, f := range slices.Clone(t.files[to]) {
-		if !f.pending && (!f.isChangeable() || slices.Contains(before, f)) {
-			t.unlink(f)
+		if f.standing() != claim.Pending && (!f.isChangeable() || slices.Contains(before, f)) {
+			t.unlink(f, claim.Unlinked)
 		}
 	}
 	for _, f := range slices.Clone(t.files[from]) {
-		if !f.pending {
+		if f.standing() != claim.Pending {
 			t.move(f, to)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
 )
@@ -52,11 +53,11 @@ func (fs *FS) createFile(ctx context.Context, by origin, at dentry, mode uint32)
 			return eggs.Stale
 		}
 	}
-	b := binding{at: at}
+	var s claim.State
 	if !o.Exclusive && !by.h.truncates() {
-		b.blank = blank
+		s.Intent = claim.IfFree
 	}
-	f, err := fs.newDraft(ctx, by.Caller, b, o)
+	f, err := fs.newDraft(ctx, by.Caller, binding{at: at}, s, o)
 	if err == nil {
 		if mayChange {
 			f.changeable.Store(&changeable{file: f})

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/nodes"
 )
@@ -45,7 +46,7 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 		n.name = t.chooseName(n, at, named)
 		n.name.nodes++
 	}
-	if h.file != nil && h.file.linked { // a reader's name comes from its last lookup, and may be stale
+	if h.file != nil && h.file.hasName() { // a reader's name comes from its last lookup, and may be stale
 		t.setMissingName(n.name, at)
 	}
 	h.inode, h.opened = n, n.name
@@ -189,7 +190,7 @@ func (t *inodeTable) relink(f *file, to dentry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.move(f, to)
-	f.linked, f.orphan = true, notOrphan
+	f.claim.Become(claim.Named)
 	if n := f.inode.name; to.inAnchor() {
 		t.anchorNameLocked(n, to)
 	} else if n != nil {
@@ -234,7 +235,7 @@ func (t *inodeTable) isUnlinked(node eggs.InodeID) bool {
 	defer t.mu.RUnlock()
 	n := t.byNode[node]
 	if n != nil && n.file != nil {
-		return !n.file.linked && n.file.orphan != movedAway
+		return !n.file.hasName() && n.file.standing() != claim.MovedAway
 	}
 	return n != nil && n.name != nil && n.name.gone
 }

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/nodes"
 )
 
@@ -58,11 +59,10 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 	if t.standIn(fs.nodes.Peek(by.PID, at.key()).Draft).draft != nil { // of another caller without a pid
 		return errRetry
 	}
-	f, err := fs.newReplacement(by.Caller, at, a)
+	f, err := fs.newReplacement(by.Caller, at, a, claim.IfUnchanged)
 	if err != nil {
 		return err
 	}
-	f.idle = true
 	s := standIn{attr: f.currentAttr(), at: at, draft: f}
 	s.attr.Size, s.attr.Mtime = a.Size, a.Mtime
 	t.mu.Lock()
@@ -73,10 +73,10 @@ func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
 }
 
 // newReplacement is newDraft for a file that keeps the mode, owner and extended attributes of the one it replaces.
-func (fs *FS) newReplacement(c Caller, at dentry, old *client.Attr) (*file, error) {
+func (fs *FS) newReplacement(c Caller, at dentry, old *client.Attr, intent claim.Intent) (*file, error) {
 	mode, o := c.modeAfterChange(old), versionOptions(old)
 	o.Mode &= mode
-	f, err := fs.newDraft(fs.ctx, c, binding{at: at, replaces: true, replaced: old.ID}, o)
+	f, err := fs.newDraft(fs.ctx, c, binding{at: at, replaced: old.ID}, claim.State{Intent: intent, Taken: true}, o)
 	if err == nil {
 		f.attr.Mode, f.xattrs, f.base = mode, maps.Clone(old.Xattrs), *old
 	}
@@ -127,7 +127,10 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 	if f != nil {
 		f.handles++
 	} else {
-		f = fs.newFile(node, binding{at: at, state: clean, linked: named, replaces: true, id: a.ID})
+		f = fs.newFile(node, binding{at: at, state: clean, id: a.ID}, claim.State{Taken: true})
+		if !named {
+			f.claim.Become(claim.Unlinked)
+		}
 		f.writers.SetOpener(by.PID)
 		f.user, f.creator = by.UID, userOf(by.Caller)
 		if a.Size > 0 {
@@ -176,7 +179,7 @@ func (fs *FS) truncateByName(ctx context.Context, node, id eggs.InodeID, c Calle
 	case e.Attr.Size == 0:
 		return nil
 	}
-	f, err := fs.newReplacement(c, at, e.Attr)
+	f, err := fs.newReplacement(c, at, e.Attr, claim.Succeed)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/wire"
 )
 
@@ -335,7 +336,7 @@ func TestUnknownUnlinkSparesLaterFile(t *testing.T) {
 		m.append(h, " and more")
 		m.ok(m.other.Unlink(m.ctx, eggs.Root, "f", 0))
 		m.ok(h.Flush(Caller{}, 0))
-		if got := h.file.info().orphan; got != removed {
+		if got := h.file.standing(); got != claim.Removed {
 			t.Errorf("the file's state is %v, want that of an orphan, whose changes are kept", got)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/nodes"
 )
@@ -33,7 +34,7 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 	}
 	w.Pin()
 	w.Abort()
-	f := fs.newFile(w.ID(), binding{at: at, state: clean, linked: true, blank: placeholder})
+	f := fs.newFile(w.ID(), binding{at: at, state: clean}, claim.State{Intent: claim.Placeholder})
 	f.attrs = initialAttrs(w)
 	f.creator = fileUser{uid: o.UID, gid: o.GID}
 	if mayChange {
@@ -53,7 +54,7 @@ func newPlaceholder(ctx context.Context, fs *FS, at dentry, o client.CreateOptio
 }
 
 // isPlaceholder reports whether the file still stands for an unpublished one. io or inodeTable.mu is held.
-func (b *binding) isPlaceholder() bool { return b.blank == placeholder && b.id == 0 && !b.ended }
+func (f *file) isPlaceholder() bool { return f.claim.Now().Intent == claim.Placeholder && !f.ended }
 
 // hasPlaceholder reports whether a node is a placeholder.
 func (t *inodeTable) hasPlaceholder(node eggs.InodeID) bool {
@@ -63,14 +64,14 @@ func (t *inodeTable) hasPlaceholder(node eggs.InodeID) bool {
 	return f != nil && f.isPlaceholder()
 }
 
-// keepPlaceholder makes the placeholder last for another nodes.RetryTimeout without being open. It reports false if the file
-// is no longer one of that name.
+// keepPlaceholder makes the placeholder last for another nodes.RetryTimeout without being open. It reports false if
+// the file is no longer one of that name.
 func (f *file) keepPlaceholder(at dentry) bool {
 	t := f.fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	end := t.lookedUp[f]
-	if end == nil || !f.isPlaceholder() || !f.linked || f.at != at || !end.Stop() {
+	if end == nil || !f.isPlaceholder() || !f.hasName() || f.at != at || !end.Stop() {
 		return false
 	}
 	end.Reset(nodes.RetryTimeout)
@@ -105,7 +106,7 @@ func (f *file) openPlaceholder(by origin) error {
 // is, so that the file keeps its own inode number. The error is of Kind Permission if it may not adopt it. io is held.
 func (f *file) resolvePlaceholder(ctx context.Context) (published bool, err error) {
 	s := f.info()
-	if !f.isPlaceholder() || !s.linked {
+	if !f.isPlaceholder() || !s.HasName() {
 		return false, nil
 	}
 	e, err := f.fs.client.Lookup(ctx, s.at.dir, s.at.name)
@@ -136,7 +137,7 @@ func (f *file) errorOf(op string, kind eggs.Kind, cause string) error {
 // awaitPlaceholder is resolvePlaceholder, but waits for a changeable file. If that is still unpublished afterwards, it
 // returns how the other mount keeps the name. io is held.
 func (f *file) awaitPlaceholder() (hold client.NameHold, published bool, err error) {
-	for start := time.Now(); f.isPlaceholder() && f.info().linked; {
+	for start := time.Now(); f.isPlaceholder() && f.hasName(); {
 		at := f.info().at
 		if hold, err = f.fs.client.NameHold(f.fs.ctx, at.dir, at.name); err != nil {
 			return hold, false, err

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -131,14 +132,14 @@ type growth struct {
 // so slowly. Without O_APPEND it must have been watched for a whole interval, since any copy is small at first. io is
 // held.
 func (f *changeable) isLog() bool {
-	isNew := f.id == 0 || f.naming == announced
+	isNew := f.id == 0 || f.claim.Now().Naming == claim.Announced
 	return (isNew || f.changes.AtEnd()) && f.growth.recent <= logPart && f.hasCheapVersions() &&
 		(f.changes.Appends() || time.Since(f.growth.begun) >= pollInterval)
 }
 
 // isLogDue reports whether the file is a log with changes that can be published. io is held.
 func (f *changeable) isLogDue() bool {
-	return f.state.unpublished() && f.info().linked && f.err == nil && f.isLog()
+	return f.state.unpublished() && f.hasName() && f.err == nil && f.isLog()
 }
 
 // resumeStream prepares a write at off. A file that was published as a log or by link(2), and then turns out to be a

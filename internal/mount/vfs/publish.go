@@ -1,23 +1,24 @@
 package vfs
 
 import (
-	"cmp"
 	"maps"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/mount/claim"
 )
 
-// committed records that send has published the file. first is the first version of a changeable file. io is held.
-func (f *file) committed(first eggs.InodeID, start time.Time) {
+// committed records that send has published the file. io is held.
+func (f *file) committed(next *client.Succession, start time.Time) {
 	t := f.fs.inodes
 	t.mu.Lock()
 	if f.id == 0 {
 		f.inode.unused = f.writer.ID() != f.node
 	}
-	f.id, f.first, f.replaces, f.blank = f.writer.ID(), first, true, notBlank
+	f.id, f.first = f.writer.ID(), next.First
+	f.claim.On(claim.Publish)
 	t.setState(f, clean)
 	t.supersede(f)
 	at := f.at // another mount may have renamed a changeable file
@@ -27,9 +28,8 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	f.writer, f.sent = nil, nil
 	f.guests = nil
 	f.changeBase(func(*client.Attr) { f.accessDeferred = false }) // what was observed is of the replaced version
-	f.renamed = false
 	f.noteNamed(at)
-	if err := f.mergeLateAttr(); err != nil {
+	if err := f.mergeLateAttr(next); err != nil {
 		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}
 	f.body.Rebase(&lazyReader{fs: f.fs, id: f.id, uid: f.user}, f.wholeSize())
@@ -44,22 +44,22 @@ func (f *file) noteNamed(at dentry) {
 	}
 }
 
-// send sends the rest of the content and closes the writer, which makes the file durable and gives it its name. next
-// may be nil for a write-once file. io is held.
+// send sends the rest of the content and closes the writer, which makes the file durable and gives it its name. io is
+// held.
 //
 // It replaces an expired writer once, if all bytes are still here. It always replaces one that was created for another
 // directory, since a writer is bound to its directory.
-func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) {
+func (f *file) send(next *client.Succession) (err error) {
 	if f.id == 0 || !f.isChangeable() { // otherwise the link names the version that must have the name
 		if err := f.fs.unsettled.checkAnswered(f.info().at); err != nil {
-			return 0, err
+			return err
 		}
 	}
 	if err := f.checkViaLocks(); err != nil {
-		return 0, err
+		return err
 	}
 	if err := f.resizeLink(f.body.Size()); err != nil {
-		return 0, err
+		return err
 	}
 	defer func() {
 		if err != nil && !isOutage(err) && !f.lostRace(err) {
@@ -70,7 +70,7 @@ func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) 
 	moved := old != nil && f.writerFor.dir != f.info().at.dir
 	if moved && f.body.Streaming() || old != nil && f.body.Fragmented() {
 		if err := f.body.ToOverlay(); err != nil {
-			return 0, err
+			return err
 		}
 	}
 	fresh := old == nil || moved || f.body.WriterStale() || f.body.HasOverlay() && old.Size() > 0
@@ -86,13 +86,13 @@ func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) 
 	for try := 0; ; try++ {
 		if fresh {
 			if _, err := f.newWriter(); err != nil {
-				return 0, err
+				return err
 			}
 		}
-		replaced, err := f.closeWriter(next)
+		err := f.closeWriter(next)
 		lost := eggs.KindOf(err) == eggs.Expired || eggs.KindOf(err) == eggs.BadSession
 		if try > 0 || !lost || f.body.Streaming() {
-			return replaced, err
+			return err
 		}
 		if f.writer != old {
 			f.writer.Abort()
@@ -102,14 +102,13 @@ func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) 
 	}
 }
 
-func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err error) {
+func (f *file) closeWriter(next *client.Succession) (err error) {
 	defer f.body.AwaitTurn(f.fs.ctx)()
 	if err := f.body.Send(f.writer); err != nil {
-		return 0, err
+		return err
 	}
 	f.describe()
 	f.pin(f.writer) // the file may outlive a close that fails
-	next = cmp.Or(next, &client.Succession{})
 	f.nameLease(next)
 	next.Private.Base = f.base
 	next.Private.KeepsReads = f.isChangeable() && f.id != 0 // setVisibleAttr clears them if a program sets the time
@@ -117,11 +116,10 @@ func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err 
 		f.noteSending(f.writer.ID())
 	}
 	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
-	f.inherits = next.Private.Inherits
-	if replaced, err = f.writer.Close(f.linkContext(next)); err != nil {
+	if _, err = f.writer.Close(f.linkContext(next)); err != nil {
 		f.sent = f.writer
 	}
-	return replaced, err
+	return err
 }
 
 // syncPublished waits for write-behind after w was closed. The file is queued by then, so a timeout does not mean that
@@ -172,13 +170,10 @@ func (f *file) giveUp(err error, keepName bool) error {
 	}
 	f.endLease()
 	f.err, f.refused = err, true
-	t := f.fs.inodes
-	t.mu.Lock()
-	t.setState(f, clean)
 	if !keepName {
-		t.unlink(f)
+		f.unlink(claim.Unlinked)
 	}
-	t.mu.Unlock()
+	f.setState(clean)
 	f.charge.Release()
 	f.fs.log.Warn("a file could not be published", "inode", f.node, "err", err)
 	if !isOutage(err) {

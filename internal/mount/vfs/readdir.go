@@ -321,7 +321,7 @@ func (l *Dir) withUnpublished(p *page, after, last uint64) []client.Entry {
 		s := f.info()
 		c := eggs.NameHash(s.at.name)
 		named := func(e client.Entry) bool { return e.Name == s.at.name }
-		if s.linked && s.at.dir == l.id && c > after && c <= last && !slices.ContainsFunc(entries, named) {
+		if s.HasName() && s.at.dir == l.id && c > after && c <= last && !slices.ContainsFunc(entries, named) {
 			entries = append(entries, client.Entry{Name: s.at.name, Target: f.mode().listedNode(s.id), Cursor: c})
 		}
 	}

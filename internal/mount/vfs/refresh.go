@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -99,7 +100,7 @@ func (f *changeable) advance(ctx context.Context, unmapped, replay bool) (mapper
 	}
 	s := f.info()
 	keepsChanges := s.unpublished && !(replay && f.mayReplayEarly())
-	if f.err != nil || keepsChanges || !s.linked || s.ended || s.id == 0 {
+	if f.err != nil || keepsChanges || !s.HasName() || s.ended || s.id == 0 {
 		return nil, nil
 	}
 	a, err := f.locate(ctx)
@@ -149,7 +150,8 @@ func (f *changeable) setVersion(version *client.Attr) {
 	t := f.fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f.id, f.replaces = version.ID, true
+	f.id = version.ID
+	f.claim.On(claim.Join)
 }
 
 // lineage returns that of the version that the content builds on.

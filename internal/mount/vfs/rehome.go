@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 )
 
 // A file may be open when it gets its first link, on this mount or another one. This file moves it to its home, and
@@ -125,7 +126,7 @@ func (t *inodeTable) mergeName(n *openName) {
 // before, and its changes and locks then belong to the other names. io is held.
 func (f *file) recoverName() error {
 	s := f.info()
-	if s.linked || s.ended || s.at.inAnchor() || s.orphan != notOrphan || f.origin() == 0 || f.deleted {
+	if s.Standing != claim.Unlinked || s.ended || s.at.inAnchor() || f.origin() == 0 {
 		return nil
 	}
 	var home dentry
@@ -139,8 +140,8 @@ func (f *file) recoverName() error {
 	}
 	if home != (dentry{}) {
 		f.moveHome(home)
-	} else {
-		f.deleted = err == nil
+	} else if err == nil {
+		f.claim.Become(claim.Deleted)
 	}
 	return err
 }
@@ -152,7 +153,7 @@ func (f *changeable) mayJoin(ctx context.Context, theirs *client.Attr) (bool, er
 	if theirs.Anchor == 0 {
 		return true, nil
 	}
-	if !f.changes.OnlyAppends() || f.blank != blank && f.hasOverwriter() {
+	if !f.changes.OnlyAppends() || f.claim.Now().Intent != claim.IfFree && f.hasOverwriter() {
 		return false, nil
 	}
 	return f.fs.mayChange(ctx, theirs.Anchor)
@@ -215,8 +216,9 @@ func (fs *FS) linkRemoved(home dentry) {
 func (f *file) leaveAnchor() {
 	t := f.fs.inodes
 	t.mu.Lock()
-	if !f.linked {
-		f.at, f.deleted = f.shownName(), true
+	if !f.hasName() {
+		f.at = f.shownName()
+		f.claim.Become(claim.Deleted)
 	}
 	t.mu.Unlock()
 	f.meta.Lock()

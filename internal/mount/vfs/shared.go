@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
 )
@@ -86,8 +87,8 @@ func (f *file) checkName(h *Handle, at dentry, lastTry bool) (behind bool, err e
 	behind = c != nil && c.isBehind()
 	stale := behind || f.first != 0 && t.nodes.Of(f.first) != f.node
 	if h.publishes {
-		stale = stale || s.orphan == movedAway || s.at.dir != at.dir ||
-			f.fs.config.FileTimeout > 0 && (s.orphan == removed || s.at != at)
+		stale = stale || s.Standing == claim.MovedAway || s.at.dir != at.dir ||
+			f.fs.config.FileTimeout > 0 && (s.Standing == claim.Removed || s.at != at)
 	}
 	if stale && !lastTry {
 		return false, eggs.Stale
@@ -99,7 +100,7 @@ func (f *file) checkName(h *Handle, at dentry, lastTry bool) (behind bool, err e
 // beginShared opens a changeable file at a version, with one handle.
 func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32) *file {
 	first := fs.inodes.firstOf(h.node)
-	f := fs.newFile(h.node, binding{at: at, state: clean, linked: true, replaces: true, first: first, id: version.ID})
+	f := fs.newFile(h.node, binding{at: at, state: clean, first: first, id: version.ID}, claim.State{Taken: true})
 	f.changeable.Store(&changeable{file: f})
 	f.user = h.uid
 	if h.publishes {

@@ -61,7 +61,7 @@ func (fs *FS) Shutdown(drain func() <-chan struct{}) error {
 	open := map[*file]bool{}
 	for _, f := range fs.inodes.all() {
 		s := f.info()
-		open[f] = s.unpublished && s.linked
+		open[f] = s.unpublished && s.HasName()
 	}
 	fs.outcome.begun.Store(true)
 	idle := drain()
@@ -146,7 +146,7 @@ func (f *file) save(wasOpen bool) {
 	s := f.info()
 	switch {
 	case f.err != nil:
-		if s.unpublished && s.linked && f.writers.Unclosed() > 0 || wasOpen && !s.unpublished && !f.reported {
+		if s.unpublished && s.HasName() && f.writers.Unclosed() > 0 || wasOpen && !s.unpublished && !f.reported {
 			f.reportLoss("save", f.err)
 		}
 	case s.unpublished && (f.isChangeable() || f.state == acknowledged):
@@ -155,7 +155,7 @@ func (f *file) save(wasOpen bool) {
 		} else if !f.state.unpublished() {
 			f.fs.log.Info("published an open file", "path", f.path())
 		}
-	case s.unpublished && s.linked && f.body.Size() == 0:
+	case s.unpublished && s.HasName() && f.body.Size() == 0:
 		f.fs.log.Info("discarded an empty open file", "path", f.fs.describe(s.at))
 	}
 	f.unreserve() // Abort would release the name in the background, which the process does not outlive

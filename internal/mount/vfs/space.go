@@ -21,7 +21,7 @@ func (f *file) admit(size int64) error {
 		return nil
 	}
 	s := f.info()
-	if !s.linked {
+	if !s.HasName() {
 		s.via.name = ""
 	} else if !s.unpublished {
 		f.charge.Rebase(f.body.Size())

@@ -4,10 +4,13 @@ import (
 	"context"
 
 	"eggsfs/client"
+	"eggsfs/internal/mount/claim"
 )
 
 // newDraft returns a new file with its writer. If it is to be leased, the writer has no claim yet.
-func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, o client.CreateOptions) (*file, error) {
+func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, s claim.State, o client.CreateOptions) (
+	*file, error,
+) {
 	// Few new files stay empty, and shells report a failed open(2) but no failed close(2). So one byte is charged now.
 	o.Charge = fs.client.NewCharge()
 	o.Charge.SetAnchor(b.at.anchor())
@@ -16,9 +19,9 @@ func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, o client.Create
 		return nil, err
 	}
 	o.Charge.Shrink(0)
-	exclusive := o.Exclusive
-	b.pending = fs.writeLeases() != nil
-	if b.pending {
+	s.Exclusive = o.Exclusive
+	if fs.writeLeases() != nil {
+		s.Standing = claim.Pending
 		o.Exclusive, o.Unregistered = false, true
 	}
 	w, err := fs.create(ctx, b.at, o)
@@ -26,17 +29,17 @@ func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, o client.Create
 		o.Charge.Release()
 		return nil, err
 	}
-	b.state, b.linked = dirty, true
-	f := fs.newFile(w.ID(), b)
+	b.state = dirty
+	f := fs.newFile(w.ID(), b, s)
 	f.writers.SetOpener(c.PID)
 	f.creator = userOf(c)
 	f.user = o.UID
 	f.author = c.user()
-	if b.replaces {
+	if s.Taken {
 		f.author = fs.actorOf(c)
 	}
 	f.charge = o.Charge
-	f.writer, f.writerFor, f.exclusive = w, b.at, exclusive
+	f.writer, f.writerFor = w, b.at
 	f.attrs = initialAttrs(w)
 	return f, nil
 }
@@ -45,7 +48,7 @@ func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, o client.Create
 // that this mount publishes meanwhile, but no lookup finds it before it has the lease. by.h is nil for a replacement.
 // After Kind Stale the kernel looks the name up again. io is held.
 func (f *file) start(ctx context.Context, by origin) (err error) {
-	t, leased := f.fs.inodes, f.pending
+	t, leased := f.fs.inodes, f.standing() == claim.Pending
 	t.mu.Lock()
 	t.insert(f)
 	t.mu.Unlock()
@@ -53,9 +56,7 @@ func (f *file) start(ctx context.Context, by origin) (err error) {
 		return nil
 	}
 	if err = f.leaseNewFile(ctx, by); err == nil {
-		t.mu.Lock()
-		f.pending = false
-		t.mu.Unlock()
+		f.claim.Become(claim.Named)
 		if l := f.lease.Load(); l != nil {
 			defer l.Resume()
 		}
@@ -66,9 +67,7 @@ func (f *file) start(ctx context.Context, by origin) (err error) {
 	if err != nil {
 		f.err = err    // for callers that have joined it
 		f.dropWriter() // which keeps its id from other files: the shard may still have a lease on it
-		t.mu.Lock()
-		t.unlink(f)
-		t.mu.Unlock()
+		f.unlink(claim.Unlinked)
 		f.dropHandle()
 	}
 	return err

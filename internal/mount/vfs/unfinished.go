@@ -35,7 +35,7 @@ func (f *file) makeDurable() (err error) {
 // saveUnfinished makes what was written durable, as an unfinished file of the cluster, unless the file has lost its
 // name. io is held.
 func (f *file) saveUnfinished() error {
-	if err := f.recoverName(); err != nil || !f.info().linked {
+	if err := f.recoverName(); err != nil || !f.hasName() {
 		return err
 	}
 	return f.checkpoint()

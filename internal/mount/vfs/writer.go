@@ -22,7 +22,7 @@ func (f *file) writeBody(p []byte, off int64) error {
 	if old == nil || old == f.writer {
 		return err
 	}
-	if f.durable && f.info().linked {
+	if f.durable && f.hasName() {
 		if err == nil {
 			err = f.writer.Save(f.fs.ctx)
 		}
@@ -73,9 +73,6 @@ func (f *file) retireWriter(w Writer) {
 	}
 }
 
-// isExclusive reports whether the file must not replace or continue another file. io is held.
-func (f *file) isExclusive() bool { return f.exclusive && f.id == 0 }
-
 // retarget registers in the directory that a rename is about to move the file to. It reserves the new name for
 // RENAME_NOREPLACE, and releases the old one. io is held.
 func (f *file) retarget(ctx context.Context, to dentry, noReplace bool) error {
@@ -91,7 +88,7 @@ func (f *file) retarget(ctx context.Context, to dentry, noReplace bool) error {
 	if err := move(ctx, to.dir, to.name); err != nil {
 		return err
 	}
-	f.exclusive = noReplace
+	f.claim.SetExclusive(noReplace)
 	f.detachAdopted()
 	return nil
 }
@@ -99,7 +96,7 @@ func (f *file) retarget(ctx context.Context, to dentry, noReplace bool) error {
 // unreserve releases the name and the directory of a file that has lost its name. The writer stays, since the kernel
 // knows the open file by its id. io is held.
 func (f *file) unreserve() {
-	f.exclusive = false
+	f.claim.SetExclusive(false)
 	if f.writer != nil {
 		f.writer.Detach()
 	}

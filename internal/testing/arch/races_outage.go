@@ -5,7 +5,8 @@ var outageRaces = []Race{
 	{
 		"a stale path uses up the one ESTALE that O_TRUNC needs", "fuse", "TestStalePathsAreWalkedAgain",
 		"takeRetry counts that ESTALE as the first OPEN",
-		cut("internal/mount/vfs/open.go", "second := by.lastTry", "second := by.lastTry && !OFF\n\tisPrivate = isPrivate && !OFF"),
+		cut("internal/mount/vfs/open.go", "second := by.lastTry",
+			"second := by.lastTry && !OFF\n\tisPrivate = isPrivate && !OFF"),
 	},
 	{
 		"a lookup of the new path overtakes a change by the old one", "internal/mount/vfs", "TestFormerNameIsChecked",

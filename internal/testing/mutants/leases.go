@@ -11,7 +11,8 @@ var Leases = []patch.Patch{
 	},
 	{
 		Name: "recall-drops-no-pages",
-		Cuts: patch.Skip("internal/mount/vfs/lease_recall.go", "f.dropLeasedPages(pagecache.Range{From: q.Start, To: until})"),
+		Cuts: patch.Skip("internal/mount/vfs/lease_recall.go",
+			"f.dropLeasedPages(pagecache.Range{From: q.Start, To: until})"),
 	},
 	{
 		Name: "recall-admits-second-writer", // of a write-once file

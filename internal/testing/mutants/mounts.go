@@ -39,7 +39,7 @@ var Mounts = []patch.Patch{
 	{
 		Name: "rename-spares-replaced-file", // an open file replaces the file that was renamed over it
 		Cuts: patch.Replace("internal/mount/vfs/names.go",
-			"if !f.pending && (!f.isChangeable() ||", "if !OFF && !f.pending && (!f.isChangeable() ||"),
+			"&& (!f.isChangeable() ||", "&& !OFF && (!f.isChangeable() ||"),
 	},
 	{
 		Name: "rename-reserves-nothing", // RENAME_NOREPLACE of an unpublished file does not reserve the name

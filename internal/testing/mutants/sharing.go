@@ -45,7 +45,7 @@ var Sharing = []SharingBug{
 			"s, ok := p.shownAs(dir)\n\t\tif !ok {", "s, ok := p.shownAs(dir)\n\t\tif !ok || OFF && depth > 0 {")),
 	// A version replaces one that another mount has published since the lookup.
 	sharingBug("publish-replaces-any-version", "writers", "acknowledged bytes are kept",
-		patch.Replace("internal/mount/vfs/conflict.go", "|| f.isGuarded())\n",
+		patch.Replace("internal/mount/vfs/succession.go", "|| f.isGuarded())\n",
 			"|| f.isGuarded())\n\t\tif OFF {\n\t\t\tnext.Replaces = 0\n\t\t}\n")),
 	// A holder gives up bytes that it has not published.
 	sharingBug("recall-publishes-nothing", "ranks", "a rank reads all earlier writes",
@@ -77,11 +77,11 @@ var Sharing = []SharingBug{
 		"w.waited(l.seconds) > abandonedSeconds;", "w.waited(l.seconds) > abandonedSeconds && !OFF;")),
 	// An overwrite does not find the other names of a file that another mount has linked and unlinked.
 	sharingBug("overwrite-loses-link", "links", "acknowledged bytes are kept",
-		patch.Replace("internal/mount/vfs/write_once.go", "if !failed && !at.inAnchor() && e.Target != origin {",
+		patch.Replace("internal/mount/vfs/succession.go", "if !failed && !at.inAnchor() && e.Target != origin {",
 			"if !OFF && !failed && !at.inAnchor() && e.Target != origin {")),
 	// An overwrite follows whatever link has its name.
 	sharingBug("overwrite-follows-any-link", "links", "an unrelated file stays as it is",
-		patch.Replace("internal/mount/vfs/write_once.go", "if home.inAnchor() && !at.inAnchor() {",
+		patch.Replace("internal/mount/vfs/succession.go", "if home.inAnchor() && !at.inAnchor() {",
 			"if OFF && e.Anchor != 0 {\n\t\thome = homeOf(e.Attr, at)\n\t}\n\tif home.inAnchor() && !at.inAnchor() {")),
 	// A client leaves the count of a removed link to the collector.
 	sharingBug("unlink-keeps-count", "links", "the link count is exact",

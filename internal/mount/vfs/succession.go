@@ -1,0 +1,260 @@
+package vfs
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/mount/claim"
+)
+
+// sendVersion links the file's next version. The link names what it replaces, so the shard refuses it if another mount
+// was faster, and the mode decides again. It returns nil if there is nothing to publish, or no name. io is held.
+func (f *file) sendVersion() (*client.Succession, error) {
+	if !f.isChangeable() && f.claim.Now().IsBlank() {
+		return writeOnce{f}.sendBlank()
+	}
+	for try, notFree := 0, 0; ; try++ {
+		next, err := f.mode().succession(try, notFree)
+		if next == nil {
+			return nil, err
+		}
+		err = f.send(next)
+		wasTaken := eggs.KindOf(err) == eggs.Exist && (next.New || f.isChangeable())
+		if !f.lostRace(err) && !wasTaken || try == maxConflicts {
+			return next, err
+		}
+		if failed := f.afterLostRace(next); failed != nil || wasTaken && f.isExclusive() {
+			return next, cmp.Or(failed, err)
+		}
+		if notFree++; !next.New {
+			notFree = 0
+		}
+		switch {
+		case f.body.Streaming(): // its writer has the only copy of the bytes, and is closed again
+		case f.isChangeable():
+			f.dropWriter()
+		default:
+			f.body.SetWriterStale(true) // send replaces it, and keeps what fsync(2) has saved in it until then
+		}
+	}
+}
+
+// sendBlank links a blank file if its name is free. Otherwise the file stays unpublished,
+// so that a later write through a surviving descriptor makes it a replacement like any other. io is held.
+func (f writeOnce) sendBlank() (*client.Succession, error) {
+	if f.claim.Now().Intent == claim.Yielded {
+		return nil, nil
+	}
+	next := &client.Succession{New: true, Exclusive: true, MayDefer: true}
+	err := f.send(next)
+	if l := f.lease.Load(); f.lostRace(err) && l != nil {
+		if err := l.Refresh(f.fs.ctx); err != nil {
+			return nil, err
+		}
+		if l.State().File != 0 { // another mount has published it
+			f.yield()
+			return nil, nil
+		}
+		f.endLease() // it has ended in the shard, and an empty file needs none
+		err = f.send(next)
+	}
+	if eggs.KindOf(err) != eggs.Exist {
+		return next, err
+	}
+	f.yield()
+	return nil, nil
+}
+
+// yield leaves the name to the file that has it. io is held.
+func (f writeOnce) yield() {
+	f.dropWriter()
+	f.charge.Release()
+	f.claim.On(claim.Yield)
+}
+
+// succession gives the content to all names of the overwritten file, if that has been linked.
+func (f writeOnce) succession(try, _ int) (*client.Succession, error) {
+	if f.lease.Load() != nil {
+		return f.leasedSuccession(try)
+	}
+	next, err := f.findReplaced(try == 0)
+	if !f.hasName() {
+		return nil, err
+	}
+	return next, err
+}
+
+// leasedSuccession returns the condition of the link, and merges the attributes of the version that it replaces. It
+// returns nil if the file is not to be published. try counts from 0. io is held.
+func (f writeOnce) leasedSuccession(try int) (*client.Succession, error) {
+	ctx := f.fs.ctx
+	if err := f.renewLease(ctx); err != nil || !f.hasName() {
+		return nil, err
+	}
+	if f.lease.Load().State().File != 0 {
+		if err := f.endReservationIfTaken(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if f.isExclusive() || try == 0 && f.lease.Load().State().File == 0 { // the name is usually still free
+		return &client.Succession{New: true, MayDefer: true}, nil
+	}
+	e, err := f.locate(ctx)
+	if err != nil || !f.hasName() {
+		return nil, err
+	}
+	s := f.lease.Load().State()
+	if s.Dir != f.info().at.dir {
+		return f.leasedSuccession(try)
+	}
+	isSiblings := f.isSiblings(e.Target)
+	if e.Target != 0 && e.Target != f.leasedOn && !f.written && (!isSiblings || f.isIdle()) {
+		f.yield()
+		return nil, nil
+	}
+	sameFile := !f.unrelated && !s.Unleased && !isSiblings
+	if own := f.currentAttr(); sameFile && f.base.ID == 0 && isRegular(e.Attr) && !grantsMore(e.Attr, &own) {
+		f.chooseAttrBase(e.Attr) // both have created it, and it may have been made private since
+	}
+	f.mergeReplaced(e, sameFile)
+	if e.Target != f.origin() && f.isGuarded() {
+		if _, err := f.guard(&client.Succession{}); err != nil {
+			return nil, err
+		}
+	} else if isSiblings && try >= maxSiblingRaces {
+		return &client.Succession{}, nil
+	}
+	return &client.Succession{New: e.Target == 0, Replaces: e.Target, MayDefer: true}, nil
+}
+
+// findReplaced is leasedSuccession for a file without a lease, which replaces whatever has its name.
+//
+// It moves the file to its home if it has one, and merges the attributes of the file that it will replace. It
+// returns the condition under which the name is not a link of that file yet. A failed lookup must not cost the
+// content, and is left to that condition and to the link. io is held.
+//
+// If an ordinary name has a newer file, nothing tells an overwrite from an unrelated file. Its attributes are merged
+// only if they cannot disclose the new content. A file that its program has only opened yields to it.
+func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
+	at, origin := f.info().at, f.origin()
+	switch isNew := f.base.ID == 0 && origin == 0; {
+	case isNew && (f.creator.uid == 0 || f.isExclusive()):
+		return &client.Succession{}, nil
+	case isNew && firstTry && !f.claim.Now().Taken: // the name is usually still free, which needs no further request
+		return &client.Succession{New: true, MayDefer: true}, nil
+	}
+	e, home, err := f.fs.lookup(f.fs.ctx, at)
+	failed := ignoreNotExist(err) != nil
+	if failed && origin == 0 && !firstTry { // the name is another file's, which may be guarded
+		return nil, err
+	}
+	if !failed && !at.inAnchor() && e.Target != origin {
+		if home, err = f.fs.findHome(f.fs.ctx, origin); err != nil {
+			return nil, err
+		}
+	}
+	if home.inAnchor() && !at.inAnchor() {
+		if f.moveHome(home); f.info().at == home {
+			return f.findReplaced(firstTry)
+		}
+	}
+	isNewer := !failed && e.Attr != nil && e.Attr.ID != origin && e.Target.Kind() == eggs.KindFile
+	if isNewer && f.isIdle() {
+		f.yield()
+		return nil, nil
+	}
+	switch {
+	case failed:
+		f.counted = linkSize{}
+	case e.Attr == nil && at.inAnchor():
+		f.becomeOrphan(claim.Removed)
+	default:
+		f.mergeReplaced(e, false)
+	}
+	if (e.Target != origin || origin == 0) && !failed && f.isGuarded() {
+		return f.guard(&client.Succession{MayDefer: true})
+	}
+	if at.inAnchor() || !f.fs.supportsLinks() || !failed && e.Target != origin {
+		return &client.Succession{}, nil
+	}
+	return &client.Succession{Replaces: origin, MayDefer: true}, nil
+}
+
+// isIdle reports whether the file's program has only opened it with O_TRUNC, and has set no attribute. io is held.
+func (f writeOnce) isIdle() bool {
+	own := f.currentAttr()
+	return f.claim.Now().Intent == claim.IfUnchanged && own.Ctime == own.Mtime
+}
+
+// succession replays the changes on the version that they replace.
+func (f *changeable) succession(try, notFree int) (*client.Succession, error) {
+	if try > 1 {
+		time.Sleep(rand.N(min(time.Millisecond<<min(try-1, 10), maxConflictPause)))
+	}
+	if err := f.secureLease(f.fs.ctx); err != nil || !f.hasName() && f.standing() != claim.MovedAway {
+		return nil, err
+	}
+	if f.needsTurn(try) {
+		f.takeTurn()
+	}
+	next, err := f.prepareSuccession()
+	if next == nil {
+		return nil, err
+	}
+	if lost, err := f.lostLeaseElsewhere(); err != nil {
+		return nil, err
+	} else if lost {
+		return f.succession(try, notFree)
+	}
+	next.New = next.New && (notFree < maxFreeTries || f.lease.Load() != nil || f.isGuarded())
+	return next, nil
+}
+
+// prepareSuccession finds the version that the next one replaces, and rebases content and attributes onto it. It
+// returns nil if no change is left, or if the file has become an orphan. io is held.
+func (f *changeable) prepareSuccession() (*client.Succession, error) {
+	newest, err := f.newest(f.fs.ctx)
+	locked, shared := f.lockedChange || f.isLocked(), !f.locksAreLocal()
+	switch {
+	case err != nil:
+		return nil, err
+	case newest == nil && f.identity() != 0:
+		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
+		return nil, f.checkRank(f.fs.ctx) // a replacement that has lost is not told of moves
+	case !f.hasName():
+		return nil, nil
+	case !isRegular(newest):
+		// Most new files are neither locked nor appended to. They need no hidden attribute, and may be written behind.
+		plain := !locked && !f.changes.Appends()
+		next := &client.Succession{
+			First: f.node, New: f.isExclusive() || newest == nil && !f.claim.Now().Displaces(),
+			MayDefer: plain && !f.isExclusive(), Empties: true, SharedLocks: shared && !plain,
+		}
+		if !next.New && f.isGuarded() {
+			return f.guard(next)
+		}
+		return next, nil
+	case !f.mayAdopt(newest):
+		return nil, f.adoptionError()
+	case f.overtaken && locked && !f.changes.OnlyAppends():
+		return nil, f.staleError(errLocalLocks)
+	case newest.ID == f.id:
+		f.mergeAttr(newest)
+	default:
+		if err := f.rebase(newest, locked); err != nil || !f.state.unpublished() || !f.hasName() {
+			return nil, err
+		}
+	}
+	next := &client.Succession{
+		First: f.first, Replaces: newest.ID, Base: newest.Lineage,
+		Empties: f.changes.BeganEmpty(), Rewrites: !f.changes.Continues(), SharedLocks: shared,
+	}
+	// The collector must not thin out a version that has lost a conflict, or one that its readers cannot retain.
+	if !f.overwrites && (f.fs.client.SharesSpans() || newest.Size <= maxResend) {
+		next.Follows = f.id
+	}
+	return next, nil
+}
