@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/model/share"
 )
@@ -81,7 +82,7 @@ func (c *Client) FindExtents(ctx context.Context, src *share.Source, r share.Ran
 	}
 	// Shared spans would count against the limit of the source's volume for as long as the copy exists.
 	root, err := c.ownTags(ctx, src.Volume, time.Now())
-	if ignoreNotExist(err) != nil || root.tags.GetStored().GetMaxBytes() > 0 {
+	if errkind.IgnoreNotExist(err) != nil || root.tags.GetStored().GetMaxBytes() > 0 {
 		return nil, false, err
 	}
 	return extents, more, nil

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
@@ -30,7 +31,7 @@ func (c *Client) withLinkedVersions(ctx context.Context, edges []Version, at egg
 				since = max(at, link.From)
 			}
 			versions, err := c.edgesSince(ctx, link.Anchor, eggs.AnchorName, since)
-			if ignoreNotExist(err) != nil { // otherwise the anchor has been collected
+			if errkind.IgnoreNotExist(err) != nil { // otherwise the anchor has been collected
 				return nil, err
 			}
 			anchors[link.Anchor] = versions
@@ -126,7 +127,7 @@ func (c *Client) restoreCopy(ctx context.Context, dir eggs.InodeID, a *Attr, as 
 func (c *Client) undeleteOverLink(ctx context.Context, dir eggs.InodeID, v Version, as string, refused error) error {
 	for try := 0; try < lookupTries && eggs.KindOf(refused) == eggs.Unsupported; try++ {
 		e, err := c.direct.lookupName(ctx, dir, as)
-		if ignoreNotExist(err) != nil {
+		if errkind.IgnoreNotExist(err) != nil {
 			return err
 		}
 		var first []*wire.Verb

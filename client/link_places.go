@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/quota"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/retention"
 	"eggsfs/wire"
 )
@@ -56,7 +57,7 @@ func (c *Client) resizeLinks(ctx context.Context, anchor eggs.InodeID, size int6
 			err = nil
 		}
 	}
-	if ignoreNotExist(err) != nil {
+	if errkind.IgnoreNotExist(err) != nil {
 		c.log.Warn("links count with their previous size until the next usage report", "anchor", anchor, "err", err)
 	}
 }
@@ -181,7 +182,7 @@ func leastParity(p eggs.Policies) uint8 {
 // policies of that, and the quotas of both: the anchor may not know the name yet.
 func (c *Client) effectiveThrough(ctx context.Context, dir, anchor eggs.InodeID) (effective, error) {
 	via, err := c.effective(ctx, dir)
-	if anchor == 0 || ignoreNotExist(err) != nil {
+	if anchor == 0 || errkind.IgnoreNotExist(err) != nil {
 		return via, err
 	}
 	f, err := c.effective(ctx, anchor)

@@ -8,6 +8,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
@@ -138,7 +139,7 @@ func (c *Client) vacate(ctx context.Context, dir eggs.InodeID, name string) erro
 	}
 	e, err := c.meta.lookupName(ctx, dir, name)
 	if err != nil || !e.Target.IsDir() {
-		return ignoreNotExist(err)
+		return errkind.IgnoreNotExist(err)
 	}
 	return c.registrations.Vacate(ctx, e.Target)
 }
@@ -157,7 +158,7 @@ func (l layers) Holder() uint64 { return l.c.meta.holderID() }
 
 func (l layers) Lookup(ctx context.Context, dir eggs.InodeID, name string) (eggs.InodeID, error) {
 	e, err := l.c.meta.lookupName(ctx, dir, name)
-	return e.Target, ignoreNotExist(err)
+	return e.Target, errkind.IgnoreNotExist(err)
 }
 
 func (l layers) Flush(ctx context.Context, dir eggs.InodeID) error {

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/wire"
 )
 
@@ -94,11 +95,11 @@ func (r *remover) unlinkJoined(ctx context.Context, dir eggs.InodeID, files []En
 // remove removes an entry, and first what is below it.
 func (r *remover) remove(ctx context.Context, dir eggs.InodeID, e Entry) error {
 	if !e.Target.IsDir() {
-		return ignoreNotExist(r.c.Unlink(ctx, dir, e.Name, e.Target))
+		return errkind.IgnoreNotExist(r.c.Unlink(ctx, dir, e.Name, e.Target))
 	}
 	err := r.removeContents(ctx, e.Target, dir)
 	if err == nil {
 		err = r.c.rmdirExpecting(ctx, dir, e.Name, e.Target)
 	}
-	return ignoreNotExist(err)
+	return errkind.IgnoreNotExist(err)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/acl"
 	"eggsfs/wire"
 )
@@ -18,7 +19,7 @@ func grantsOf(a *Attr) acl.Grants {
 func (c *Client) limitAccess(ctx context.Context, dir eggs.InodeID, v Version, as string) (Version, error) {
 	e, err := c.direct.lookupName(ctx, dir, as)
 	if err != nil || e.Target.Kind() != eggs.KindFile || v.Target.Kind() != eggs.KindFile {
-		return v, ignoreNotExist(err)
+		return v, errkind.IgnoreNotExist(err)
 	}
 	present, err := c.direct.stat(ctx, e.Target)
 	if err != nil {

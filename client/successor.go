@@ -3,10 +3,10 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
@@ -90,7 +90,7 @@ func (c *Client) Moved(ctx context.Context, dir eggs.InodeID, name string, first
 	for range maxRenames {
 		versions, err := c.edgesSince(ctx, dir, name, 0)
 		if err != nil {
-			return true, ignoreNotExist(err)
+			return true, errkind.IgnoreNotExist(err)
 		}
 		last := len(versions) - 1
 		for last >= 0 && !versions[last].isOf(first) {
@@ -140,7 +140,7 @@ func (c *Client) identityVerb(ctx context.Context, dir eggs.InodeID, v Version, 
 		return nil, nil
 	}
 	e, err := c.Lookup(ctx, dir, v.Name)
-	if ignoreNotExist(err) != nil {
+	if errkind.IgnoreNotExist(err) != nil {
 		return nil, err
 	}
 	there := e.Attr != nil && e.Attr.Ino() == v.Attr.Ino()
@@ -158,11 +158,4 @@ func (c *Client) identityVerb(ctx context.Context, dir eggs.InodeID, v Version, 
 	return xattrVerb(&wire.SetXattr{
 		Id: uint64(v.Target), Name: fileattr.First, Value: fileattr.Value(v.Target, spent.Id),
 	}), nil
-}
-
-func ignoreNotExist(err error) error {
-	if errors.Is(err, eggs.NotExist) {
-		return nil
-	}
-	return err
 }

@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/backlog"
 	"eggsfs/internal/client/rpc"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/lease"
 	"eggsfs/wire"
@@ -186,7 +187,7 @@ func (b *writeBehind) awaitLinks(ctx context.Context, name lease.Touch, unlinks 
 	}
 	e, err := b.lookupName(ctx, eggs.InodeID(name.Inode), name.Name)
 	if err != nil {
-		return ignoreNotExist(err)
+		return errkind.IgnoreNotExist(err)
 	}
 	if unlinks {
 		if barrier = b.links.Barrier(sizeOrAny(e.Attr)); barrier.Passed() {

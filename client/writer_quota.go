@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/quota"
+	"eggsfs/internal/errkind"
 )
 
 // Charge is what a file that is being written counts in its quotas, beyond the file that it replaces. It is for callers
@@ -90,7 +91,7 @@ func (ch *Charge) follow(ctx context.Context, dir eggs.InodeID) error {
 		return nil
 	}
 	f, err := c.effectiveThrough(ctx, dir, anchor)
-	if err = ignoreNotExist(err); err == nil { // a directory that was collected has no quota
+	if err = errkind.IgnoreNotExist(err); err == nil { // a directory that was collected has no quota
 		ch.setPolicies(dir, f)
 	}
 	return err
@@ -107,7 +108,7 @@ func (ch *Charge) addLinkQuotas(ctx context.Context, anchor, resized eggs.InodeI
 	ch.c.policy.forget(anchor)
 	f, err := ch.c.effective(ctx, anchor)
 	if err != nil {
-		return ignoreNotExist(err) // the link fails with the better error
+		return errkind.IgnoreNotExist(err) // the link fails with the better error
 	}
 	f.quotas = withoutQuotaOf(resized, f.quotas)
 	ch.policies.addQuotas(f)

@@ -199,11 +199,7 @@ func (f *fileSystem) InvalidateRange(id eggs.InodeID, off, n int64) {
 // Disconnected implements vfs.Connection.
 func (f *fileSystem) Disconnected() bool { return f.requests.disconnected() }
 
-var (
-	_ vfs.Connection    = (*fileSystem)(nil)
-	_ vfs.BindFinder    = (*procfs.Inspector)(nil)
-	_ vfs.MappingLister = (*procfs.Inspector)(nil)
-)
+var _ vfs.Connection = (*fileSystem)(nil)
 
 // InvalidateName implements vfs.Kernel.
 func (f *fileSystem) InvalidateName(dir eggs.InodeID, name string) {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"eggsfs/client"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/treewalk"
 )
 
@@ -69,7 +70,7 @@ func (c *Controller) checkRemovable(ctx context.Context, r *record) error {
 	}
 	for _, s := range schedules {
 		dir, err := c.client.Stat(ctx, s.Root)
-		if err = ignoreNotExist(err); err != nil {
+		if err = errkind.IgnoreNotExist(err); err != nil {
 			return err
 		}
 		if dir.Volume == root.ID {
@@ -112,7 +113,7 @@ func (c *Controller) remove(ctx context.Context, r *record) error {
 		if err := c.client.RemoveAll(ctx, root.ID); err != nil {
 			return fmt.Errorf("remove the files: %w", err)
 		}
-		if err := ignoreNotExist(c.client.RemoveVolume(ctx, c.records.dir, r.id)); err != nil {
+		if err := errkind.IgnoreNotExist(c.client.RemoveVolume(ctx, c.records.dir, r.id)); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
 )
@@ -45,7 +46,7 @@ func (c *Controller) fill(ctx context.Context, r *record, root eggs.InodeID) err
 			err = c.copyWithinLimits(ctx, s, root, r)
 		}
 		if err == nil {
-			err = ignoreNotExist(c.client.RemoveSnapshot(ctx, s))
+			err = errkind.IgnoreNotExist(c.client.RemoveSnapshot(ctx, s))
 		}
 		return err
 	}
@@ -63,7 +64,7 @@ func (c *Controller) removeCloneSnapshot(ctx context.Context, r *record) error {
 	} else if err != nil {
 		return err
 	}
-	return ignoreNotExist(c.client.RemoveSnapshot(ctx, s))
+	return errkind.IgnoreNotExist(c.client.RemoveSnapshot(ctx, s))
 }
 
 // copyWithinLimits copies a snapshot into a new volume. Limits are enforced with a delay, so the source may exceed its

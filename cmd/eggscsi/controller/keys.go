@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggscsi/secrets"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/auth"
 )
 
@@ -64,7 +65,7 @@ func (c *Controller) revokeKeys(ctx context.Context, matches func(client.KeyInfo
 		if k.Revoked != 0 || !matches(k) {
 			continue
 		}
-		if err := ignoreNotExist(c.client.RevokeKey(ctx, k.ID)); err != nil {
+		if err := errkind.IgnoreNotExist(c.client.RevokeKey(ctx, k.ID)); err != nil {
 			return err
 		}
 	}

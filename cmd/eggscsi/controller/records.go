@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 )
 
 const (
@@ -152,7 +153,7 @@ func (rs records) save(ctx context.Context, r *record, s state) error {
 }
 
 func (rs records) remove(ctx context.Context, r *record) error {
-	return ignoreNotExist(rs.client.Unlink(ctx, rs.dir, r.id+recordSuffix, r.file))
+	return errkind.IgnoreNotExist(rs.client.Unlink(ctx, rs.dir, r.id+recordSuffix, r.file))
 }
 
 // list returns the ids of all records.
@@ -166,11 +167,4 @@ func (rs records) list(ctx context.Context) (ids []string, err error) {
 		}
 	}
 	return ids, nil
-}
-
-func ignoreNotExist(err error) error {
-	if errors.Is(err, eggs.NotExist) {
-		return nil
-	}
-	return err
 }

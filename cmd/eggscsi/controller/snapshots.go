@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"eggsfs/client"
+	"eggsfs/internal/errkind"
 )
 
 // snapshotPrefix keeps the driver's snapshots apart from those of schedules, mirrors and administrators.
@@ -141,7 +142,7 @@ func (c *Controller) deleteSnapshot(ctx context.Context, id string) error {
 	} else if err != nil {
 		return err
 	}
-	if err := ignoreNotExist(c.client.RemoveSnapshot(ctx, s)); err != nil {
+	if err := errkind.IgnoreNotExist(c.client.RemoveSnapshot(ctx, s)); err != nil {
 		return err
 	}
 	c.Logger.Info("deleted a snapshot", "snapshot", id)

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/fileattr"
@@ -274,7 +275,7 @@ func find(ctx context.Context, view client.API, root eggs.InodeID, path string) 
 		}
 		e, err := view.Lookup(ctx, a.ID, name)
 		if err != nil {
-			return nil, ignoreNotExist(err)
+			return nil, errkind.IgnoreNotExist(err)
 		}
 		a = e.Attr
 	}
@@ -286,7 +287,7 @@ func pathOf(ctx context.Context, view client.API, root, dir eggs.InodeID) (strin
 	a, err := view.Stat(ctx, dir)
 	switch {
 	case err != nil || dir != root && (a.Removed || a.Owner == 0):
-		return "", nil, ignoreNotExist(err)
+		return "", nil, errkind.IgnoreNotExist(err)
 	case dir == root:
 		return "", &a, nil
 	}
@@ -304,13 +305,6 @@ func pathOf(ctx context.Context, view client.API, root, dir eggs.InodeID) (strin
 		}
 	}
 	return "", nil, nil
-}
-
-func ignoreNotExist(err error) error {
-	if eggs.KindOf(err) == eggs.NotExist {
-		return nil
-	}
-	return err
 }
 
 // A place is encoded as its round, its two ids and its path.

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/fileattr"
@@ -140,7 +141,7 @@ func (r *replica) isRestored(ctx context.Context, from, to treesync.Tree, c *tre
 	was, err := from.View.Stat(ctx, c.Old.ID)
 	is, other := to.View.Stat(ctx, c.New.ID)
 	if err = cmp.Or(err, other); err != nil {
-		return false, ignoreNotExist(err)
+		return false, errkind.IgnoreNotExist(err)
 	}
 	if c.IsDir() {
 		is.Mtime = was.Mtime // as in Diff

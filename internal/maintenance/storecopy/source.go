@@ -101,9 +101,3 @@ func (u *uploader) read(ctx context.Context, f *file, w io.Writer) error {
 	f.SHA256, f.md5 = hex.EncodeToString(strong.Sum(nil)), hex.EncodeToString(weak.Sum(nil))
 	return nil
 }
-
-// isLoss reports whether the error of a read may concern only that file.
-func isLoss(err error) bool {
-	kind := eggs.KindOf(err)
-	return kind == eggs.IO || kind == eggs.Corrupt || kind == eggs.NotExist
-}

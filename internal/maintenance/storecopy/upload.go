@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/spill"
@@ -143,7 +144,7 @@ func (u *uploader) store(ctx context.Context, files []*file) error {
 			return err
 		}
 		for _, f := range left {
-			if f.readErr != nil && !isLoss(f.readErr) {
+			if f.readErr != nil && !errkind.IsLoss(f.readErr) {
 				return fmt.Errorf("read %q in the snapshot %s: %w", f.Path, u.snapshot.Name, f.readErr)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/internal/spill"
@@ -219,7 +220,7 @@ func (a *applier) lookup(ctx context.Context, dir eggs.InodeID, name string) (*c
 		return &attr, err
 	}
 	e, err := a.Client.Lookup(ctx, dir, name)
-	return e.Attr, ignoreNotExist(err)
+	return e.Attr, errkind.IgnoreNotExist(err)
 }
 
 // refusal returns an error with an explanation for the user.

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
 )
@@ -146,7 +147,7 @@ func (a *applier) hasContent(ctx context.Context, f *File) (bool, error) {
 	}
 	got, err := summarize(ctx, a.Client, have)
 	if err != nil {
-		return false, ignoreNotExist(err)
+		return false, errkind.IgnoreNotExist(err)
 	}
 	wanted, err := summarize(ctx, a.Source, want)
 	switch {
@@ -175,7 +176,7 @@ func (a *applier) hasBytes(ctx context.Context, have, want *client.Attr) (bool, 
 	defer source.Close()
 	destination, err := a.Client.Open(private.WithNoAtime(ctx), have.ID)
 	if err != nil {
-		return false, ignoreNotExist(err)
+		return false, errkind.IgnoreNotExist(err)
 	}
 	defer destination.Close()
 	wanted, got := make([]byte, size), make([]byte, size)
@@ -189,11 +190,4 @@ func (a *applier) hasBytes(ctx context.Context, have, want *client.Attr) (bool, 
 		}
 	}
 	return true, nil
-}
-
-func ignoreNotExist(err error) error {
-	if eggs.KindOf(err) == eggs.NotExist {
-		return nil
-	}
-	return err
 }

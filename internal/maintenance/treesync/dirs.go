@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/fileattr"
 	"eggsfs/wire"
 )
@@ -193,7 +194,7 @@ func (a *applier) rmdir(ctx context.Context, d *directory) {
 	}
 	var err error
 	if !a.DryRun {
-		err = ignoreNotExist(a.Client.Rmdir(ctx, d.parent.id, d.name))
+		err = errkind.IgnoreNotExist(a.Client.Rmdir(ctx, d.parent.id, d.name))
 	}
 	if eggs.KindOf(err) == eggs.NotEmpty && a.Mirror { // nobody else can change a replica
 		if err = a.removeGatewayEntries(ctx, d.id); err == nil {

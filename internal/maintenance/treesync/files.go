@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 )
 
 // A file that is being written counts as its size, up to copyBuffer, towards copyMemory. Both are in bytes.
@@ -134,5 +135,5 @@ func (a *applier) vacate(ctx context.Context, f *File) error {
 	if err := a.checkVacate(ctx, f); err != nil {
 		return err
 	}
-	return ignoreNotExist(a.Client.Unlink(ctx, f.Dir, f.Name, 0))
+	return errkind.IgnoreNotExist(a.Client.Unlink(ctx, f.Dir, f.Name, 0))
 }

@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/lru"
 	"eggsfs/wire"
 )
@@ -54,7 +55,7 @@ func (t *FilesTags) ofDir(ctx context.Context, dir eggs.InodeID) (changeable boo
 	}
 	a, err := t.stat(ctx, dir)
 	if err != nil {
-		return false, ignoreNotExist(err) // it is above the snapshot's root, and has been collected
+		return false, errkind.IgnoreNotExist(err) // it is above the snapshot's root, and has been collected
 	}
 	changeable = a.Policies.GetFiles().GetChangeable()
 	if a.Policies.GetFiles() == nil && a.Volume != a.Id && a.Owner != 0 {

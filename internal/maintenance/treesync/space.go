@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"eggsfs/client"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/spill"
 )
@@ -56,6 +57,6 @@ func eachFile(ctx context.Context, t Tree, temp *spill.Dir, visit func(*client.A
 			}
 			return page, temp.Err()
 		},
-		Listed: func(_ treewalk.Dir, err error) error { return ignoreNotExist(err) },
+		Listed: func(_ treewalk.Dir, err error) error { return errkind.IgnoreNotExist(err) },
 	}.Below(ctx, t.View, t.Root)
 }

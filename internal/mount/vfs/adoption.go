@@ -76,12 +76,6 @@ func (f *file) mayAdopt(a *client.Attr) bool {
 	})
 }
 
-// adoptionError is the error for a file that mayAdopt or guard has refused.
-func (f *file) adoptionError() error {
-	at := f.info().at
-	return &eggs.Error{Op: "fuse.open", Inode: at.dir, Name: at.name, Kind: eggs.Permission, Err: errDenied}
-}
-
 // isGuarded reports whether the sticky bit of the file's directory may keep its creator from replacing other files.
 func (f *file) isGuarded() bool {
 	at := f.info().at
@@ -96,11 +90,11 @@ func (f *file) isGuarded() bool {
 // neither have overwritten nor removed that. io is held.
 func (f *file) guard(next *client.Succession) (*client.Succession, error) {
 	at := f.info().at
-	e, err := f.fs.client.Lookup(f.fs.ctx, at.dir, at.name)
-	if ignoreNotExist(err) != nil {
+	e, err := f.fs.entryAt(f.fs.ctx, at)
+	if err != nil {
 		return nil, err
 	}
-	if err == nil && e.Attr != nil && e.Attr.UID != f.creator.uid {
+	if e.Attr != nil && e.Attr.UID != f.creator.uid {
 		if e.Target.Kind() != eggs.KindFile || !f.permits(f.creator, e.Attr, acl.Write) {
 			return nil, f.adoptionError()
 		}

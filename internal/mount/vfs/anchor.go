@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 )
 
 // The versions and locks of a file with hard links are at the entry of its anchor, its home. The rest of the package
@@ -72,16 +73,15 @@ func (fs *FS) findHome(ctx context.Context, id eggs.InodeID) (dentry, error) {
 	}
 	a, err := fs.client.Stat(ctx, id)
 	if eggs.KindOf(err) == eggs.NotExist || a.Links == 0 {
-		return dentry{}, ignoreNotExist(err)
+		return dentry{}, errkind.IgnoreNotExist(err)
 	}
 	return homeOf(&a, dentry{}), nil
 }
 
-func ignoreNotExist(err error) error {
-	if eggs.KindOf(err) == eggs.NotExist {
-		return nil
-	}
-	return err
+// entryAt is Backend.Lookup, but returns an empty entry for a free name.
+func (fs *FS) entryAt(ctx context.Context, at dentry) (client.Entry, error) {
+	e, err := fs.client.Lookup(ctx, at.dir, at.name)
+	return e, errkind.IgnoreNotExist(err)
 }
 
 // findLinked returns the current version of a changeable file that has lost the name at and has others, or nil. The
@@ -104,7 +104,7 @@ func (fs *FS) findLinked(ctx context.Context, at dentry, id, first eggs.InodeID)
 			return a, err
 		}
 	}
-	return nil, ignoreNotExist(err)
+	return nil, errkind.IgnoreNotExist(err)
 }
 
 // refreshLinks updates the link count in the attributes of a file that has unpublished changes. After an error they
@@ -118,13 +118,13 @@ func (f *file) refreshLinks(ctx context.Context) {
 	if !at.inAnchor() {
 		return
 	}
-	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
-	if ignoreNotExist(err) != nil {
+	e, err := f.fs.entryAt(ctx, at)
+	if err != nil {
 		return
 	}
 	f.meta.Lock()
 	defer f.meta.Unlock()
-	if f.attr.Anchor, f.attr.Links = at.dir, 0; err == nil {
+	if f.attr.Anchor, f.attr.Links = at.dir, 0; e.Attr != nil {
 		f.attr.Links, f.attr.Ctime = max(e.Attr.Links, 1), max(f.attr.Ctime, e.Attr.Ctime)
 	}
 }

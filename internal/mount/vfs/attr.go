@@ -340,7 +340,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		}
 	}
 	if (s.UID != nil || s.GID != nil || c.ClearSetID) && s.Mode == nil && !node.IsDir() {
-		if err := fs.dropSetID(c, &s, node, f); err != nil {
+		if err := fs.dropSetID(c, &s, node); err != nil {
 			return Attr{}, staleIfCollected(node, err)
 		}
 	}
@@ -428,10 +428,7 @@ func setAccess(a *client.Attr, s client.SetAttr) {
 
 // dropSetID clears the set-id bits, as a change of owner or content does on any system. The kernel leaves that to the
 // file system (HANDLE_KILLPRIV_V2), which saves it a request with every write.
-func (fs *FS) dropSetID(c Caller, s *client.SetAttr, id eggs.InodeID, f *file) error {
-	if f != nil {
-		id = f.node
-	}
+func (fs *FS) dropSetID(c Caller, s *client.SetAttr, id eggs.InodeID) error {
 	a, err := fs.nodeAttr(fs.ctx, id)
 	if err != nil {
 		return err

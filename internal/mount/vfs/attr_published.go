@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/errkind"
 )
 
 // sealPause is the pause before a change of a sealed version is repeated. A seal lasts for four commits.
@@ -92,8 +93,8 @@ func (fs *FS) currentVersion(ctx context.Context, at dentry, id eggs.InodeID, kn
 	*client.Attr, error,
 ) {
 	if at != (dentry{}) {
-		e, err := fs.client.Lookup(ctx, at.dir, at.name)
-		if ignoreNotExist(err) != nil {
+		e, err := fs.entryAt(ctx, at)
+		if err != nil {
 			return nil, err
 		}
 		if e.Attr != nil && (at.inAnchor() || areVersions(e.Attr, known)) {
@@ -108,7 +109,7 @@ func (fs *FS) currentVersion(ctx context.Context, at dentry, id eggs.InodeID, kn
 		if next == 0 {
 			a, err := fs.client.Stat(ctx, id)
 			if err != nil || a.Transient {
-				return nil, ignoreNotExist(err)
+				return nil, errkind.IgnoreNotExist(err)
 			}
 			return &a, nil
 		}

@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 )
 
 // A bind mount of a file holds its node, and the kernel opens that without a lookup. The node of a changeable file
@@ -12,28 +13,19 @@ import (
 // current content of their name, and writes to them would end with the last close. Opening them through a bind mount
 // fails. Through /proc/PID/fd, which also makes no lookup, the old content is what the caller asks for.
 
-// BindFinder is Processes that can find bind mounts. procfs.Inspector documents the method.
-type BindFinder interface {
-	HasBound(thread uint32, path string) (bound, known bool)
-}
-
 // checkBound follows an open that no lookup has preceded. It fails with Kind Stale if a bind mount would show old
 // content, or lose its writes.
 func (fs *FS) checkBound(ctx context.Context, h *Handle) error {
-	finder, ok := fs.procs.(BindFinder)
-	if !ok {
-		return nil
-	}
 	if outdated, err := fs.isOutdated(ctx, h); !outdated {
 		return err
 	}
 	n := fs.names.info(h.node)
 	path := fs.describe(n.shown)
-	bound, known := finder.HasBound(h.opener, "/"+path)
+	bound, known := fs.procs.HasBound(h.opener, "/"+path)
 	mayHaveOtherName := n.at.inAnchor() && !bound
 	mayBeLastRetry := h.file != nil && !h.file.isChangeable() // see package nodes
 	if (!known || mayHaveOtherName) && !mayBeLastRetry {      // a path in /proc needs another descriptor
-		bound = n.age() > walkTime && fs.inodes.handlesOf(h.node) <= 1
+		bound = n.age() > walkTime && fs.inodes.get(h.node).handles <= 1
 	}
 	if !bound {
 		return nil
@@ -76,7 +68,7 @@ func (fs *FS) followRename(ctx context.Context, node eggs.InodeID, lost dentry) 
 	first := fs.inodes.firstOf(node)
 	moved, err := fs.client.Moved(ctx, lost.dir, lost.name, first)
 	if !moved || err != nil {
-		return nil, ignoreNotExist(err)
+		return nil, errkind.IgnoreNotExist(err)
 	}
 	at, a, err := fs.searchVersion(ctx, lost.dir, first)
 	if a != nil {
@@ -88,6 +80,6 @@ func (fs *FS) followRename(ctx context.Context, node eggs.InodeID, lost dentry) 
 // mayHaveMissedVersion reports whether a node that is not open may have changed since its lookup, as that of a bind
 // mount may.
 func (fs *FS) mayHaveMissedVersion(node eggs.InodeID) bool {
-	return node.Kind() == eggs.KindFile && fs.inodes.handlesOf(node) == 0 &&
+	return node.Kind() == eggs.KindFile && fs.inodes.get(node).handles == 0 &&
 		!fs.names.followsLookup(node, fs.config.FileTimeout, false)
 }

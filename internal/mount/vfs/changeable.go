@@ -195,7 +195,5 @@ func (f *changeable) onLookup(ctx context.Context, at dentry, version *client.At
 // parts of the version that it began with.
 func (f *changeable) refresh(ctx context.Context) error { return f.advanceUnmapped(ctx, false) }
 
-func (f *changeable) listedNode(eggs.InodeID) eggs.InodeID { return f.node }
-
 // xattrLimit leaves space for the attributes that relate the file's versions.
 func (*changeable) xattrLimit() int { return client.MaxChangeableXattrBytes }

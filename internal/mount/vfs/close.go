@@ -72,7 +72,7 @@ func (f *file) release(h *Handle) {
 	f.pages.SetMappable(f.writers.Any((*Handle).mayMap))
 	if h.publishes && f.err == nil {
 		if err := f.apply(e); err != nil && c != nil && f.pages.WroteBack() { // it logs a failure
-			f.inode.lostMapping.Store(&err)
+			_ = f.fs.inodes.swapLostMapping(f.node, err)
 		}
 	}
 	if c != nil && f.writers.Handles() == 0 {

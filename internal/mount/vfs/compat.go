@@ -19,7 +19,8 @@ const maxFreeTries = 3
 // other. It asks the cluster only when there is an unpublished file that may be in it. From protocol 8 on, which also
 // shares locks, the file's registration has the shard refuse the removal instead.
 func (fs *FS) checkNoNewFiles(ctx context.Context, at dentry, other eggs.InodeID) error {
-	if fs.client.SharesLocks() || !fs.inodes.newOutside(at.dir, other) {
+	mayBeInside := func(f *file) bool { return f.at.dir != at.dir && f.at.dir != other && f.isListed() }
+	if fs.client.SharesLocks() || fs.inodes.where(mayBeInside) == nil {
 		return nil
 	}
 	e, err := fs.client.Lookup(ctx, at.dir, at.name)

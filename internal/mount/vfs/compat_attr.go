@@ -100,8 +100,8 @@ func (fs *FS) forEachVersion(node, id eggs.InodeID, change attrChange) error {
 // newestVersion returns the current version of the file that had the version id at a name, or nil.
 func (fs *FS) newestVersion(at dentry, id, first eggs.InodeID) (*client.Attr, error) {
 	if at.inAnchor() {
-		e, err := fs.client.Lookup(fs.ctx, at.dir, at.name)
-		return e.Attr, ignoreNotExist(err)
+		e, err := fs.entryAt(fs.ctx, at)
+		return e.Attr, err
 	}
 	a, err := fs.lookupVersion(fs.ctx, at, first)
 	if a == nil && err == nil { // another mount may have linked the file, and removed this name

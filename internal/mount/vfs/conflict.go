@@ -79,9 +79,7 @@ func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
 		a, err = f.locate(ctx)
 	case !f.claim.Now().Displaces() && !f.isExclusive():
 		var e client.Entry
-		if e, err = f.fs.client.Lookup(ctx, at.dir, at.name); eggs.KindOf(err) == eggs.NotExist {
-			err = nil
-		}
+		e, err = f.fs.entryAt(ctx, at)
 		a = e.Attr
 	}
 	if err != nil {
@@ -241,9 +239,4 @@ func (f *file) orphanError() error {
 		return f.staleError(eggs.E("", eggs.Conflict, "another mount has removed the file, which a lock may protect"))
 	}
 	return nil
-}
-
-func (f *file) staleError(cause error) error {
-	at := f.info().at
-	return &eggs.Error{Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Stale, Err: cause}
 }

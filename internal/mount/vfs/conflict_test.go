@@ -307,7 +307,7 @@ func TestCloseBesideIdleHandle(t *testing.T) {
 		m.ok(m.open("f", unix.O_WRONLY).Flush(Caller{}, 0))
 		h := m.open("f", toAppend)
 		m.append(h, "line\n")
-		m.setProcesses(stillHeld{})
+		m.procs = stillHeld{}
 		m.ok(h.Flush(Caller{}, 0))
 		m.published("f", "line\n")
 	})

@@ -190,7 +190,7 @@ func (fs *FS) rename(ctx context.Context, c Caller, from, to dentry, noReplace b
 	if err := fs.checkNoNewFiles(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err // a directory that is not empty is not replaced
 	}
-	if err := fs.takeLostMapping(from); err != nil {
+	if err := fs.inodes.swapLostMapping(fs.names.nodeAt(from), nil); err != nil {
 		return err
 	}
 	if err := locked.publishAnnounced(from); err != nil {
@@ -255,15 +255,14 @@ func (fs *FS) exchange(ctx context.Context, c Caller, a, b dentry) (err error) {
 // renameNew changes the name that a new file will be published under. Other mounts see neither the old name nor the new
 // one before that. io is held.
 func (fs *FS) renameNew(ctx context.Context, c Caller, f *file, to dentry, noReplace bool) error {
-	e, err := fs.client.Lookup(ctx, to.dir, to.name)
-	there := err == nil
-	if err != nil && eggs.KindOf(err) != eggs.NotExist {
+	e, err := fs.entryAt(ctx, to)
+	there := e.Target != 0
+	switch {
+	case err != nil:
 		return err
-	}
-	if noReplace && there {
+	case noReplace && there:
 		return eggs.Exist
-	}
-	if there && e.Target.IsDir() {
+	case e.Target.IsDir():
 		return eggs.IsDir
 	}
 	wasExclusive := f.isExclusive()

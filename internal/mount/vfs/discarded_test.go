@@ -37,7 +37,7 @@ func TestOverwriteOfDiscardedReplacement(t *testing.T) {
 		a.has("f", "last")
 
 		a.Forget(loser.node, 100)
-		if a.inodes.get(loser.node) != nil {
+		if a.inodes.recordOf(loser.node) != nil {
 			t.Error("the node has a record after its FORGET")
 		}
 	})

@@ -152,6 +152,17 @@ func (fs *FS) newFile(node eggs.InodeID, b binding, c claim.State) *file {
 	}}
 }
 
+// errorOf returns an error that names the file.
+func (f *file) errorOf(op string, kind eggs.Kind, cause error) error {
+	at := f.info().at
+	return &eggs.Error{Op: op, Inode: at.dir, Name: at.name, Kind: kind, Err: cause}
+}
+
+func (f *file) staleError(cause error) error { return f.errorOf("fuse.publish", eggs.Stale, cause) }
+func (f *file) adoptionError() error         { return f.errorOf("fuse.open", eggs.Permission, errDenied) }
+
+func (f *file) leaseLostError() error { return f.errorOf("fuse.publish", eggs.Evicted, errLeaseLost) }
+
 // ino returns the inode number by which /proc shows the open file.
 func (f *file) ino() uint64 { return nodes.Ino(f.node) }
 

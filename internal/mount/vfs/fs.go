@@ -8,6 +8,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/time/rate"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -43,6 +44,8 @@ type Processes interface {
 	OverridesAppend(thread uint32) bool
 	Groups(thread, uid uint32) (groups []uint32, known bool)
 	Mapped(pids []uint32, ino uint64) bool
+	MappedInodes(pid uint32) (inodes map[uint64]bool, ok bool)
+	HasBound(thread uint32, path string) (bound, known bool)
 }
 
 // Config configures an FS. Only the fields that name a default are optional.
@@ -96,19 +99,19 @@ type FS struct {
 	config Config
 	log    *slog.Logger
 
-	mappings MappingLister // procs, if it is one
-	maxWrite int64         // bytes of the largest write request
+	maxWrite int64 // bytes of the largest write request
 
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	inodes    *inodeTable
-	names     *knownNodes
-	nodes     *nodes.Table
-	vias      *lru.Cache[eggs.InodeID, dentry]  // by anchor: see viaOf
-	explained *lru.Cache[explanation, struct{}] // what has been logged
-	locks     locks
-	outcome   outcome
+	inodes     *inodeTable
+	names      *knownNodes
+	nodes      *nodes.Table
+	vias       *lru.Cache[eggs.InodeID, dentry]  // by anchor: see viaOf
+	explained  *lru.Cache[explanation, struct{}] // what has been logged
+	unmappable rate.Sometimes
+	locks      locks
+	outcome    outcome
 
 	paths     *pathCheck
 	unsettled unsettled
@@ -126,15 +129,13 @@ type FS struct {
 func New(c Config) *FS {
 	ctx, cancel := context.WithCancel(context.Background())
 	fs := &FS{
-		client: c.Backend, kernel: c.Kernel, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
-		inodes: newInodeTable(), maxWrite: MaxWrite,
-		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
+		client: c.Backend, kernel: c.Kernel, procs: c.Processes, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
+		inodes: newInodeTable(), maxWrite: MaxWrite, unmappable: rate.Sometimes{Interval: unmappableInterval},
 	}
 	fs.inodes.pages = pagecache.Cache{Kernel: c.Kernel, Context: ctx, Log: c.Logger}
 	fs.names, fs.nodes = fs.inodes.known, fs.inodes.nodes
 	fs.vias, _ = lru.New[eggs.InodeID, dentry](capacity.Of(maxHints)) // the sizes are positive
 	fs.explained, _ = lru.New[explanation, struct{}](capacity.Of(maxHints))
-	fs.setProcesses(c.Processes)
 	fs.paths = &pathCheck{fs: fs, dirs: map[eggs.InodeID]shownDir{}, byName: map[dentry]eggs.InodeID{}}
 	fs.unsettled.fs = fs
 	fs.refusals.fs, fs.refusals.byName = fs, map[refusalKey]*refusal{}
@@ -144,12 +145,6 @@ func New(c Config) *FS {
 	}
 	go fs.pollLoop()
 	return fs
-}
-
-// setProcesses looks for the optional interface once, so that no request has to.
-func (fs *FS) setProcesses(p Processes) {
-	fs.procs = p
-	fs.mappings, _ = p.(MappingLister)
 }
 
 // Context is canceled by Close, and at the end of Shutdown.
@@ -169,7 +164,7 @@ type Stats struct {
 
 // Stats returns the current counters.
 func (fs *FS) Stats() Stats {
-	return Stats{fs.inodes.count(), fs.cacheHits.Load(), fs.cacheMisses.Load()}
+	return Stats{len(fs.inodes.all()), fs.cacheHits.Load(), fs.cacheMisses.Load()}
 }
 
 // create starts a file in the cluster. Its writer outlives a failed Close.

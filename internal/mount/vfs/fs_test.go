@@ -38,7 +38,7 @@ func (noKernel) StorePage(eggs.InodeID, int64, []byte)      {}
 // blind answers as /proc does for another pid namespace, but knows that nothing is mapped.
 type blind struct{ *procfs.Inspector }
 
-func (blind) MappedInodes(uint32) (map[uint64]bool, bool) { return nil, true }
+func (blind) MappedInodes(uint32) (map[uint64]bool, bool) { return map[uint64]bool{}, true }
 
 func (blind) Mapped([]uint32, uint64) bool          { return false }
 func (blind) Forks() uint64                         { return 0 }

@@ -2,10 +2,8 @@ package vfs
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"eggsfs/client"
@@ -18,11 +16,10 @@ import (
 type inodeTable struct {
 	mu          sync.RWMutex
 	byNode      map[eggs.InodeID]*inode
-	known       *knownNodes               // the lookups of files are counted with mu held
-	opened      map[eggs.InodeID]struct{} // nodes that have had a handle, and so may have pages
-	nodes       *nodes.Table              // its calls of use are made with mu held
-	files       map[dentry][]*file        // names.go
-	openNames   map[dentry]*openName      // open_names.go
+	known       *knownNodes          // the lookups of files are counted with mu held
+	nodes       *nodes.Table         // its calls of use are made with mu held
+	files       map[dentry][]*file   // names.go
+	openNames   map[dentry]*openName // open_names.go
 	drafts      map[eggs.InodeID]standIn
 	pages       pagecache.Cache
 	lookedUp    map[*file]*time.Timer // placeholders that have a handle for their lookup, and its end
@@ -40,10 +37,10 @@ type inode struct {
 	first   eggs.InodeID // of the file whose versions it shows; 0: the node itself
 	pages   *pagecache.Node
 
-	finished    atomic.Bool           // its open file began as a published write-once file with content
-	standIn     *standIn              // may be nil
-	unused      bool                  // its open file was first published under another id, as after a lost race
-	lostMapping atomic.Pointer[error] // why the writes of a mapping were not published at its end
+	finished    bool     // its open file began as a published write-once file with content
+	standIn     *standIn // may be nil
+	unused      bool     // its open file was first published under another id, as after a lost race
+	lostMapping error    // why the writes of a mapping were not published at its end
 }
 
 // standIn describes the node of a write-once replacement that is neither an open file nor a version. Either it waits
@@ -60,7 +57,7 @@ func newInodeTable() *inodeTable {
 	t := &inodeTable{
 		byNode: map[eggs.InodeID]*inode{}, files: map[dentry][]*file{}, openNames: map[dentry]*openName{},
 		open: map[*file]struct{}{}, known: newKnownNodes(), drafts: map[eggs.InodeID]standIn{},
-		lookedUp: map[*file]*time.Timer{}, opened: map[eggs.InodeID]struct{}{},
+		lookedUp: map[*file]*time.Timer{},
 	}
 	t.nodes = nodes.New(t.use)
 	return t
@@ -103,12 +100,7 @@ func nodeOf(a *client.Attr) eggs.InodeID { return cmp.Or(a.First, a.ID) }
 
 // firstOf returns the first version of the file that a node shows.
 func (t *inodeTable) firstOf(node eggs.InodeID) eggs.InodeID {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if n := t.byNode[node]; n != nil && n.first != 0 {
-		return n.first
-	}
-	return nodes.Base(node)
+	return cmp.Or(t.get(node).first, nodes.Base(node))
 }
 
 // assign makes n the node of a file until the kernel forgets it. mu is held.
@@ -142,44 +134,30 @@ func (t *inodeTable) prune(n *inode) {
 		return
 	}
 	forgotten := t.known.info(n.id).lookups == 0
-	if forgotten {
-		delete(t.opened, n.id)
-	}
 	if forgotten || n.version == 0 && n.first == 0 && n.standIn == nil && n.pages.Valid() {
 		t.unassign(n)
 		delete(t.byNode, n.id)
 	}
 }
 
-// get returns the record of a node, or nil.
-func (t *inodeTable) get(node eggs.InodeID) *inode {
+// get returns a copy of a node's record, or the zero value.
+func (t *inodeTable) get(node eggs.InodeID) inode {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.byNode[node]
+	if n := t.byNode[node]; n != nil {
+		return *n
+	}
+	return inode{}
 }
 
 // file returns the open file of a node, or nil.
-func (t *inodeTable) file(node eggs.InodeID) *file {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return t.fileLocked(node)
-}
+func (t *inodeTable) file(node eggs.InodeID) *file { return t.get(node).file }
 
 func (t *inodeTable) fileLocked(node eggs.InodeID) *file {
 	if n := t.byNode[node]; n != nil {
 		return n.file
 	}
 	return nil
-}
-
-// handlesOf returns how many handles a node has.
-func (t *inodeTable) handlesOf(node eggs.InodeID) int {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if n := t.byNode[node]; n != nil {
-		return n.handles
-	}
-	return 0
 }
 
 // retain counts one more handle in the open file of a node, if there is one.
@@ -199,7 +177,7 @@ func (t *inodeTable) insert(f *file) {
 	f.inode.file, t.open[f] = f, struct{}{}
 	delete(t.drafts, f.node)
 	f.inode.standIn = nil
-	f.inode.finished.Store(false)
+	f.inode.finished = false
 	f.pages = f.inode.pages
 	f.pages.Opened()
 	if f.state.unpublished() {
@@ -234,37 +212,27 @@ func (t *inodeTable) remove(f *file) bool {
 	return true
 }
 
-// count returns the number of open files.
-func (t *inodeTable) count() int {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return len(t.open)
-}
-
 // all lists the open files.
-func (t *inodeTable) all() []*file {
+func (t *inodeTable) all() []*file { return t.where(func(*file) bool { return true }) }
+
+// where lists some open files. match is called with mu held.
+func (t *inodeTable) where(match func(*file) bool) (list []*file) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return slices.Collect(maps.Keys(t.open))
+	for f := range t.open {
+		if match(f) {
+			list = append(list, f)
+		}
+	}
+	return list
 }
 
 // versionOf returns the version that a node without an open file shows.
 func (t *inodeTable) versionOf(node eggs.InodeID) eggs.InodeID {
-	id, _ := t.knownVersion(node)
-	return id
-}
-
-// knownVersion is versionOf, and also reports whether the file is known to have changed.
-func (t *inodeTable) knownVersion(node eggs.InodeID) (id eggs.InodeID, changed bool) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if n := t.byNode[node]; n != nil && n.version != 0 {
-		return n.version, true
+	if draft := t.standIn(node).draft; draft != nil {
+		return draft.replaced
 	}
-	if draft := t.drafts[node].draft; draft != nil {
-		return draft.replaced, false
-	}
-	return nodes.Base(node), false
+	return cmp.Or(t.get(node).version, nodes.Base(node))
 }
 
 // setVersion records the version that the kernel is about to be told of. It reports whether the version is new, and the
@@ -316,27 +284,17 @@ func (t *inodeTable) countLookup(f *file) {
 		published = f.at
 	}
 	t.known.count(f.node, FileType(f.node, nil), published, f.fs.viaOf(f.at))
+	t.known.update(f.node, func(n *knownNode) { n.opened = true })
 	if t.byNode[f.node] == nil {
 		t.byNode[f.node] = f.inode
 	}
-}
-
-// mayHavePages reports whether a node has been opened since the kernel last forgot it.
-func (t *inodeTable) mayHavePages(node eggs.InodeID) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	_, is := t.opened[node]
-	return is
 }
 
 // forget subtracts lookups. After the last one the kernel has neither the node nor its pages.
 func (t *inodeTable) forget(node eggs.InodeID, lookups uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.known.forget(node, lookups) {
-		return
-	}
-	delete(t.opened, node)
+	t.known.forget(node, lookups)
 	if n := t.byNode[node]; n != nil {
 		t.prune(n)
 	}

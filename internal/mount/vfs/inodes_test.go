@@ -45,12 +45,12 @@ func TestRecordOutlivesInvalidation(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		h := m.open("log", toAppend)
 		m.ok(h.Flush(Caller{}, 0))
-		n := m.inodes.get(h.node)
+		n := m.inodes.recordOf(h.node)
 		m.Pages().Kernel = hookedKernel{invalidating: h.Release}
 		n.pages.Outdated()
 		n.pages.Settle(pagecache.Open)
-		if m.inodes.count() != 0 || m.inodes.get(h.node) != n {
-			m.t.Errorf("%d open files and record %p, want 0 and %p", m.inodes.count(), m.inodes.get(h.node), n)
+		if len(m.inodes.all()) != 0 || m.inodes.recordOf(h.node) != n {
+			m.t.Errorf("%d open files and record %p, want 0 and %p", len(m.inodes.all()), m.inodes.recordOf(h.node), n)
 		}
 	})
 }
@@ -71,4 +71,11 @@ func TestForgetOfEarlierLookup(t *testing.T) {
 			m.t.Errorf("size %d, %v; want 8", a.Size, err)
 		}
 	})
+}
+
+// recordOf returns the record of a node, or nil.
+func (t *inodeTable) recordOf(node eggs.InodeID) *inode {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.byNode[node]
 }

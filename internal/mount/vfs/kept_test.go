@@ -54,7 +54,7 @@ func TestReaderKeepsVersion(t *testing.T) {
 		for _, h := range []*Handle{first, second, third} {
 			m.Forget(h.node, 100)
 		}
-		if t := m.inodes; len(t.byNode)+len(t.known.byNode)+len(t.known.byName)+len(t.opened) != 0 {
+		if t := m.inodes; len(t.byNode)+len(t.known.byNode)+len(t.known.byName) != 0 {
 			m.t.Errorf("after FORGET there are records: %v, %v", t.byNode, t.known.byNode)
 		}
 		if node := m.nodes.Of(first.node); node != first.node {

@@ -27,6 +27,7 @@ type knownNode struct {
 	shown    dentry // the name that the kernel was given last
 	shownAt  int64  // when, in ns since 1970
 	unopened uint32 // recent lookups that no OPEN has followed
+	opened   bool   // it has had a handle, and so may have pages
 	fileType uint32 // the S_IFMT bits
 
 	links map[dentry]struct{} // of a file with hard links: its names in byName. knownNodes.mu guards the entries
@@ -76,14 +77,23 @@ func (k *knownNodes) count(node eggs.InodeID, fileType uint32, at, shown dentry)
 	k.setName(node, shown)
 }
 
-// addLink records a name of a file with hard links. count may have got that of a concurrent lookup instead.
-func (k *knownNodes) addLink(node eggs.InodeID, at dentry) {
+// update changes the record of a node with mu held, and reports false if the kernel does not know the node.
+func (k *knownNodes) update(node eggs.InodeID, change func(*knownNode)) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if n := k.byNode[node]; n != nil {
+	n := k.byNode[node]
+	if n != nil {
+		change(n)
+	}
+	return n != nil
+}
+
+// addLink records a name of a file with hard links. count may have got that of a concurrent lookup instead.
+func (k *knownNodes) addLink(node eggs.InodeID, at dentry) {
+	k.update(node, func(*knownNode) {
 		k.keepLinks(node)
 		k.setName(node, at)
-	}
+	})
 }
 
 // keepLinks makes a known node keep each name until the kernel drops it. mu is held.
@@ -144,15 +154,14 @@ func (k *knownNodes) dropName(node eggs.InodeID, at dentry) {
 	}
 }
 
-// forget subtracts lookups, and reports whether none is left.
-func (k *knownNodes) forget(node eggs.InodeID, lookups uint64) bool {
+// forget subtracts lookups.
+func (k *knownNodes) forget(node eggs.InodeID, lookups uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch n := k.byNode[node]; {
 	case n == nil:
 	case n.lookups > lookups:
 		n.lookups -= lookups
-		return false
 	default:
 		k.move(node, dentry{}, dentry{})
 		for at := range n.links {
@@ -160,7 +169,6 @@ func (k *knownNodes) forget(node eggs.InodeID, lookups uint64) bool {
 		}
 		delete(k.byNode, node)
 	}
-	return true
 }
 
 // info returns a copy of a node's record, or the zero value.
@@ -181,11 +189,7 @@ func (k *knownNodes) get(node eggs.InodeID) (dentry, bool) {
 
 // put changes the result of get. It ignores an id that is no node of the kernel.
 func (k *knownNodes) put(node eggs.InodeID, at dentry) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if n := k.byNode[node]; n != nil {
-		k.move(node, at, n.shown)
-	}
+	k.update(node, func(n *knownNode) { k.move(node, at, n.shown) })
 }
 
 // nodeAt returns the node that the kernel was given last for a name or a home, or 0.
@@ -259,14 +263,7 @@ func (fs *FS) RepeatLookup(dir eggs.InodeID, name string) (node eggs.InodeID, fi
 
 // AddLookups counts further lookups of a node, and reports false if the kernel has forgotten it.
 func (fs *FS) AddLookups(node eggs.InodeID, lookups uint64) bool {
-	k := fs.names
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	n := k.byNode[node]
-	if n != nil {
-		n.lookups += lookups
-	}
-	return n != nil
+	return fs.names.update(node, func(n *knownNode) { n.lookups += lookups })
 }
 
 // nameOfVersion returns the name of the version id, which a request for node leads to.

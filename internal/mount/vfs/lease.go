@@ -283,12 +283,6 @@ func (f *file) transferLease(ctx context.Context, l *registration.Lease, m write
 	return nil
 }
 
-// leaseLostError is the error of changes that cannot be published after an eviction.
-func (f *file) leaseLostError() error {
-	at := f.info().at
-	return &eggs.Error{Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Evicted, Err: errLeaseLost}
-}
-
 // nameLease adds to next the lease under which the file is linked. Write-behind skips the fence, so it needs a lease
 // that is trusted and has no rivals. io is held.
 func (f *file) nameLease(next *client.Succession) {
@@ -312,9 +306,9 @@ func (f *file) afterLostRace(next *client.Succession) error {
 	if l == nil {
 		return nil
 	}
-	e, err := f.fs.client.Lookup(f.fs.ctx, at.dir, at.name)
+	e, err := f.fs.entryAt(f.fs.ctx, at)
 	switch {
-	case ignoreNotExist(err) != nil:
+	case err != nil:
 		return err
 	case e.Target != next.Replaces:
 		return f.endReservationIfTaken(f.fs.ctx)
@@ -331,8 +325,8 @@ func (f *file) endReservationIfTaken(ctx context.Context) error {
 	if !f.isExclusive() || f.retaken {
 		return nil
 	}
-	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
-	if ignoreNotExist(err) != nil {
+	e, err := f.fs.entryAt(ctx, at)
+	if err != nil {
 		return err
 	}
 	if e.Target != 0 {
@@ -375,9 +369,9 @@ func (f *file) verifyName(ctx context.Context, at dentry) bool {
 	if leased.Kind == writelease.WriteOnce {
 		expected = leased.File
 	}
-	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
+	e, err := f.fs.entryAt(ctx, at)
 	mayHaveMoved := e.Target == 0 && (!leased.Rights.IsAll() || !leased.Creates) // after a rival's publish
-	if ignoreNotExist(err) != nil || e.Target == expected && !mayHaveMoved {
+	if err != nil || e.Target == expected && !mayHaveMoved {
 		return true
 	}
 	_ = f.updateName() // the publish finds out otherwise

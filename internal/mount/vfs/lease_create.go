@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
 )
@@ -184,7 +185,7 @@ func (f *changeable) continuesName(ctx context.Context, theirs *client.Attr) (bo
 	if s.Version != 0 {
 		created, err := f.fs.client.Stat(ctx, s.Version)
 		if err != nil || nodeOf(&created) == nodeOf(theirs) { // a later version may have let it be collected
-			return true, ignoreNotExist(err)
+			return true, errkind.IgnoreNotExist(err)
 		}
 	}
 	f.loseName(claim.Removed, causeDisplaced)

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
 )
@@ -80,7 +81,7 @@ func (f writeOnce) checkStillEmpty(ctx context.Context, newest eggs.InodeID) err
 	if a.Size > 0 || f.id != 0 && f.body.Size() > 0 && f.stage == inPlace {
 		return errSecondWriter
 	}
-	return ignoreNotExist(err)
+	return errkind.IgnoreNotExist(err)
 }
 
 // leaseByName gives a file without changes a lease on whatever has its name, unless it has one. io is held.
@@ -211,7 +212,8 @@ func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
 		case (now.Lost || f.retaken) && e.Target != 0:
 			return e, f.giveUp(f.leaseLostError(), false)
 		case e.Target.IsDir() && f.body.Size() > 0: // the name can have no version that would keep the content
-			return e, f.giveUp(f.errorOf("fuse.publish", eggs.IsDir, "a directory has taken the name"), false)
+			cause := errors.New("a directory has taken the name")
+			return e, f.giveUp(f.errorOf("fuse.publish", eggs.IsDir, cause), false)
 		case to == at && e.Target == 0:
 			f.loseName(claim.MovedAway, "another client has moved it, and this mount has not found it")
 		default:
@@ -229,9 +231,9 @@ func (f writeOnce) locate(ctx context.Context) (client.Entry, error) {
 //	its old name, and no entry            it was moved out of reach
 func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (dentry, client.Entry, error) {
 	fs, at := f.fs, f.info().at
-	e, err := fs.client.Lookup(ctx, at.dir, at.name)
+	e, err := fs.entryAt(ctx, at)
 	switch {
-	case ignoreNotExist(err) != nil:
+	case err != nil:
 		return at, e, err
 	case at.inAnchor() && e.Target == 0:
 		return dentry{}, e, nil
@@ -242,12 +244,12 @@ func (f writeOnce) find(ctx context.Context, id eggs.InodeID, lastName string) (
 	}
 	a, err := fs.client.Stat(ctx, id)
 	if err != nil || a.Transient {
-		return dentry{}, e, ignoreNotExist(err)
+		return dentry{}, e, errkind.IgnoreNotExist(err)
 	}
 	if home := homeOf(&a, at); home.inAnchor() {
 		linked, err := fs.client.Lookup(ctx, home.dir, home.name)
 		if err != nil {
-			return dentry{}, e, ignoreNotExist(err)
+			return dentry{}, e, errkind.IgnoreNotExist(err)
 		}
 		return home, linked, nil
 	}

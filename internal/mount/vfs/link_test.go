@@ -439,7 +439,7 @@ func TestLinkOfTornFile(t *testing.T) {
 	runLinksIn(t, false, func(m, other *lockMount) {
 		h := m.open("torn", unix.O_WRONLY)
 		m.write(h, "half")
-		m.setProcesses(crashing{m.processes})
+		m.procs = crashing{m.processes}
 		m.ok(h.Flush(Caller{}, 1))
 		if err := m.link("torn", "b"); err != ErrNoLink {
 			m.t.Errorf("link: %v, want %v", err, ErrNoLink)

@@ -21,12 +21,9 @@ var errMovedAway = eggs.E("", eggs.Conflict, "another mount has moved the file, 
 // lookupVersion returns what has a name, if that is a version of the file whose first version is first. Otherwise it
 // returns nil.
 func (fs *FS) lookupVersion(ctx context.Context, at dentry, first eggs.InodeID) (*client.Attr, error) {
-	e, err := fs.client.Lookup(ctx, at.dir, at.name)
-	switch {
-	case err != nil && eggs.KindOf(err) != eggs.NotExist:
+	e, err := fs.entryAt(ctx, at)
+	if err != nil || e.Attr == nil || nodeOf(e.Attr) != first {
 		return nil, err
-	case err != nil || e.Attr == nil || nodeOf(e.Attr) != first:
-		return nil, nil
 	}
 	return e.Attr, nil
 }

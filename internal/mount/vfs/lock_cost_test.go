@@ -68,7 +68,7 @@ func TestLockCostIsIndependentOfOtherLocks(t *testing.T) {
 			runMounts(t, true, func(a, b *lockMount) {
 				var calls atomic.Int64
 				b.setBackend(countedClient{b.api, &calls})
-				b.setProcesses(countedProcesses{b.processes, &calls})
+				b.procs = countedProcesses{b.processes, &calls}
 				var costs [files]int64
 				var held []*Handle
 				for i := range uint32(files) {

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/mount/claim"
 	"eggsfs/internal/mount/closing"
 	"eggsfs/internal/mount/pagecache"
@@ -213,10 +214,7 @@ func (f writeOnce) adoptNewest(ctx context.Context, name *openName) error {
 	if adopts {
 		f.fs.Pages().Drop(f.node)
 	}
-	if eggs.KindOf(err) == eggs.NotExist {
-		return nil
-	}
-	return err
+	return errkind.IgnoreNotExist(err)
 }
 
 // adopt makes a finished file the content, as if that had been opened. io is held.

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 )
 
 // Locks belong to names, but another mount may rename or remove a locked file without knowing of them. The ids of the
@@ -110,7 +111,7 @@ func (t *locks) movedTo(ctx context.Context, h *Handle) (dentry, error) {
 		return dentry{}, nil
 	}
 	e, err := fs.client.Lookup(ctx, at.dir, at.name) // it may be overwritten, and shares the locks of the new version
-	return homeOf(e.Attr, dentry{}), ignoreNotExist(err)
+	return homeOf(e.Attr, dentry{}), errkind.IgnoreNotExist(err)
 }
 
 // follow returns the name of the file id, which was last seen at a name, or the zero value. ids are its other versions.
@@ -135,7 +136,7 @@ func (t *locks) findLink(ctx context.Context, at dentry, id eggs.InodeID, ids []
 	home dentry, there bool, err error,
 ) {
 	switch e, err := t.fs.client.Lookup(ctx, at.dir, at.name); {
-	case ignoreNotExist(err) != nil:
+	case errkind.IgnoreNotExist(err) != nil:
 		return dentry{}, false, err
 	case isAnyOf(e.Attr, ids):
 		return homeOf(e.Attr, dentry{}), true, nil

@@ -42,17 +42,11 @@ func (t *locks) scopeOf(locked *openName, pid uint32) lockScope {
 
 // files returns some files of the scope, in the order of their nodes. which is called with inodeTable.mu held.
 func (s lockScope) files(which func(*file) bool) (list []*file) {
-	t := s.fs.inodes
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	for f := range t.open {
-		if f.standing() != claim.Pending && which(f) && (f.inode.name == s.locked ||
-			slices.ContainsFunc(s.locked.share.names, func(at dentry) bool {
-				return at.dir == f.at.dir || at.dir == f.shownName().dir
-			})) {
-			list = append(list, f)
-		}
-	}
+	list = s.fs.inodes.where(func(f *file) bool {
+		isBeside := func(at dentry) bool { return at.dir == f.at.dir || at.dir == f.shownName().dir }
+		return which(f) && f.standing() != claim.Pending &&
+			(f.inode.name == s.locked || slices.ContainsFunc(s.locked.share.names, isBeside))
+	})
 	slices.SortFunc(list, func(a, b *file) int { return cmp.Compare(a.node, b.node) })
 	return list
 }
@@ -92,7 +86,7 @@ func (s lockScope) behind(ctx context.Context) ([]*file, error) {
 			return c != nil && (tenure == 0 || c.checkedIn.Load() != tenure || !f.pages.Valid()) &&
 				f.at.dir == at.dir && f.inode.name != s.locked
 		})
-		targetOf, err := targetsIn(ctx, s.fs.client, at.dir, len(unchecked))
+		targetOf, err := targetsIn(ctx, s.fs, at.dir, len(unchecked))
 		if err != nil {
 			return nil, err
 		}
@@ -119,10 +113,10 @@ func (s lockScope) uncheck() {
 }
 
 // targetsIn returns a function that finds what a name refers to, or 0. It is about to be asked for n names of dir.
-func targetsIn(ctx context.Context, b Backend, dir eggs.InodeID, n int) (func(dentry) (eggs.InodeID, error), error) {
+func targetsIn(ctx context.Context, fs *FS, dir eggs.InodeID, n int) (func(dentry) (eggs.InodeID, error), error) {
 	listed, complete := map[string]eggs.InodeID{}, n > maxLookups
 	if complete {
-		for page, err := range client.EntryPages(ctx, b, dir, min(n*namesPerLookup, nextPage), false) {
+		for page, err := range client.EntryPages(ctx, fs.client, dir, min(n*namesPerLookup, nextPage), false) {
 			if err != nil && eggs.KindOf(err) != eggs.NotExist {
 				return nil, err
 			}
@@ -138,10 +132,7 @@ func targetsIn(ctx context.Context, b Backend, dir eggs.InodeID, n int) (func(de
 		if target, ok := listed[at.name]; at.dir == dir && (ok || complete) {
 			return target, nil
 		}
-		e, err := b.Lookup(ctx, at.dir, at.name)
-		if eggs.KindOf(err) == eggs.NotExist {
-			return 0, nil
-		}
+		e, err := fs.entryAt(ctx, at)
 		return e.Target, err
 	}, nil
 }

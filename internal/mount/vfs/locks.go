@@ -37,8 +37,6 @@ type locks struct {
 	shared  map[*openName]struct{} // files that have a share
 	cluster clusterLocks
 	moves   recentMoves
-
-	unmappable mappingNotice
 }
 
 func (t *locks) init(fs *FS) {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/closing"
@@ -52,11 +51,7 @@ type mode interface {
 	// refresh adopts the newest version that another mount has published.
 	refresh(ctx context.Context) error
 
-	// These need no lock.
-
-	// listedNode returns the node that a listing shows, given the id of what was published last.
-	listedNode(id eggs.InodeID) eggs.InodeID
-	// xattrLimit returns how many bytes the extended attributes may have.
+	// xattrLimit returns how many bytes the extended attributes may have. It needs no lock.
 	xattrLimit() int
 }
 

@@ -1,60 +1,29 @@
 package vfs
 
-import "sync"
+import (
+	"context"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+)
 
 // ioMutex is a first-come, first-served reader/writer lock that may be held across network requests. Unlike with
 // sync.RWMutex, testing/synctest counts its waiters as durably blocked, so that a test's clock can advance.
 type ioMutex struct {
-	mu            sync.Mutex
-	changed       sync.Cond
-	next, serving uint64 // tickets
-	readers       int
+	once  sync.Once
+	turns semaphore.Weighted
 }
 
-// acquire waits for the caller's turn. A writer keeps the turn until Unlock; a reader passes it on at once.
-func (m *ioMutex) acquire(write bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.changed.L == nil {
-		m.changed.L = &m.mu
-	}
-	ticket := m.next
-	m.next++
-	for m.serving != ticket || write && m.readers > 0 {
-		m.changed.Wait()
-	}
-	if !write {
-		m.readers++
-		m.serving++
-		m.changed.Broadcast()
-	}
+// exclusive is the weight of a writer, which exceeds any number of readers.
+const exclusive = 1 << 40
+
+func (m *ioMutex) sem() *semaphore.Weighted {
+	m.once.Do(func() { m.turns = *semaphore.NewWeighted(exclusive) })
+	return &m.turns
 }
 
-func (m *ioMutex) Lock()  { m.acquire(true) }
-func (m *ioMutex) RLock() { m.acquire(false) }
-
-// TryLock is Lock unless that would wait.
-func (m *ioMutex) TryLock() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	free := m.serving == m.next && m.readers == 0
-	if free {
-		m.next++
-	}
-	return free
-}
-
-func (m *ioMutex) Unlock() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.serving++
-	m.changed.Broadcast()
-}
-
-func (m *ioMutex) RUnlock() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.readers--; m.readers == 0 {
-		m.changed.Broadcast()
-	}
-}
+func (m *ioMutex) Lock()         { _ = m.sem().Acquire(context.Background(), exclusive) }
+func (m *ioMutex) RLock()        { _ = m.sem().Acquire(context.Background(), 1) }
+func (m *ioMutex) TryLock() bool { return m.sem().TryAcquire(exclusive) }
+func (m *ioMutex) Unlock()       { m.turns.Release(exclusive) }
+func (m *ioMutex) RUnlock()      { m.turns.Release(1) }

@@ -107,41 +107,18 @@ func (fs *FS) visible(at dentry, pid uint32) (f *file, replaces bool) {
 // changeable file that was renamed over another one, which another mount may remove. inodeTable.mu is held.
 func (f *file) isListed() bool {
 	isNew := f.state.unpublished() && !f.claim.Now().Taken
-	return f.standing() != claim.Pending && (isNew || f.mode().visibility() == toAll)
+	return f.standing() == claim.Named && (isNew || f.mode().visibility() == toAll)
 }
 
 // newIn lists the unpublished files with new names in a directory.
 func (t *inodeTable) newIn(dir eggs.InodeID) []*file {
 	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if t.unpublished == 0 {
+	none := t.unpublished == 0
+	t.mu.RUnlock()
+	if none {
 		return nil
 	}
-	var list []*file
-	for at, here := range t.files {
-		for _, f := range here {
-			if at.dir == dir && f.isListed() {
-				list = append(list, f)
-				break
-			}
-		}
-	}
-	return list
-}
-
-// newOutside reports whether there are unpublished files with new names in directories other than these two.
-func (t *inodeTable) newOutside(a, b eggs.InodeID) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if t.unpublished == 0 {
-		return false
-	}
-	for at, here := range t.files {
-		if at.dir != a && at.dir != b && slices.ContainsFunc(here, (*file).isListed) {
-			return true
-		}
-	}
-	return false
+	return t.where(func(f *file) bool { return f.at.dir == dir && f.isListed() })
 }
 
 // unlinked follows the removal of a name.

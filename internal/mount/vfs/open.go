@@ -215,7 +215,7 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 	}
 	id := version
 	if f != nil {
-		if h.publishes || !n.finished.Load() || f.visibleTo(by.PID) { // others get the published file
+		if h.publishes || !t.get(node).finished || f.visibleTo(by.PID) { // others get the published file
 			if ok, err := f.join(by); ok {
 				return err
 			}
@@ -234,7 +234,7 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 	if id == nodes.Base(node) {
 		h.reader.node = node
 	}
-	if n == nil && !fs.inodes.mayHavePages(node) {
+	if n == nil && !fs.names.info(node).opened {
 		h.reader.anticipate()
 	}
 	if h.direct.Store(direct); !direct {

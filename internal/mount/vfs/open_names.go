@@ -41,7 +41,7 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.record(node)
-	t.opened[node] = struct{}{}
+	t.known.update(node, func(n *knownNode) { n.opened = true })
 	if n.handles++; n.handles == 1 {
 		n.name = t.chooseName(n, at, named)
 		n.name.nodes++
@@ -212,22 +212,8 @@ func (t *inodeTable) namesOf(h *Handle) []dentry {
 	return slices.DeleteFunc(names, func(at dentry) bool { return at == dentry{} })
 }
 
-// lastName returns the last name of a handle's file.
-func (t *inodeTable) lastName(h *Handle) dentry {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return h.name().at
-}
-
 // openName returns what a node was opened as, or nil if it is not open.
-func (t *inodeTable) openName(node eggs.InodeID) *openName {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if n := t.byNode[node]; n != nil {
-		return n.name
-	}
-	return nil
-}
+func (t *inodeTable) openName(node eggs.InodeID) *openName { return t.get(node).name }
 
 // isUnlinked reports whether a node is open and known to have no name.
 func (t *inodeTable) isUnlinked(node eggs.InodeID) bool {

@@ -141,7 +141,7 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 		t.insert(f)
 	}
 	if a.Size > 0 { // also if an earlier handle's RELEASE is still to come
-		f.inode.finished.Store(true)
+		f.inode.finished = true
 	}
 	t.mu.Unlock()
 	f.io.Lock()

@@ -109,13 +109,10 @@ func (f *file) resolvePlaceholder(ctx context.Context) (published bool, err erro
 	if !f.isPlaceholder() || !s.HasName() {
 		return false, nil
 	}
-	e, err := f.fs.client.Lookup(ctx, s.at.dir, s.at.name)
-	if eggs.KindOf(err) == eggs.NotExist {
-		return false, nil
-	}
+	e, err := f.fs.entryAt(ctx, s.at)
 	a, isOpen := e.Attr, f.writers.Handles() > 0 || f.fs.inodes.openName(f.node) != nil
-	if err != nil || a == nil || a.ID.Kind() != eggs.KindFile || a.Special.Valid() || !isOpen {
-		return err == nil, err
+	if err != nil || !isRegular(a) || !isOpen {
+		return err == nil && e.Target != 0, err
 	}
 	if !f.mayAdopt(a) {
 		return true, f.adoptionError()
@@ -127,11 +124,6 @@ func (f *file) resolvePlaceholder(ctx context.Context) (published bool, err erro
 	}
 	f.endPlaceholderLookup()
 	return true, nil
-}
-
-func (f *file) errorOf(op string, kind eggs.Kind, cause string) error {
-	at := f.info().at
-	return &eggs.Error{Op: op, Inode: at.dir, Name: at.name, Kind: kind, Err: errors.New(cause)}
 }
 
 // awaitPlaceholder is resolvePlaceholder, but waits for a changeable file. If that is still unpublished afterwards, it
@@ -173,9 +165,9 @@ func (f *file) requireResolved(op string, reads bool) error {
 // a placeholder, since programs that wait for a lock file retry after that. After Kind Stale the kernel looks again.
 func (f *file) unresolvedError(op string, published bool) error {
 	if published {
-		return f.errorOf(op, eggs.Stale, "another mount has published the name since its lookup")
+		return f.errorOf(op, eggs.Stale, errors.New("another mount has published the name since its lookup"))
 	}
-	return f.errorOf(op, eggs.NotExist, "another mount has not published the file yet")
+	return f.errorOf(op, eggs.NotExist, errors.New("another mount has not published the file yet"))
 }
 
 // setPlaceholderAttr is requireResolved for a change of attributes. It reports true if the change is done: the times of

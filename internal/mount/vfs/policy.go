@@ -77,8 +77,8 @@ func (fs *FS) fileFor(h *Handle) (*file, error) {
 	if f := h.joined.Load(); f != nil {
 		return f, nil
 	}
-	version, changed := fs.inodes.knownVersion(h.node)
-	if f := fs.inodes.file(h.node); f != nil && !f.isChangeable() || f == nil && (!changed || version == h.version) {
+	n := fs.inodes.get(h.node)
+	if f := n.file; f != nil && !f.isChangeable() || f == nil && (n.version == 0 || n.version == h.version) {
 		return nil, nil
 	}
 	f := fs.inodes.retain(h.node)
@@ -89,7 +89,7 @@ func (fs *FS) fileFor(h *Handle) (*file, error) {
 		}
 		at, ok := fs.names.get(h.node)
 		if !ok {
-			at = fs.inodes.lastName(h)
+			at, _ = fs.inodes.nameOf(h.name())
 		}
 		f = fs.beginShared(h, at, &a, 0)
 	}

@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"bytes"
 	"errors"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -195,10 +197,8 @@ func TestPollOfStalledFile(t *testing.T) {
 				m.t.Fatalf("the reader's file has %d bytes, want %d", got, want)
 			}
 		}
-		io := &stalled.file.io
-		io.mu.Lock()
-		polls := io.next - io.serving
-		io.mu.Unlock()
+		stacks := make([]byte, 1<<22)
+		polls := bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("(*changeable).poll("))
 		if polls != 1 {
 			m.t.Errorf("%d polls of the stalled file are in progress, want 1", polls)
 		}

@@ -21,10 +21,10 @@ func (f *file) committed(next *client.Succession, start time.Time) {
 	f.claim.On(claim.Publish)
 	t.setState(f, clean)
 	t.supersede(f)
+	f.inode.lostMapping = nil
 	at := f.at // another mount may have renamed a changeable file
 	t.mu.Unlock()
 	f.publishes++
-	f.inode.lostMapping.Store(nil)
 	f.writer, f.sent = nil, nil
 	f.guests = nil
 	f.changeBase(func(*client.Attr) { f.accessDeferred = false }) // what was observed is of the replaced version
@@ -132,8 +132,7 @@ func (f *file) syncPublished(w Writer) error {
 	if !isOutage(err) {
 		return err
 	}
-	at := f.info().at
-	return &eggs.Error{Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Indeterminate, Err: err}
+	return f.errorOf("fuse.publish", eggs.Indeterminate, err)
 }
 
 // isOutage reports whether an operation has failed because the cluster did not answer in time.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 )
@@ -63,4 +64,39 @@ func (fs *FS) followsVia(home dentry) bool {
 	}
 	anchor, err := fs.client.Stat(ctx, home.dir)
 	return err == nil && anchor.LastOwner == fs.viaOf(home).dir && anchor.Policies.GetFiles() == nil
+}
+
+// unmappableInterval is how often the log may say that a file cannot be mapped. Many programs that open a file for
+// reading and writing never map it.
+const unmappableInterval = time.Minute
+
+// CheckMappable follows an Open. A finished write-once file that is open for reading and writing bypasses the page
+// cache, so the kernel refuses to map it shared, with ENODEV and without asking the mount. CheckMappable logs that
+// cause in advance. It fails for the lock file of LMDB, and the caller must release the handle then. After Kind
+// ReadOnly, LMDB reads a database without that file, which is safe since nobody can change the database in place.
+func (h *Handle) CheckMappable() error {
+	if h.file == nil || !h.mayMap() || h.truncates() || !h.DirectIO() || !h.fs.inodes.get(h.node).finished {
+		return nil
+	}
+	fs, at := h.fs, h.file.info().at
+	if at.name == "lock.mdb" || strings.HasSuffix(at.name, "mdb-lock") {
+		return fs.refuseChange("fuse.open", at, "the lock file is finished")
+	}
+	fs.unmappable.Do(func() {
+		fs.log.Info("a write-once file was opened for reading and writing: a shared mmap(2) of it fails with ENODEV. "+
+			"Open it read-only, or give its directory the policy files=changeable", "path", fs.describe(at))
+	})
+	return nil
+}
+
+// checkNodeWritable fails with Kind ReadOnly for a file in the replica of a mirror. The cluster would refuse a change
+// only when it is published, and few programs check close(2). Other errors are left to the operation itself.
+func (fs *FS) checkNodeWritable(ctx context.Context, node eggs.InodeID) error {
+	at, named := fs.names.get(node)
+	if named {
+		if err := fs.client.CheckWritable(ctx, at.dir); client.IsReplica(err) {
+			return err
+		}
+	}
+	return nil
 }

@@ -124,7 +124,7 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 		if len(fs.inodes.filesAt(at)) > 0 || fs.inodes.file(a.ID) != nil {
 			return Entry{}, false // the name is about to mean another file
 		}
-		if shown, changed := fs.inodes.knownVersion(a.ID); changed && shown != e.Target {
+		if shown := fs.inodes.get(a.ID).version; shown != 0 && shown != e.Target {
 			return Entry{}, false // the page may be older than the version that is shown
 		}
 	}
@@ -322,7 +322,10 @@ func (l *Dir) withUnpublished(p *page, after, last uint64) []client.Entry {
 		c := eggs.NameHash(s.at.name)
 		named := func(e client.Entry) bool { return e.Name == s.at.name }
 		if s.HasName() && s.at.dir == l.id && c > after && c <= last && !slices.ContainsFunc(entries, named) {
-			entries = append(entries, client.Entry{Name: s.at.name, Target: f.mode().listedNode(s.id), Cursor: c})
+			if s.id == 0 || f.isChangeable() {
+				s.id = f.node
+			}
+			entries = append(entries, client.Entry{Name: s.at.name, Target: s.id, Cursor: c})
 		}
 	}
 	if len(list) > 0 {

@@ -17,7 +17,7 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 			return err
 		}
 	}
-	if _, changed := fs.inodes.knownVersion(node); !changed && !fs.mayHaveMissedVersion(node) {
+	if fs.inodes.get(node).version == 0 && !fs.mayHaveMissedVersion(node) {
 		return nil
 	}
 	at, named := fs.names.get(node)

@@ -184,7 +184,7 @@ func (f writeOnce) findNewest(ctx context.Context, at dentry) (client.Entry, den
 // openHomeAt returns the home of the file of which a name is a link, if that is open. Otherwise, or after an error, it
 // returns the zero value.
 func (fs *FS) openHomeAt(at dentry) dentry {
-	if !fs.sawLinks.Load() || !fs.inodes.hasOpenHomes() {
+	if !fs.sawLinks.Load() || fs.inodes.where(func(f *file) bool { return f.at.inAnchor() && f.hasName() }) == nil {
 		return dentry{}
 	}
 	e, err := fs.client.Lookup(fs.ctx, at.dir, at.name)
@@ -224,16 +224,4 @@ func (f *file) leaveAnchor() {
 	f.meta.Lock()
 	defer f.meta.Unlock()
 	f.attr.Links = 0
-}
-
-// hasOpenHomes reports whether a file with hard links is open for writing, or is changeable and open.
-func (t *inodeTable) hasOpenHomes() bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	for at := range t.files {
-		if at.inAnchor() {
-			return true
-		}
-	}
-	return false
 }

@@ -158,7 +158,7 @@ func (f *file) empty(ctx context.Context, by origin) error {
 	}
 	s := client.SetAttr{MtimeNow: true}
 	if by.ClearSetID {
-		if err := f.fs.dropSetID(by.Caller, &s, f.node, f); err != nil {
+		if err := f.fs.dropSetID(by.Caller, &s, f.node); err != nil {
 			return err
 		}
 	}

@@ -68,7 +68,10 @@ func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64
 	if f == nil {
 		return 0, ErrNotWritable
 	}
-	if !h.fs.client.SharesSpans() || from.file == f || n < share.MinVersion && !f.isStream() {
+	f.io.RLock()
+	isSmall := n < share.MinVersion && !f.body.Streaming()
+	f.io.RUnlock()
+	if !h.fs.client.SharesSpans() || from.file == f || isSmall {
 		return 0, eggs.Unsupported
 	}
 	id, err := from.content(fromOff, n)
@@ -96,12 +99,6 @@ func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64
 	}
 	defer f.settle(pagecache.Write)
 	return f.shareExtents(origin{c, h}, off, src, extents)
-}
-
-func (f *file) isStream() bool {
-	f.io.RLock()
-	defer f.io.RUnlock()
-	return f.body.Streaming()
 }
 
 // content returns the published file that has all the bytes which the handle reads. Kind Unsupported if there is none.

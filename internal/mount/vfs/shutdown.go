@@ -45,11 +45,10 @@ type Connection interface {
 // outcome is the result of a shutdown. Files are saved concurrently, and some may never return.
 type outcome struct {
 	begun   atomic.Bool
-	mu      sync.Mutex
-	unsaved map[*file]bool // files that the shutdown has not finished yet
-	saving  sync.Map       // *file: its content is on the way to an unfinished version
-	writing sync.Map       // *file: the kernel may still have dirty pages of it
-	losses  map[*file]error
+	unsaved sync.Map // *file: the shutdown has not finished it yet
+	saving  sync.Map // *file: its content is on the way to an unfinished version
+	writing sync.Map // *file: the kernel may still have dirty pages of it
+	losses  sync.Map // *file: its error
 }
 
 // Shutdown stores in the cluster what only this process holds, and returns an error for each file that lost data. It
@@ -107,9 +106,9 @@ func (fs *FS) saveFiles(open map[*file]bool) {
 	maps.Copy(all, open)
 	var wg sync.WaitGroup
 	for f, wasOpen := range all {
-		fs.outcome.setUnsaved(f, true)
+		fs.outcome.unsaved.Store(f, nil)
 		wg.Go(func() {
-			defer fs.outcome.setUnsaved(f, false)
+			defer fs.outcome.unsaved.Delete(f)
 			if f.pages.Mappable() {
 				fs.outcome.writeBack(f)
 			}
@@ -177,7 +176,7 @@ func (f *file) reportLoss(operation string, cause error) {
 		cause = ErrTooLate
 	}
 	name := f.path()
-	if fs.outcome.addLoss(f, fmt.Errorf("shutdown: %s %s: %w", operation, name, cause)) {
+	if _, known := fs.outcome.losses.LoadOrStore(f, fmt.Errorf("shutdown: %s %s: %w", operation, name, cause)); !known {
 		fs.log.Error("an open file has lost data", "path", name, "err", cause)
 	}
 }
@@ -202,52 +201,19 @@ func (fs *FS) describe(at dentry) string {
 
 func (f *file) path() string { return f.fs.describe(f.info().at) }
 
-func (o *outcome) setUnsaved(f *file, unsaved bool) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.unsaved[f] = unsaved
-}
-
 // unsavedPaths lists the files that the shutdown has not finished yet.
 func (o *outcome) unsavedPaths() (paths []string) {
-	o.mu.Lock()
-	all := maps.Clone(o.unsaved)
-	o.mu.Unlock()
-	for f, unsaved := range all {
-		if unsaved {
-			paths = append(paths, f.path())
-		}
+	for f := range o.unsaved.Range {
+		paths = append(paths, f.(*file).path())
 	}
 	slices.Sort(paths)
 	return paths
 }
 
-func (o *outcome) setSaving(f *file, saving bool) {
-	if saving {
-		o.saving.Store(f, nil)
-	} else {
-		o.saving.Delete(f)
-	}
-}
-
-// addLoss reports false if the file has a loss already.
-func (o *outcome) addLoss(f *file, err error) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.losses[f] != nil {
-		return false
-	}
-	o.losses[f] = err
-	return true
-}
-
 // errors returns the losses, sorted. A file with content that is still not saved counts as lost.
-func (o *outcome) errors() []error {
-	o.mu.Lock()
-	unsaved := maps.Clone(o.unsaved)
-	o.mu.Unlock()
-	for f, stuck := range unsaved {
-		if stuck && f.info().unpublished {
+func (o *outcome) errors() (all []error) {
+	for key := range o.unsaved.Range {
+		if f := key.(*file); f.info().unpublished {
 			f.reportLoss("save", ErrTooLate)
 		}
 	}
@@ -257,9 +223,10 @@ func (o *outcome) errors() []error {
 	for f := range o.saving.Range { // these have ended, and no longer count as unpublished
 		f.(*file).reportLoss("save", ErrTooLate)
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return slices.SortedFunc(maps.Values(o.losses), func(a, b error) int { return cmp.Compare(a.Error(), b.Error()) })
+	for _, err := range o.losses.Range {
+		all = append(all, err.(error))
+	}
+	return slices.SortedFunc(slices.Values(all), func(a, b error) int { return cmp.Compare(a.Error(), b.Error()) })
 }
 
 // inBackground starts a function, and returns a channel that is closed when it has returned.

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/mount/claim"
 )
 
@@ -147,7 +148,7 @@ func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
 		return &client.Succession{New: true, MayDefer: true}, nil
 	}
 	e, home, err := f.fs.lookup(f.fs.ctx, at)
-	failed := ignoreNotExist(err) != nil
+	failed := errkind.IgnoreNotExist(err) != nil
 	if failed && origin == 0 && !firstTry { // the name is another file's, which may be guarded
 		return nil, err
 	}

@@ -115,8 +115,8 @@ func (f *file) archiveUnfinished() {
 // saveContent makes all content durable in f.writer, for a file that will not be published. Unlike checkpoint it
 // replaces a writer that has failed, and needs neither the name nor its directory. io is held.
 func (f *file) saveContent() error {
-	f.fs.outcome.setSaving(f, true)
-	defer f.fs.outcome.setSaving(f, false)
+	f.fs.outcome.saving.Store(f, nil)
+	defer f.fs.outcome.saving.Delete(f)
 	at, stream := f.info().at, f.body.Streaming()
 	if w := f.writer; w != nil && f.writerFor.dir == at.dir &&
 		(w == f.sent || stream || !f.body.HasOverlay() && !f.body.WriterStale()) {
@@ -129,10 +129,7 @@ func (f *file) saveContent() error {
 			return err
 		}
 	}
-	a := f.currentAttr()
-	o := versionOptions(&a)
-	o.Mtime, o.Charge, o.Beside, o.Unregistered = a.Mtime, f.charge, f.body.Beside(at.dir), true
-	w, err := f.fs.create(f.fs.ctx, at, o)
+	w, err := f.fs.create(f.fs.ctx, at, f.writerOptions(f.body.Beside(at.dir)))
 	if err != nil {
 		return err
 	}

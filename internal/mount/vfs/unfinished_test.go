@@ -176,7 +176,7 @@ func TestLastWriterPublishesDespiteChild(t *testing.T) {
 	for firstCloser, published := range map[uint32]bool{1: true, 3: false} {
 		runWriteOnce(t, func(m *testFS) {
 			held := procfs.Another
-			m.setProcesses(scripted{held: &held})
+			m.procs = scripted{held: &held}
 			e, first, err := m.Create(m.ctx, Caller{PID: 1}, eggs.Root, "f", unix.O_WRONLY, 0o644)
 			m.ok(err)
 			second, err := m.Open(m.ctx, Caller{PID: 2}, e.ID, unix.O_WRONLY)
@@ -198,7 +198,7 @@ func TestLastClosePublishesBeforeEarlierRelease(t *testing.T) {
 	for _, secondOpener := range []uint32{1, 2} {
 		runWriteOnce(t, func(m *testFS) {
 			held := procfs.Itself
-			m.setProcesses(scripted{held: &held})
+			m.procs = scripted{held: &held}
 			e, first, err := m.Create(m.ctx, Caller{PID: 1}, eggs.Root, "f", unix.O_WRONLY, 0o644)
 			m.ok(err)
 			m.ok(first.Write(Caller{PID: 1}, []byte("content"), 0, unix.O_WRONLY, false))

@@ -42,42 +42,33 @@ type unsettled struct {
 
 // commit sends a change, and remembers it if its outcome is unknown. The io of files may be held.
 func (u *unsettled) commit(c nameChange, send func() error) (err error) {
-	fs := u.fs
-	defer func() {
-		if err == nil {
-			u.supersede(c.from, c.to)
+	t := u.fs.inodes
+	isOpen := c.from != c.to && t.isOpenAt(c.from, c.to)
+	if isOpen {
+		if c.node, err = u.nodeAt(u.fs.ctx, c.from); err != nil {
+			return err
 		}
-	}()
-	if c.from == c.to || !fs.inodes.isOpenAt(c.from, c.to) {
-		return send()
 	}
-	if c.node, err = u.nodeAt(fs.ctx, c.from); err != nil {
-		return err
-	}
-	if err = send(); eggs.KindOf(err) == eggs.Indeterminate {
-		u.add(c)
+	err = send()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if err == nil { // it supersedes earlier changes of its names
+		u.remove(func(x *nameChange) bool { return x.concerns([]dentry{c.from, c.to}) || !t.isOpenAt(x.from, x.to) })
+	} else if isOpen && eggs.KindOf(err) == eggs.Indeterminate {
+		c.unanswered = true
+		u.list = append(u.list, &c)
+		u.count.Add(1)
 	}
 	return err
 }
 
-func (u *unsettled) add(c nameChange) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	c.unanswered = true
-	u.list = append(u.list, &c)
-	u.count.Add(1)
-}
-
 // nodeAt returns what a name leads to, or 0.
 func (u *unsettled) nodeAt(ctx context.Context, at dentry) (eggs.InodeID, error) {
-	switch e, err := u.fs.client.Lookup(ctx, at.dir, at.name); {
-	case eggs.KindOf(err) == eggs.NotExist:
-		return 0, nil
-	case err != nil || e.Attr == nil:
+	e, err := u.fs.entryAt(ctx, at)
+	if err != nil || e.Attr == nil {
 		return e.Target, err
-	default:
-		return nodeOf(e.Attr), nil
 	}
+	return nodeOf(e.Attr), nil
 }
 
 // concerning lists the changes of some names.
@@ -136,7 +127,7 @@ func (u *unsettled) settle(ctx context.Context, names ...dentry) error {
 			u.conclude(c, node == 0)
 		default: // another file has the name, and its removal would not be this unlink
 			u.mu.Lock()
-			u.remove(c)
+			u.remove(c.is)
 			u.mu.Unlock()
 		}
 	}
@@ -157,20 +148,13 @@ func (u *unsettled) conclude(c *nameChange, applied bool) {
 	if c.unanswered = false; c.answered.IsZero() {
 		c.answered = time.Now()
 	}
-	if !applied {
-		if time.Since(c.answered) > lateChangeTime {
-			u.remove(c)
-		}
+	if !applied && time.Since(c.answered) > lateChangeTime {
+		u.remove(c.is)
+	}
+	if !applied || !slices.Contains(u.list, c) {
 		return
 	}
-	if !u.remove(c) {
-		return
-	}
-	for _, other := range slices.Clone(u.list) { // such as a repetition, which must not be applied again
-		if other.concerns([]dentry{c.from, c.to}) {
-			u.remove(other)
-		}
-	}
+	u.remove(func(x *nameChange) bool { return x.concerns([]dentry{c.from, c.to}) }) // a repetition, too
 	switch f := t.file(c.node); {
 	case c.to.name == "":
 		t.unlinked(c.from)
@@ -183,29 +167,13 @@ func (u *unsettled) conclude(c *nameChange, applied bool) {
 	}
 }
 
-// remove reports false if a change is not in the list any more. mu is held.
-func (u *unsettled) remove(c *nameChange) bool {
-	i := slices.Index(u.list, c)
-	if i >= 0 {
-		u.list = slices.Delete(u.list, i, i+1)
-		u.count.Add(-1)
-	}
-	return i >= 0
+// remove forgets the changes that match. mu is held.
+func (u *unsettled) remove(match func(*nameChange) bool) {
+	u.list = slices.DeleteFunc(u.list, match)
+	u.count.Store(int32(len(u.list)))
 }
 
-// supersede forgets the changes of names that a later change has succeeded on, and those of names that are closed.
-func (u *unsettled) supersede(names ...dentry) {
-	if u.count.Load() == 0 {
-		return
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for _, c := range slices.Clone(u.list) {
-		if c.concerns(names) || !u.fs.inodes.isOpenAt(c.from, c.to) {
-			u.remove(c)
-		}
-	}
-}
+func (c *nameChange) is(other *nameChange) bool { return c == other }
 
 // isOpenAt reports whether a file is open by one of two names.
 func (t *inodeTable) isOpenAt(a, b dentry) bool {

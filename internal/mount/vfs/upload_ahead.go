@@ -32,8 +32,5 @@ func (s scratchFiles) Create(beside eggs.InodeID) (Writer, error) {
 	if !f.isChangeable() || !f.fs.client.SharesSpans() {
 		return nil, eggs.Unsupported
 	}
-	a := f.currentAttr()
-	o := versionOptions(&a)
-	o.Charge, o.Beside, o.Unregistered = f.charge, beside, true
-	return f.fs.create(f.fs.ctx, dentry{f.info().at.dir, scratchName}, o)
+	return f.fs.create(f.fs.ctx, dentry{f.info().at.dir, scratchName}, f.writerOptions(beside))
 }

@@ -59,7 +59,9 @@ func (f *file) resizeLink(size int64) error {
 			return &eggs.Error{Op: "fuse.publish", Inode: via.dir, Name: via.name, Kind: eggs.Timeout, Err: errResize}
 		default:
 			if err == nil {
-				f.fs.inodes.setVia(f, via)
+				f.fs.inodes.mu.Lock()
+				f.via = via
+				f.fs.inodes.mu.Unlock()
 				f.counted = linkSize{via, size}
 			}
 			return err
@@ -69,12 +71,6 @@ func (f *file) resizeLink(size int64) error {
 }
 
 var errResize = errors.New("the cluster has not confirmed the new size of the link")
-
-func (t *inodeTable) setVia(f *file, via dentry) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	f.via = via
-}
 
 // checkViaLocks fails if this mount has lost locks beside the via of a file with hard links. They may protect the file,
 // and the shard fences only changes in their own directory. io is held.

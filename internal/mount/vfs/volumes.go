@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
 )
 
 // A file names its own first version, which becomes its node. So the holder of a confined key can make a mount confuse
@@ -44,11 +45,11 @@ func (fs *FS) checkOneVolume(ctx context.Context, from, to eggs.InodeID) error {
 	}
 	here, err := fs.client.VolumeOf(ctx, from)
 	if err != nil {
-		return ignoreNotExist(err) // the operation itself reports a directory that is gone
+		return errkind.IgnoreNotExist(err) // the operation itself reports a directory that is gone
 	}
 	there, err := fs.client.VolumeOf(ctx, to)
 	if err == nil && here != there {
 		return eggs.CrossDir
 	}
-	return ignoreNotExist(err)
+	return errkind.IgnoreNotExist(err)
 }

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -147,8 +146,6 @@ func (f writeOnce) visibility() visibility {
 func (f writeOnce) onLookup(context.Context, dentry, *client.Attr) (bool, error) {
 	return f.info().unpublished, nil
 }
-
-func (f writeOnce) listedNode(id eggs.InodeID) eggs.InodeID { return cmp.Or(id, f.node) }
 
 func (writeOnce) onEnd()                        {}
 func (writeOnce) refresh(context.Context) error { return nil }

@@ -3,6 +3,7 @@ package vfs
 import (
 	"context"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
 )
@@ -43,9 +44,8 @@ func (f *file) newWriter() (Writer, error) {
 // newWriterBeside is newWriter with client.CreateOptions.Beside.
 func (f *file) newWriterBeside(source eggs.InodeID) (Writer, error) {
 	s := f.info()
-	a := f.currentAttr()
-	o := versionOptions(&a)
-	o.Mtime, o.Continues, o.Charge, o.Beside, o.Unregistered = a.Mtime, f.writer, f.charge, source, true
+	o := f.writerOptions(source)
+	o.Continues = f.writer
 	// An indeterminate close ends the reservation, and may yet link the first version of a changeable file.
 	o.Exclusive, o.IfAbsent = f.isExclusive() && !f.isChangeable(), f.isExclusive()
 	w, err := f.fs.create(f.fs.ctx, s.at, o)
@@ -55,6 +55,14 @@ func (f *file) newWriterBeside(source eggs.InodeID) (Writer, error) {
 		f.body.SeparateHoles(scratchFiles{f})
 	}
 	return w, err
+}
+
+// writerOptions are those of another writer for the file's bytes, which claims no name. io is held.
+func (f *file) writerOptions(beside eggs.InodeID) client.CreateOptions {
+	a := f.currentAttr()
+	o := versionOptions(&a)
+	o.Mtime, o.Charge, o.Beside, o.Unregistered = a.Mtime, f.charge, beside, true
+	return o
 }
 
 // dropWriter abandons the writer, if there is one. io is held.

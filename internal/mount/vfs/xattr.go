@@ -11,31 +11,29 @@ import (
 // SetXattr sets an extended attribute. create and replace are the flags of setxattr(2). See also SetACL.
 func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, replace bool) error {
 	value = append([]byte{}, value...)
-	if f := fs.inodes.file(node); f != nil {
-		if err := f.requireResolved("fuse.setxattr", false); err != nil {
-			return err
-		}
-		return fs.xattrError(node, f.setXattr(name, value, create, replace))
-	}
-	err := fs.setPublishedXattr(node, fs.inodes.versionOf(node), name, value, create, replace)
-	if err == nil {
-		// A replacement without space for it keeps its own.
-		fs.forEachReplacement(node, func(f *file) { _ = f.setXattr(name, value, false, false) })
-	}
-	return fs.xattrError(node, err)
+	return fs.changeXattr("fuse.setxattr", node,
+		func(f *file) error {
+			return f.setXattr(name, value, create && f.node == node, replace && f.node == node)
+		},
+		func(id eggs.InodeID) error { return fs.setPublishedXattr(node, id, name, value, create, replace) })
 }
 
 // RemoveXattr removes an extended attribute.
 func (fs *FS) RemoveXattr(node eggs.InodeID, name string) error {
+	return fs.changeXattr("fuse.removexattr", node, func(f *file) error { return f.removeXattr(name) },
+		func(id eggs.InodeID) error { return fs.removePublishedXattr(node, id, name) })
+}
+
+func (fs *FS) changeXattr(op string, node eggs.InodeID, open func(*file) error, closed func(eggs.InodeID) error) error {
 	if f := fs.inodes.file(node); f != nil {
-		if err := f.requireResolved("fuse.removexattr", false); err != nil {
+		if err := f.requireResolved(op, false); err != nil {
 			return err
 		}
-		return fs.xattrError(node, f.removeXattr(name))
+		return fs.xattrError(node, open(f))
 	}
-	err := fs.removePublishedXattr(node, fs.inodes.versionOf(node), name)
+	err := closed(fs.inodes.versionOf(node))
 	if err == nil {
-		fs.forEachReplacement(node, func(f *file) { _ = f.removeXattr(name) }) // it may have none of that name
+		fs.forEachReplacement(node, func(f *file) { _ = open(f) }) // it may lack the attribute, or space for it
 	}
 	return fs.xattrError(node, err)
 }

@@ -81,7 +81,7 @@ var Layers = []Layer{
 		"libraries",
 		[]string{
 			"internal/backoff", "internal/coredump", "internal/display", "internal/metrics/...", "internal/procs",
-			"internal/gate", "internal/lru/...", "internal/spill", "internal/timerslack",
+			"internal/errkind", "internal/gate", "internal/lru/...", "internal/spill", "internal/timerslack",
 			"internal/settings/configfile", "internal/settings/unitflag",
 		},
 		[]string{"eggs", "internal/settings/units"},

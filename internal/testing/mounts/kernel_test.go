@@ -180,6 +180,9 @@ func (k *kernel) OpenFlags(uint32) uint32               { return 0 }
 func (k *kernel) Forks() uint64                         { return 0 }
 func (k *kernel) Mapped([]uint32, uint64) bool          { return false }
 
+func (k *kernel) HasBound(uint32, string) (bound, known bool) { return false, true }
+func (k *kernel) MappedInodes(uint32) (map[uint64]bool, bool) { return map[uint64]bool{}, true }
+
 func (k *kernel) Gone(pid uint32) bool {
 	return !slices.ContainsFunc(k.descriptors, func(d *descriptor) bool { return d.pid == pid })
 }

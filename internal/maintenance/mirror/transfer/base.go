@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/internal/model/share"
 )
@@ -158,7 +159,7 @@ func (c *Content) recognize(ctx context.Context, f *treesync.File) (bool, error)
 // hasChecksum reports whether a file of the replica has a CRC. A damaged one has none.
 func (c *Content) hasChecksum(ctx context.Context, file *client.Attr, crc uint32) (bool, error) {
 	have, err := treesync.Checksum(ctx, c.cfg.Replica, file)
-	if isLoss(err) {
+	if errkind.IsLoss(err) {
 		return false, nil
 	}
 	return err == nil && have == crc, err

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
@@ -23,22 +24,16 @@ func (u unreadable) Unwrap() error { return u.error }
 // IsUnreadable reports whether an error says that the source has lost a file's content. Other files are not affected.
 func IsUnreadable(err error) bool { return errors.As(err, new(unreadable)) }
 
-// isLoss reports whether the error of a read may concern only that file.
-func isLoss(err error) bool {
-	kind := eggs.KindOf(err)
-	return kind == eggs.IO || kind == eggs.Corrupt || kind == eggs.NotExist
-}
-
 // ignoreLoss is for the error of a query that only saves a transfer.
 func ignoreLoss(err error) error {
-	if isLoss(err) {
+	if errkind.IsLoss(err) {
 		return nil
 	}
 	return err
 }
 
 // isBadBase reports whether a transfer of the whole file may succeed where the use of the base has failed.
-func isBadBase(err error) bool { return isLoss(err) && !IsUnreadable(err) }
+func isBadBase(err error) bool { return errkind.IsLoss(err) && !IsUnreadable(err) }
 
 // sourceError tells a lost file from an outage and from overload. A read at an offset can fail with Kind IO in each
 // case. Unavailable disks count as lost only if all nodes are up, the disks have not merely timed out, and the file's
@@ -50,7 +45,7 @@ func (c *Content) sourceError(ctx context.Context, f *treesync.File, offset int6
 	if kind := eggs.KindOf(err); kind == eggs.Timeout || kind == eggs.Busy {
 		return overloaded(err)
 	}
-	if !isLoss(err) {
+	if !errkind.IsLoss(err) {
 		return err
 	}
 	isDown := func(n *wire.RouteNode) bool { return !n.Alive }
