@@ -46,12 +46,13 @@ func HardLinks(check string, events []history.Event) []Verdict {
 		{"counts", h.checkCounts},
 		{"same file", h.checkSameFile},
 		{"locks", h.checkLocks},
+		{"policies", h.checkPolicies},
 	} {
 		all = append(all, part.check(check+": "+part.name))
 	}
 	unexcused := slices.Clone(h.faults.all)
 	for _, op := range h.ops {
-		if !op.mayMissFile() {
+		if !op.mayMissFile() && !op.isRefusedAppend() {
 			unexcused = append(unexcused, op.Event)
 		}
 	}
@@ -68,13 +69,16 @@ type linkHistory struct {
 }
 
 type linkedFile struct {
-	changeable bool
-	ops        []*linkOp
-	links      []*hardLink
+	names []*linkName
+	ops   []*linkOp
+	links []*hardLink
 }
 
 // hardLink is one unit of a link count. It surely exists between the two times, across renames.
-type hardLink struct{ from, until int64 }
+type hardLink struct {
+	from, until int64
+	begun       int64 // it may exist from then on
+}
 
 // linkName is a path while it leads to one file.
 type linkName struct {
@@ -82,6 +86,9 @@ type linkName struct {
 	link    *hardLink
 	removed int64 // begin of the operation that may have removed it, or never
 	remains bool  // it must be listed in the end
+
+	changeable  bool  // its directory is
+	begun, gone int64 // it may exist between these times
 }
 
 type linkOp struct {
@@ -109,7 +116,7 @@ func linkHistoryOf(events []history.Event) *linkHistory {
 				op.file = op.name.file
 			}
 		} else {
-			op.file = cmp.Or(h.files[op.Key], &linkedFile{changeable: op.Flag})
+			op.file = cmp.Or(h.files[op.Key], &linkedFile{})
 			h.files[op.Key], op.name = op.file, own[[2]string{op.Key, op.Name}]
 		}
 		if op.file.ops = append(op.file.ops, op); op.Outcome != history.Fail {
@@ -123,9 +130,11 @@ func linkHistoryOf(events []history.Event) *linkHistory {
 func (h *linkHistory) apply(op *linkOp, own map[[2]string]*linkName) {
 	ok := op.Outcome == history.OK
 	add := func(path string, link *hardLink, remains bool) *linkName {
-		n := &linkName{file: op.file, link: link, removed: never, remains: remains}
+		n := &linkName{file: op.file, link: link, removed: never, remains: remains, begun: op.Begin, gone: never}
+		n.changeable = InChangeableDir(path)
+		op.file.names = append(op.file.names, n)
 		if link == nil {
-			n.link = &hardLink{from: op.done(), until: never}
+			n.link = &hardLink{from: op.done(), until: never, begun: op.Begin}
 			op.file.links = append(op.file.links, n.link)
 		}
 		if own[[2]string{op.Key, path}] = n; remains && (ok || op.Op == "rename" || !h.remains(path)) {
@@ -135,18 +144,22 @@ func (h *linkHistory) apply(op *linkOp, own map[[2]string]*linkName) {
 	}
 	if op.Op == "create" {
 		op.name = add(op.Name, nil, ok || h.listed[op.Name])
+		op.name.changeable = op.Flag
 	}
 	switch {
 	case op.name == nil:
 	case op.Op == "unlink":
 		op.name.removed, op.name.link.until = op.Begin, op.Begin
+		op.name.gone = op.done()
 		op.name.remains = !ok && h.listed[op.Name]
 	case op.Op == "rename":
 		moved := ok || !h.listed[op.Name]
 		if old := h.names[op.To]; old != nil && old.removed == never {
 			old.removed, old.link.until, old.remains = op.Begin, op.Begin, !moved
+			old.gone = op.done()
 		}
 		op.name.removed, op.name.remains = op.Begin, !moved
+		op.name.gone = op.done()
 		add(op.To, op.name.link, moved)
 	case op.To != "":
 		add(op.To, nil, ok || h.listed[op.To])

@@ -27,7 +27,7 @@ func (h *linkHistory) checkContent(check string) Verdict {
 // overwrite has failed.
 func (op *linkOp) mayBeTorn() bool {
 	partial := op.Damage != "" || len(op.Lines) == 0
-	return op.file.changeable && slices.ContainsFunc(op.file.ops, func(w *linkOp) bool {
+	return op.file.mayHavePolicy(true, 0, op.End) && slices.ContainsFunc(op.file.ops, func(w *linkOp) bool {
 		switch {
 		case !w.writes():
 			return false

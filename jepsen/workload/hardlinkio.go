@@ -81,7 +81,7 @@ func (q *request) changeName(dir int) error {
 func (q *request) writeRecords(dir int, a *answer) error {
 	fd, err := unix.Openat(dir, q.Name, q.Flags|unix.O_WRONLY|unix.O_CLOEXEC, check.CreateMode)
 	if err != nil {
-		a.Refused = err == unix.ENOENT
+		a.Refused = err == unix.ENOENT || err == unix.EROFS
 		return os.NewSyscallError("open", err)
 	}
 	f := os.NewFile(uintptr(fd), q.Name)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
 )
 
@@ -19,7 +20,6 @@ const (
 // overlap freely, with these exceptions, whose results are unspecified or unlike POSIX also without links:
 //
 //   - An overwrite excludes other writes, and a chmod other chmods.
-//   - A file stays in directories of its policy. In another, it would become changeable or write-once.
 //   - A file that was never linked keeps its name while it is written. If it is write-once, its chmods and overwrites
 //     exclude each other.
 //   - A name is replaced only while nobody uses it.
@@ -34,7 +34,8 @@ type linkPool struct {
 
 type poolFile struct {
 	key                   string
-	changeable, linked    bool
+	changeable            bool // it was created so, and no name has been moved to a write-once directory
+	linked                bool
 	writers               int
 	overwriting, chmoding bool
 	chmods                uint64
@@ -55,23 +56,13 @@ type poolOp struct {
 	name, replaced *poolName
 }
 
-// isChangeable reports whether a name is in a directory with changeable files.
-func isChangeable(name string) bool { return (name[0]-'0')%2 == 1 }
-
 // record returns a new record id, of that index in recordSizes.
 func (p *linkPool) record(size int) uint64 {
 	return p.last.Add(1)*uint64(len(recordSizes)) + uint64(size)
 }
 
-func (p *linkPool) newName(dir int) string { return fmt.Sprintf("%d/n%d", dir, p.last.Add(1)) }
-
-// nameFor returns a new name in a directory of the file's policy.
-func (p *linkPool) nameFor(f *poolFile, rng *rand.Rand) string {
-	dir := 2 * rng.IntN(hardLinkDirs/2)
-	if f.changeable {
-		dir++
-	}
-	return p.newName(dir)
+func (p *linkPool) newName(rng *rand.Rand) string {
+	return fmt.Sprintf("%d/n%d", rng.IntN(hardLinkDirs), p.last.Add(1))
 }
 
 // claim chooses an operation. It reports false if that conflicts with one under way.
@@ -79,8 +70,8 @@ func (p *linkPool) claim(rng *rand.Rand) (op poolOp, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.names) < 2 || len(p.names) < poolNames && rng.IntN(12) == 0 {
-		op.Op, op.name = "create", &poolName{path: p.newName(rng.IntN(hardLinkDirs))}
-		op.Flag = isChangeable(op.name.path)
+		op.Op, op.name = "create", &poolName{path: p.newName(rng)}
+		op.Flag = check.InChangeableDir(op.name.path)
 		op.name.file = &poolFile{key: fmt.Sprint(p.last.Add(1)), changeable: op.Flag}
 	} else {
 		op.name = p.names[rng.IntN(len(p.names))]
@@ -97,7 +88,7 @@ func (p *linkPool) claim(rng *rand.Rand) (op poolOp, ok bool) {
 	case "rename", "replace", "unlink":
 		ok = p.claimRemoval(&op, rng)
 	case "link":
-		op.To, ok = p.nameFor(f, rng), p.count(f) < fileNames
+		op.To, ok = p.newName(rng), p.count(f) < fileNames
 	case "chmod":
 		if ok = !f.chmoding && (!f.overwriting || f.keepsIdentity()); ok {
 			f.chmoding, f.chmods = true, f.chmods+1
@@ -121,9 +112,6 @@ func (p *linkPool) count(f *poolFile) (n int) {
 
 func (p *linkPool) claimWrite(op *poolOp, rng *rand.Rand) bool {
 	f, size := op.name.file, 0
-	if op.Op == "append" && !f.changeable {
-		op.Op = "overwrite"
-	}
 	if f.overwriting || f.writers > 0 && op.Op != "append" || f.chmoding && !f.keepsIdentity() {
 		return false
 	}
@@ -132,7 +120,7 @@ func (p *linkPool) claimWrite(op *poolOp, rng *rand.Rand) bool {
 		size = [...]int{0, 0, 1, 1, 2, 2, 2, 2, 2, 3}[rng.IntN(10)]
 	}
 	if op.Lines = []uint64{p.record(size)}; rng.IntN(4) == 0 && p.count(f) < fileNames {
-		op.To, op.Lines = p.nameFor(f, rng), append(op.Lines, p.record(0))
+		op.To, op.Lines = p.newName(rng), append(op.Lines, p.record(0))
 	}
 	return true
 }
@@ -144,16 +132,14 @@ func (p *linkPool) claimRemoval(op *poolOp, rng *rand.Rand) bool {
 	}
 	switch op.Op {
 	case "rename":
-		op.To = p.nameFor(f, rng)
+		op.To = p.newName(rng)
 	case "replace":
 		op.Op, op.replaced = "rename", p.names[rng.IntN(len(p.names))]
 		if op.To = op.replaced.path; op.replaced.users > 0 || op.replaced.file == f {
 			return false
 		}
 	}
-	if op.To != "" && isChangeable(op.To) != f.changeable {
-		return false
-	}
+	f.changeable = f.changeable && (op.To == "" || check.InChangeableDir(op.To))
 	p.names = slices.DeleteFunc(p.names, func(n *poolName) bool { return n == op.name || n == op.replaced })
 	return true
 }

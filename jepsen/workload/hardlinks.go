@@ -125,7 +125,7 @@ func (k *linker) tryLock(rng *rand.Rand) {
 	do := func(op, name, to string) history.Event {
 		ev := history.Event{Op: op, Key: claim, Name: name, To: to}
 		if op == "create" {
-			ev.Lines, ev.Flag = []uint64{id}, isChangeable(name)
+			ev.Lines, ev.Flag = []uint64{id}, check.InChangeableDir(name)
 		}
 		return k.do(ev)
 	}

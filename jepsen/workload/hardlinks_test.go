@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"eggsfs/internal/testing/require"
@@ -44,7 +45,7 @@ func TestHardLinksOnLocalDisk(t *testing.T) {
 		k.do(history.Event{Op: "final", Name: name})
 	}
 	for _, v := range k.Check(rec.Events(), "") {
-		if !v.OK {
+		if v.OK == strings.HasSuffix(v.Check, "policies") { // a local disk has no write-once files
 			t.Errorf("%+v", v)
 		}
 	}
