@@ -5,7 +5,7 @@ set -euo pipefail
 declare -A package=(
   [fusermount3]=fuse3 [setfattr]=attr [setfacl]=acl [protoc]=protobuf-compiler [ip]=iproute2 [tc]=iproute2 [nft]=nftables
   [emacs]=emacs-nox [aws]=awscli [systemd-nspawn]=systemd-container [systemd-analyze]=systemd [smbd]=samba
-  [scp]=openssh-client [sftp-server]=openssh-sftp-server
+  [gencat]=libc6-dev [scp]=openssh-client [sftp-server]=openssh-sftp-server
   [qemu-aarch64]=qemu-user [dpkg-deb]=dpkg [rpm2archive]=rpm2cpio [mkfs.xfs]=xfsprogs
   [qemu-system-x86_64]=qemu-system-x86
 )

@@ -15,7 +15,7 @@ MODULES   := . $(S3) $(CSI)
 PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
 PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
 SUBMAKE   := $(MAKE) --no-print-directory
-CHECKS    := check-main check-lint check-s3 check-csi check-upgrade check-faults check-kernel
+CHECKS    := check-main check-lint check-s3 check-csi check-upgrade check-faults check-kernel check-race
 
 .PHONY: test check $(CHECKS) deps needs explore race lint golden kernel-test
 
@@ -51,18 +51,20 @@ GIVE_BACK := trap 'chown -f --reference=. run || :; chown -fhR --reference=. $(B
   trap 'exit 130' INT;
 
 deps: ## install the programs that make check needs; starts no service (as root, on Debian)
-	@$(GIVE_BACK) GO='$(GO)' tools/deps.sh $(TOOLS) $(PROGRAMS) qemu-system-x86_64 /usr/bin/python3 && \
+	@$(GIVE_BACK) GO='$(GO)' tools/deps.sh $(TOOLS) $(PROGRAMS) $(C_COMPILER) qemu-system-x86_64 /usr/bin/python3 && \
 	  $(SUBMAKE) $(DEBIAN_KERNEL)/vmlinuz
 
 # What the tests run, beside promtool and helm.
 PROGRAMS := fusermount3 rsync git tar curl python3 sqlite3 setfattr setfacl ip tc nft mkfs.xfs systemd-analyze \
   /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic
+# For the race detector. gencat comes with the headers of the C library.
+C_COMPILER := gcc gencat
 needs:
 	@tools/needs.sh $(PROGRAMS)
 
 check: ## run everything that gates a change, and fail on a skipped test (half an hour, as root, after make deps)
 	@[ "$$(id -u)" = 0 ] || { echo "make check needs root, for mounts and network namespaces. make test does not." >&2; exit 1; }
-	@tools/needs.sh $(PROGRAMS) promtool helm qemu-system-x86_64
+	@tools/needs.sh $(PROGRAMS) $(C_COMPILER) promtool helm qemu-system-x86_64
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@rm -rf $(RESULTS) && mkdir -p $(RESULTS)
 	+@$(GIVE_BACK) $(PHASE) build $(SUBMAKE) build $(TOOLS)/gotestsum LDFLAGS='$(LDFLAGS)'
@@ -75,7 +77,7 @@ check: ## run everything that gates a change, and fail on a skipped test (half a
 timed-check-%:
 	+@$(PHASE) $* $(SUBMAKE) -o build check-$*
 
-check-main check-s3 check-csi check-upgrade: $(TOOLS)/gotestsum
+check-main check-s3 check-csi check-upgrade check-race: $(TOOLS)/gotestsum
 
 check-main:
 	@$(call gate,main,-p 3 ./...)
@@ -95,6 +97,11 @@ check-faults: jepsen-short
 	+@$(SUBMAKE) -o build jepsen-disks-short
 
 check-lint: lint
+
+# The tests in which requests overlap. Under the race detector, all tests of these packages would take 11 minutes.
+RACE_SAMPLE := ^Test(Sharing$$|.*(Concurren|Parallel|Race|Recall|Shutdown|Poll))//^mixed$$
+check-race:
+	@export CGO_ENABLED=1; $(call gate,race,-race -run '$(RACE_SAMPLE)' ./client ./internal/mount/vfs ./internal/testing/mounts)
 
 DEBIAN_KERNEL := $(TOOLS)/kernel
 $(DEBIAN_KERNEL)/vmlinuz: tools/kernel/fetch.sh

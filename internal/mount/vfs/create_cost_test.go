@@ -2,6 +2,8 @@ package vfs
 
 import (
 	"fmt"
+	"runtime/debug"
+	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -43,7 +45,7 @@ func TestCostOfCreate(t *testing.T) {
 				allocations := testing.AllocsPerRun(1, series) / files // after a first series, which opens the connections
 				count := func(method wire.Method) float64 { return float64(m.world.Count(method)) / float64(created) }
 				changes, queries := count(wire.MethodShard), count(wire.MethodShardQuery)+count(wire.MethodCdcQuery)
-				if changes > c.changes || queries > c.queries || allocations > c.allocations {
+				if changes > c.changes || queries > c.queries || allocations > c.allocations && !detectsRaces() {
 					t.Errorf("a file takes %.2f changes, %.2f queries and %.0f allocations; want at most %v, %v and %v",
 						changes, queries, allocations, c.changes, c.queries, c.allocations)
 				}
@@ -51,4 +53,10 @@ func TestCostOfCreate(t *testing.T) {
 			})
 		})
 	}
+}
+
+// detectsRaces reports whether the race detector is on, under which pools drop their items.
+func detectsRaces() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
