@@ -3,7 +3,7 @@
 //
 // An inode's id is also the kernel's node id. There are four exceptions: the directory at the mount point is node 1,
 // later versions of a changeable file share the node of the first one, entries below a .snapshot directory have nodes
-// of their own, and a file that is read by passthrough has a second node for writers.
+// of their own, and the writers of a finished file have a private one (package nodes).
 //
 // A close changes the times of its directory. The kernel's copy of them is invalidated only if it may have one
 // (dir_times.go).
