@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/wire"
 )
 
 // The extended attributes that hold POSIX ACLs, in the binary format of Linux. They behave as they do there: setting
@@ -21,14 +22,15 @@ const (
 func (a *Attr) ModeWithoutACL() uint32 { return acl.Of(a.Xattrs, acl.Access).StoredMode(a.Mode) }
 
 // setACL is SetXattr for an ACL. The shard changes the mode with it.
-func (c *Client) setACL(ctx context.Context, id eggs.InodeID, name string, value []byte) error {
+func (c *Client) setACL(ctx context.Context, id eggs.InodeID, name string, value []byte, cond *wire.IfCurrent) error {
 	if _, err := acl.Parse(value); err != nil {
 		return err
 	}
 	if err := c.CheckACLs(ctx); err != nil {
 		return err
 	}
-	err := c.onVersion(ctx, id, func(id eggs.InodeID) error { return c.setXattr(ctx, id, name, value, false, false) })
+	change := &wire.SetXattr{Name: name, Value: value, IfCurrent: cond}
+	err := c.onVersion(ctx, id, func(id eggs.InodeID) error { return c.setXattr(ctx, id, change) })
 	if name == acl.Default {
 		c.policy.parents.forget(id)
 	}

@@ -36,7 +36,8 @@ func (c *Client) operationActor(ctx context.Context, r *wire.CdcRequest) *wire.A
 }
 
 func (p privateMethods) ActorKeys(ctx context.Context) (map[uint64]string, error) {
-	if err := p.c.checkProtocol(ctx, wire.ActorVersion, "records of who removed a name"); err != nil {
+	const cause = "uses protocol %d, and records of who removed a name need %d"
+	if err := p.c.checkProtocol(ctx, wire.ActorVersion, cause); err != nil {
 		return nil, fail("ActorKeys", 0, "", err)
 	}
 	if own := p.c.o.Key.Holder(); own.Key != 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -112,7 +113,15 @@ type SetAttr struct {
 	Mode, UID, GID     *uint32
 	Mtime, Atime       *eggs.Time
 	MtimeNow, AtimeNow bool
+	privateSetAttr
 }
+
+// These give the programs of this repository further options: see private.Options.
+type (
+	privateSetAttr = private.Hidden[private.SetAttr]
+	privateCreate  = private.Hidden[private.Create]
+	privateReplace = private.Hidden[private.Replace]
+)
 
 // CreateOptions are the attributes of a new file or directory. Zero Mtime is now.
 type CreateOptions struct {
@@ -157,6 +166,8 @@ type CreateOptions struct {
 	Special eggs.Special
 	// Deprecated: mounts ignore it. Use Client.Link.
 	HardLink eggs.HardLink
+
+	privateCreate
 }
 
 // TransientFile is a file under construction or being destroyed.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
@@ -157,17 +159,34 @@ func (c *Client) SetAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (a Att
 // SetXattr sets one extended attribute. With create it fails with Kind Exist if the attribute exists, and with replace
 // with Kind NotExist if it does not. For ACLs see AccessACL.
 func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool) error {
-	if acl.IsName(name) {
-		return fail("SetXattr", id, name, c.setACL(ctx, id, name, value))
-	}
-	return fail("SetXattr", id, name, c.onVersion(ctx, id, func(id eggs.InodeID) error {
-		return c.setXattr(ctx, id, name, value, create, replace)
-	}))
+	return c.changeXattr(ctx, id, &wire.SetXattr{Name: name, Value: value, Create: create, Replace: replace})
 }
 
-func (c *Client) setXattr(ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool) error {
-	set := xattrVerb(&wire.SetXattr{Id: uint64(id), Name: name, Value: value, Create: create, Replace: replace})
-	err := c.apply(ctx, id, ifCurrent(ctx, set))
+func (p privateMethods) ChangeXattr(ctx context.Context, id eggs.InodeID, change *wire.SetXattr) error {
+	return p.c.changeXattr(ctx, id, change)
+}
+
+func (c *Client) changeXattr(ctx context.Context, id eggs.InodeID, change *wire.SetXattr) error {
+	op := "SetXattr"
+	if change.Remove {
+		op = "RemoveXattr"
+	}
+	if !acl.IsName(change.Name) {
+		err := c.onVersion(ctx, id, func(id eggs.InodeID) error { return c.setXattr(ctx, id, change) })
+		return fail(op, id, change.Name, err)
+	}
+	err := c.setACL(ctx, id, change.Name, change.Value, change.IfCurrent)
+	if change.Remove && eggs.KindOf(err) == eggs.Version { // nothing has an ACL then
+		_, err = c.meta.stat(ctx, id)
+	}
+	return fail(op, id, change.Name, err)
+}
+
+func (c *Client) setXattr(ctx context.Context, id eggs.InodeID, change *wire.SetXattr) error {
+	change = proto.CloneOf(change)
+	change.Id = uint64(id)
+	set := xattrVerb(change)
+	err := c.apply(ctx, id, set)
 	if eggs.KindOf(err) == eggs.TooLarge && id.Kind() == eggs.KindFile {
 		// The user's attributes take priority over holes and lineage. The shard applies all verbs or none.
 		holes, lineage := removeXattrVerb(id, fileattr.Holes), removeXattrVerb(id, fileattr.Lineage)
@@ -183,14 +202,5 @@ func (c *Client) setXattr(ctx context.Context, id eggs.InodeID, name string, val
 
 // RemoveXattr removes one extended attribute. Kind NotExist.
 func (c *Client) RemoveXattr(ctx context.Context, id eggs.InodeID, name string) error {
-	if acl.IsName(name) {
-		err := c.setACL(ctx, id, name, nil)
-		if eggs.KindOf(err) == eggs.Version { // nothing has an ACL then
-			_, err = c.meta.stat(ctx, id)
-		}
-		return fail("RemoveXattr", id, name, err)
-	}
-	return fail("RemoveXattr", id, name, c.onVersion(ctx, id, func(id eggs.InodeID) error {
-		return c.apply(ctx, id, ifCurrent(ctx, removeXattrVerb(id, name)))
-	}))
+	return c.changeXattr(ctx, id, &wire.SetXattr{Name: name, Remove: true})
 }

@@ -36,87 +36,57 @@ func (c *Client) renamesTouch() bool { return c.protocol() >= wire.RenameCtimeVe
 
 // checkLinksVersion fails with Kind Version while a node is too old for hard links.
 func (c *Client) checkLinksVersion(ctx context.Context) error {
-	if c.SupportsLinks() {
-		return nil
-	}
-	facts, err := c.facts(ctx)
-	if v := facts.GetProtocol(); err == nil && v < wire.LinksVersion {
-		err = eggs.E("", eggs.Version, fmt.Sprintf(
-			"the cluster uses protocol %d, and hard links need %d: upgrade all nodes first", v, wire.LinksVersion))
-	}
-	return err
+	return c.checkProtocol(ctx, wire.LinksVersion, "uses protocol %d, and hard links need %d")
 }
 
 // CheckACLs fails with Kind Version while a node is too old for ACLs.
 func (c *Client) CheckACLs(ctx context.Context) error {
-	return c.checkProtocol(ctx, wire.VolumesVersion, "ACLs")
+	return c.checkProtocol(ctx, wire.VolumesVersion, "uses protocol %d, and ACLs need %d")
 }
 
 // CheckVolumes fails with Kind Version while a node is too old for volumes.
 func (c *Client) CheckVolumes(ctx context.Context) error {
-	return c.checkProtocol(ctx, wire.VolumesVersion, "volumes")
+	return c.checkProtocol(ctx, wire.VolumesVersion, "uses protocol %d, and volumes need %d")
 }
 
 // CheckSnapshots fails with Kind Version while a node is too old for named snapshots.
 func (c *Client) CheckSnapshots(ctx context.Context) error {
-	return c.checkProtocol(ctx, wire.SnapshotsVersion, "named snapshots")
+	return c.checkProtocol(ctx, wire.SnapshotsVersion, "uses protocol %d, and named snapshots need %d")
 }
 
 // CheckMirrors fails with Kind Version while a node is too old for mirrors.
 func (c *Client) CheckMirrors(ctx context.Context) error {
-	return c.checkProtocol(ctx, wire.MirrorsVersion, "mirrors")
+	return c.checkProtocol(ctx, wire.MirrorsVersion, "uses protocol %d, and mirrors need %d")
 }
 
-func (c *Client) checkProtocol(ctx context.Context, needed uint32, feature string) error {
+// checkProtocol fails with Kind Version below a protocol. cause formats the cluster's protocol, and the needed one.
+func (c *Client) checkProtocol(ctx context.Context, needed uint32, cause string) error {
 	if c.protocol() >= needed {
 		return nil
 	}
 	facts, err := c.facts(ctx)
 	if v := facts.GetProtocol(); err == nil && v < needed {
-		err = eggs.E("", eggs.Version, fmt.Sprintf(
-			"the cluster uses protocol %d, and %s need %d: upgrade all nodes first", v, feature, needed))
+		err = eggs.E("", eggs.Version, fmt.Sprintf("the cluster "+cause+": upgrade all nodes first", v, needed))
 	}
 	return err
 }
 
 // CheckObjectLocks fails with Kind Version while a node is too old for object locks and the deletion of versions.
 func (c *Client) CheckObjectLocks(ctx context.Context) error {
-	if c.protocol() >= wire.ObjectLockVersion {
-		return nil
-	}
-	facts, err := c.facts(ctx)
-	if v := facts.GetProtocol(); err == nil && v < wire.ObjectLockVersion {
-		err = eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and object locks and the "+
-			"deletion of versions need %d: upgrade all nodes first", v, wire.ObjectLockVersion))
-	}
-	return err
+	return c.checkProtocol(ctx, wire.ObjectLockVersion,
+		"speaks protocol %d, and object locks and the deletion of versions need %d")
 }
 
 // checkFilesVersion fails with Kind Version while shards may be led by nodes that ignore the tag files.
 func (c *Client) checkFilesVersion(ctx context.Context) error {
-	facts, err := c.facts(ctx)
-	if err != nil {
-		return err
-	}
-	if v := facts.GetProtocol(); v < wire.ChangeableVersion {
-		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and files can be made changeable "+
-			"from %d on: upgrade all nodes first", v, wire.ChangeableVersion))
-	}
-	return nil
+	return c.checkProtocol(ctx, wire.ChangeableVersion,
+		"speaks protocol %d, and files can be made changeable from %d on")
 }
 
 // checkSafetyVersion fails with Kind Version while shards do not count unsafe files.
 func (c *Client) checkSafetyVersion(ctx context.Context) error {
-	facts, err := c.facts(ctx)
-	if err != nil {
-		return err
-	}
-	if v := facts.GetProtocol(); v < wire.SafetyVersion {
-		return eggs.E("", eggs.Version, fmt.Sprintf(
-			"the cluster uses protocol %d, and files are counted from %d on: upgrade all nodes first",
-			v, wire.SafetyVersion))
-	}
-	return nil
+	return c.checkProtocol(ctx, wire.SafetyVersion,
+		"uses protocol %d, and files are counted from %d on")
 }
 
 // checkLeaseVersion fails with Kind Version for a node that grants no leases.

@@ -24,9 +24,14 @@ func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID,
 	for _, h := range source.Holes {
 		job.From.Holes = append(job.From.Holes, share.Range(h))
 	}
-	maxWritten := int64(share.MinCopy)
-	find := func(r share.Range) ([]share.Extent, bool, error) { return c.FindExtents(ctx, &job.From, r, dir) }
-	if private.IsExactCopy(ctx) {
+	maxWritten, options, reads := int64(share.MinCopy), private.Options(&o), c.readQueue
+	if options.NoAtime {
+		reads = nil
+	}
+	find := func(r share.Range) ([]share.Extent, bool, error) {
+		return c.findExtents(ctx, &job.From, r, dir, options.Clone)
+	}
+	if options.ExactCopy {
 		f, err := c.effective(ctx, dir)
 		if err != nil {
 			return nil, failIn("Copy", dir, name, err)
@@ -49,7 +54,7 @@ func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID,
 	job.To = w
 	job.Open = func() (_ io.ReaderAt, err error) {
 		if err = private.AdmitCopy(ctx, w.ctx, source.Size); err == nil {
-			r, err = c.Open(ctx, source.ID)
+			r, err = c.open(ctx, source.ID, reads)
 		}
 		return r, err
 	}
@@ -60,12 +65,18 @@ func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID,
 		w.Abort()
 		return nil, failIn("Copy", dir, name, err)
 	}
-	c.readQueueFor(ctx).Note(source.ID, source.Atime)
+	reads.Note(source.ID, source.Atime)
 	return w, nil
 }
 
 // FindExtents returns what a copy in dir may share of a range of a file: see share.Find.
 func (c *Client) FindExtents(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID) (
+	extents []share.Extent, more bool, err error,
+) {
+	return c.findExtents(ctx, src, r, dir, false)
+}
+
+func (c *Client) findExtents(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID, clone bool) (
 	extents []share.Extent, more bool, err error,
 ) {
 	if dir.IsAnchor() && dir.Shard() != src.ID.Shard() { // its versions must be in its shard
@@ -77,7 +88,7 @@ func (c *Client) FindExtents(ctx context.Context, src *share.Source, r share.Ran
 	}
 	want := func(n int64) eggs.SpanClass { return spanClass(f.p, n) }
 	extents, more, err = share.Find(ctx, c.Query, src, []share.Range{r}, want)
-	if err != nil || src.Volume == 0 || src.Volume == f.volume || private.IsClone(ctx) {
+	if err != nil || src.Volume == 0 || src.Volume == f.volume || clone {
 		return extents, more, err
 	}
 	// Shared spans would count against the limit of the source's volume for as long as the copy exists.

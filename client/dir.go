@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/quota"
 	"eggsfs/wire"
 )
@@ -165,7 +166,7 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	if err := eggs.CheckName(name); err != nil {
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
-	volume, err := c.admitNew(ctx, dir, quota.Usage{Files: 1})
+	volume, err := c.admitNew(ctx, dir, quota.Usage{Files: 1}, o)
 	if err != nil {
 		return Attr{}, fail("Mkdir", dir, name, err)
 	}
@@ -173,9 +174,11 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	if err != nil {
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
-	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
-		Dir: uint64(dir), Name: name, Mode: p.Mode, Uid: o.UID, Gid: p.GID, Xattrs: p.namedValues(),
-	}}})
+	mkdir := &wire.Mkdir{Dir: uint64(dir), Name: name, Mode: p.Mode, Uid: o.UID, Gid: p.GID, Xattrs: p.namedValues()}
+	if private.Options(&o).ChangeableFiles && c.registrations.TakesDelegations() {
+		mkdir.Delegate = &wire.Delegate{Postpones: true} // registration.Table.Transact completes it
+	}
+	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: mkdir}})
 	if err != nil {
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
@@ -278,7 +281,7 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	case len(target) > eggs.MaxSymlink:
 		err = eggs.NameTooLong
 	default:
-		volume, err = c.admitNew(ctx, dir, quota.Usage{Bytes: int64(len(target)), Files: 1})
+		volume, err = c.admitNew(ctx, dir, quota.Usage{Bytes: int64(len(target)), Files: 1}, o)
 	}
 	if err != nil {
 		return Attr{}, failIn("Symlink", dir, name, err)

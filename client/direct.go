@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/rpc"
 	"eggsfs/wire"
 )
@@ -157,7 +158,9 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 }
 
 func (d *direct) setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr, error) {
-	reply, err := d.c.Shard(ctx, id.Shard(), ifCurrent(ctx, setAttrVerb(setAttrOf(id, s))))
+	set := setAttrOf(id, s)
+	set.IfCurrent = private.Options(&s).IfCurrent
+	reply, err := d.c.Shard(ctx, id.Shard(), setAttrVerb(set))
 	if err != nil {
 		return Attr{}, err
 	}

@@ -110,10 +110,12 @@ func (c *Client) restoreCopy(ctx context.Context, dir eggs.InodeID, a *Attr, as 
 	if a == nil {
 		return errCollected
 	}
-	w, err := c.CreateCopy(private.WithNoAtime(ctx), a, dir, as, CreateOptions{
+	o := CreateOptions{
 		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Special: a.Special,
 		IfAbsent: !replace, Unregistered: true, NoInherit: true,
-	})
+	}
+	private.Options(&o).NoAtime = true
+	w, err := c.CreateCopy(ctx, a, dir, as, o)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/quota"
 	"eggsfs/internal/lru/capacity"
 )
@@ -66,9 +67,11 @@ func (c *Client) admit(
 }
 
 // admitNew is admit for a new inode, which also counts in the limit stored. It returns the volume of dir.
-func (c *Client) admitNew(ctx context.Context, dir eggs.InodeID, all quota.Usage) (eggs.InodeID, error) {
+func (c *Client) admitNew(ctx context.Context, dir eggs.InodeID, all quota.Usage, o CreateOptions) (
+	eggs.InodeID, error,
+) {
 	f, err := c.effective(ctx, dir)
-	if err == nil {
+	if err == nil && !private.Options(&o).IgnoreStored {
 		err = quota.CheckStored(ctx, f.quotas, all.Bytes)
 	}
 	if err == nil {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"io"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/attribution"
@@ -68,6 +69,15 @@ func (r reader) Close() error {
 // Open opens a finished file for reading. For the Target of a hard link it opens the current version. The file
 // counts as read until the reader is closed: see Config.NoAtime.
 func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
+	return c.open(ctx, id, c.readQueue)
+}
+
+func (p privateMethods) OpenNoAtime(ctx context.Context, id eggs.InodeID) (io.Closer, error) {
+	return p.c.open(ctx, id, nil)
+}
+
+// open records the read in queue, which may be nil.
+func (c *Client) open(ctx context.Context, id eggs.InodeID, queue *readqueue.Queue) (Reader, error) {
 	if id.Kind() != eggs.KindFile {
 		kind := eggs.Invalid
 		if id.IsDir() {
@@ -86,7 +96,6 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	queue := c.readQueueFor(ctx)
 	queue.Note(r.File(), r.Atime())
 	return reader{r, c.load.Open(ctx, id), queue.Begin(r.File)}, nil
 }

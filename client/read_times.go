@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/readqueue"
 	"eggsfs/wire"
 )
@@ -18,14 +17,6 @@ func (c *Client) newReadQueue() *readqueue.Queue {
 		Send: c.noteReads, Cached: c.cachedAtime, Logger: c.log,
 		Supported: func() bool { return c.protocol() >= wire.ReadTimesVersion },
 	})
-}
-
-// readQueueFor returns the queue for the reads of a call, or nil if they are not to be recorded.
-func (c *Client) readQueueFor(ctx context.Context) *readqueue.Queue {
-	if private.IsNoAtime(ctx) {
-		return nil
-	}
-	return c.readQueue
 }
 
 func (p privateMethods) ReadQueue() *readqueue.Queue { return p.c.readQueue }

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/blockswap"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/wire"
@@ -27,6 +28,7 @@ type BlockSpan struct {
 	Provisional bool     // its parity may be the default of a small cluster
 
 	span *blockio.Span
+	privateReplace
 }
 
 // BlockSize is the bytes of each block.
@@ -144,7 +146,7 @@ func (c *Client) replaceBlocks(
 				s.Scratch.Disks, to = append(s.Scratch.Disks, uint64(to[0])), to[1:]
 			}
 		}
-		if err := c.swapBlocks(ctx, s, pages, cells); err != nil {
+		if err := c.swapBlocks(ctx, s, pages, cells, private.Options(b).KeepHeadroom); err != nil {
 			return err
 		}
 	}
@@ -152,7 +154,9 @@ func (c *Client) replaceBlocks(
 }
 
 // swapBlocks runs s with the page checksums and the cells of each new block. It writes them concurrently.
-func (c *Client) swapBlocks(ctx context.Context, s *blockswap.Swap, pages [][]byte, cells [][][]byte) error {
+func (c *Client) swapBlocks(
+	ctx context.Context, s *blockswap.Swap, pages [][]byte, cells [][][]byte, keepHeadroom bool,
+) error {
 	s.Shard, s.Logger = c.Shard, c.log
 	s.Put = func(ctx context.Context, certs []*wire.Certificate) ([]*wire.Proof, []eggs.DiskID, error) {
 		proofs := make([]*wire.Proof, len(certs))
@@ -162,7 +166,8 @@ func (c *Client) swapBlocks(ctx context.Context, s *blockswap.Swap, pages [][]by
 		for n, cert := range certs {
 			wg.Go(func() {
 				var err error
-				if proofs[n], err = c.blocks.Put(ctx, cert, pages[n], cells[n]); err != nil {
+				proofs[n], err = c.blocks.Put(ctx, cert, pages[n], cells[n], keepHeadroom)
+				if err != nil {
 					mu.Lock()
 					defer mu.Unlock()
 					failures.add(diskOf(cert), err)

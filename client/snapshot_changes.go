@@ -47,7 +47,8 @@ func (i SnapshotInterval) Client() *Client { return i.newer.c }
 // one page at a time, and ends at its first error. The list is complete only if the result is nil. Kinds: Stale if a
 // snapshot has been removed, and Version before protocol 17.
 func (i SnapshotInterval) Changes(ctx context.Context, volume eggs.InodeID, f func(*wire.InodeChanges) error) error {
-	if err := i.Client().checkProtocol(ctx, wire.MirrorsVersion, "lists of changes"); err != nil {
+	const cause = "uses protocol %d, and lists of changes need %d"
+	if err := i.Client().checkProtocol(ctx, wire.MirrorsVersion, cause); err != nil {
 		return fail("Changes", volume, "", err)
 	}
 	if i.older.snapshot.Epoch != i.newer.snapshot.Epoch {

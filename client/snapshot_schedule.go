@@ -38,7 +38,8 @@ func (c *Client) ScheduleSnapshots(ctx context.Context, dir eggs.InodeID, period
 		s.Periods = append(s.Periods, &wire.ScheduledPeriod{Name: p.Name, Keep: keep})
 	}
 	if retention.HasMonthly(s) {
-		if err := c.checkProtocol(ctx, wire.MonthlyVersion, "monthly snapshots"); err != nil {
+		const cause = "uses protocol %d, and monthly snapshots need %d"
+		if err := c.checkProtocol(ctx, wire.MonthlyVersion, cause); err != nil {
 			return fail("ScheduleSnapshots", dir, "", err)
 		}
 	}

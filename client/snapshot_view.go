@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -208,7 +207,7 @@ func (v *snapshotView) statShard(ctx context.Context, shard eggs.ShardID, ids []
 
 // Open opens a file of the snapshot for reading.
 func (v *snapshotView) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
-	r, err := v.c.Open(private.WithNoAtime(ctx), id)
+	r, err := v.c.open(ctx, id, nil)
 	if err != nil {
 		return nil, v.explain(ctx, id, err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -23,7 +22,7 @@ func (c *Client) At(t eggs.Time) API { return &timeView{readOnlyView{c}, t} }
 
 // Open opens a file for reading.
 func (p *timeView) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
-	return p.c.Open(private.WithNoAtime(ctx), id)
+	return p.c.open(ctx, id, nil)
 }
 
 // Lookup finds an entry of the snapshot.

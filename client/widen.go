@@ -65,7 +65,7 @@ func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, s
 	}}
 	s.Label = blockswap.LabelOf(b.span.Origin, l)
 	setup(s)
-	return c.swapBlocks(ctx, s, enc.PageCRCs, enc.Blocks)
+	return c.swapBlocks(ctx, s, enc.PageCRCs, enc.Blocks, false)
 }
 
 // readSpanWhole fills data with the bytes of a span, from whole blocks that are verified.

@@ -10,7 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/attribution"
 	"eggsfs/internal/client/flow"
-	"eggsfs/internal/client/quota"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/erasure"
 	"eggsfs/internal/model/share"
@@ -117,7 +117,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 			return nil, err
 		}
 	}
-	if err := w.beginCharge(ctx, f, o.Charge); err != nil {
+	if err := w.beginCharge(ctx, f, o.Charge, private.Options(&o).IgnoreStored); err != nil {
 		return nil, err
 	}
 	w.initContent(f)
@@ -142,9 +142,6 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	w.ctx, w.cancel = context.WithCancel(flow.WithUser(w.load.Context(c.ctx), cmp.Or(flow.UserOf(ctx), any(o.UID))))
 	if token != 0 { // for the requests in the background
 		w.ctx = context.WithValue(w.ctx, mirrorTokenKey{}, token)
-	}
-	if quota.IgnoresStored(ctx) {
-		w.ctx = quota.IgnoreStored(w.ctx)
 	}
 	c.files.addWriter(w)
 	return w, nil

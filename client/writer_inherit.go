@@ -44,16 +44,6 @@ func (o *linkOffer) mayInherit(replaced *Attr) bool {
 	return o.base != nil && (replaced == nil || !inherit.HeritableOf(o.base).Equal(replaced.heritable()))
 }
 
-// ifCurrent gives a SetAttr or SetXattr the condition of its context.
-func ifCurrent(ctx context.Context, v *wire.Verb) *wire.Verb {
-	if set := v.GetSetAttr(); set != nil {
-		set.IfCurrent = private.IfCurrent(ctx)
-	} else {
-		v.GetSetXattr().IfCurrent = private.IfCurrent(ctx)
-	}
-	return v
-}
-
 func (p privateMethods) Successor(ctx context.Context, id eggs.InodeID) (next eggs.InodeID, sealed bool, err error) {
 	ans, err := p.c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(id.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},

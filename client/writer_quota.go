@@ -161,9 +161,10 @@ type writerCharge struct {
 
 // beginCharge fails if a new file exceeds a quota. Most new files do not stay empty, and few programs check the result
 // of close(2). So one byte is charged now, which makes a full quota fail the create.
-func (w *writer) beginCharge(ctx context.Context, f effective, shared *Charge) error {
+func (w *writer) beginCharge(ctx context.Context, f effective, shared *Charge, ignoreStored bool) error {
 	if w.charged = (writerCharge{Charge: shared, shared: shared != nil}); shared == nil {
 		w.charged.Charge = w.c.NewCharge()
+		w.charged.file.IgnoreStored = ignoreStored
 	}
 	if !w.chargesLink() {
 		if w.dir.IsAnchor() {

@@ -26,7 +26,7 @@ func (f *fileSystem) openCache() {
 	f.cache, f.cacheErr = filecache.New(filecache.Config{
 		Dir: c.CacheDir, Name: c.Cluster.String(), Size: c.CacheSize, Logger: c.Logger,
 		Open: func(ctx context.Context, k filecache.Key) (filecache.OriginalCloser, error) {
-			return f.client.Open(private.WithNoAtime(ctx), eggs.InodeID(k))
+			return private.OpenNoAtime(ctx, f.client, eggs.InodeID(k))
 		},
 	})
 	if f.cacheErr != nil {

@@ -107,7 +107,7 @@ func (t *handles) remove(fh uint64) handle {
 func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSystem {
 	untraced := backend
 	if c.Debug {
-		backend = traced{backend, c.Logger}
+		backend = newTraced(backend, c.Logger)
 	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),

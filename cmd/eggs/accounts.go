@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os/exec"
 	"os/user"
 	"strings"
@@ -19,6 +20,15 @@ func lookupUser(name string) (uid, gid string, found bool) {
 		return "", "", false
 	}
 	return uid, outputOf("id", "-g", "--", name), true
+}
+
+// userName returns the name of a user, or "".
+func userName(uid uint32) string {
+	if u, err := user.LookupId(fmt.Sprint(uid)); err == nil {
+		return u.Username
+	}
+	name, _, _ := strings.Cut(outputOf("getent", "passwd", fmt.Sprint(uid)), ":")
+	return name
 }
 
 // lookupGroup returns the id of the group with this name.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/user"
 	"slices"
 	"strings"
 	"time"
@@ -160,10 +159,7 @@ func (o *options) printOwners(ctx context.Context, counter *space.Counter, targe
 	}
 	lines, header := []ownerLine{}, "SIZE\tFILES\tOWNER"
 	for uid, sums := range r.Owners {
-		l := ownerLine{UID: uid, Tally: sums.Current}
-		if u, err := user.LookupId(fmt.Sprint(uid)); err == nil {
-			l.User = u.Username
-		}
+		l := ownerLine{UID: uid, User: userName(uid), Tally: sums.Current}
 		if counter.ReadBefore != 0 {
 			l.Unread, header = &sums.Unread, "SIZE\tUNREAD\tFILES\tOWNER"
 		}

@@ -20,16 +20,6 @@ func PriorityOf(ctx context.Context) wire.BlockRequest_Priority {
 	return p
 }
 
-type headroomKey struct{}
-
-// KeepHeadroom returns a context whose puts yield space to writers, as those of a priority yield time: see
-// wire.PutBlock.
-func KeepHeadroom(ctx context.Context) context.Context {
-	return context.WithValue(ctx, headroomKey{}, true)
-}
-
-func keepsHeadroom(ctx context.Context) bool { return ctx.Value(headroomKey{}) != nil }
-
 // awaitAdmission waits until the disk's queue has admitted the request that was sent. It returns the reply if the
 // request was refused instead.
 func (b *blockConn) awaitAdmission() (refusal *wire.BlockReply, err error) {

@@ -15,17 +15,17 @@ import (
 )
 
 // Put writes one block and returns the proof that it is durable. pages holds the checksums of its pages. A small block
-// may share its request with concurrent puts to the same disk.
+// may share its request with concurrent puts to the same disk. For keepHeadroom see wire.PutBlock.
 func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
-	cells [][]byte,
+	cells [][]byte, keepHeadroom bool,
 ) (proof *wire.Proof, err error) {
 	if OnlyZeros(pages, cells) {
 		if proof, err := c.putZeros(ctx, cert); eggs.KindOf(err) != eggs.Unsupported {
 			return proof, err
 		}
 	}
-	p := &blockPut{ctx: ctx, cert: cert, pages: pages, cells: cells}
-	if PriorityOf(ctx) == wire.BlockRequest_CLIENT && c.JoinsPuts(cert.Size) && !keepsHeadroom(ctx) {
+	p := &blockPut{ctx: ctx, cert: cert, pages: pages, cells: cells, keepHeadroom: keepHeadroom}
+	if PriorityOf(ctx) == wire.BlockRequest_CLIENT && c.JoinsPuts(cert.Size) && !keepHeadroom {
 		proof, err = c.putQueued(p)
 	} else {
 		proof, err = c.putAlone(ctx, p, func() {})
@@ -43,7 +43,7 @@ func (c *Client) putAlone(ctx context.Context, p *blockPut, tried func()) (proof
 	r := diskRequest{op: "PutBlock", disk: diskOf(p.cert), kind: flow.Write, bytes: p.cert.Size}
 	err = c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		defer tried()
-		put := &wire.PutBlock{Certificate: p.cert, KeepHeadroom: keepsHeadroom(p.ctx)}
+		put := &wire.PutBlock{Certificate: p.cert, KeepHeadroom: p.keepHeadroom}
 		head, err := b.beginPut(put, c.priority(p.ctx))
 		if err != nil {
 			return false, err

@@ -31,6 +31,8 @@ type blockPut struct {
 	pages []byte // checksums
 	cells [][]byte
 
+	keepHeadroom bool
+
 	alone   bool          // it must not share a request
 	turn    chan struct{} // closed when it has a request
 	request *putRequest   // guarded by putQueues.mu until then

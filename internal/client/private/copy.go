@@ -6,25 +6,6 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-type exactCopyKey struct{}
-
-// WithExactCopy returns a context with which Client.CreateCopy shares the blocks of its source whatever their size and
-// the policy of the directory. Such a copy needs no free space, and is as safe as its source.
-func WithExactCopy(ctx context.Context) context.Context {
-	return context.WithValue(ctx, exactCopyKey{}, true)
-}
-
-// IsExactCopy reports whether a context derives from the result of WithExactCopy.
-func IsExactCopy(ctx context.Context) bool { return ctx.Value(exactCopyKey{}) != nil }
-
-type cloneKey struct{}
-
-// WithClone returns a context with which copies also share the blocks of a volume that has the limit stored.
-func WithClone(ctx context.Context) context.Context { return context.WithValue(ctx, cloneKey{}, true) }
-
-// IsClone reports whether a context derives from the result of WithClone.
-func IsClone(ctx context.Context) bool { return ctx.Value(cloneKey{}) != nil }
-
 // Copies that send their content need buffers for reading and writing. Four large ones fill a link.
 const (
 	copyBudgetBytes = 64 << 20

@@ -1,13 +1,23 @@
 package private
 
-import "context"
+import (
+	"context"
 
-type noAtimeKey struct{}
+	"eggsfs/eggs"
+)
 
-// WithNoAtime returns a context with which Client.Open and Client.CreateCopy leave access times alone.
-func WithNoAtime(ctx context.Context) context.Context {
-	return context.WithValue(ctx, noAtimeKey{}, true)
+// Opener is a client or a view. R is client.Reader.
+type Opener[R any] interface {
+	Open(ctx context.Context, id eggs.InodeID) (R, error)
 }
 
-// IsNoAtime reports whether a context derives from the result of WithNoAtime.
-func IsNoAtime(ctx context.Context) bool { return ctx.Value(noAtimeKey{}) != nil }
+// OpenNoAtime is Open, but leaves the access time alone. A view of the past always does.
+func OpenNoAtime[R any](ctx context.Context, from Opener[R], id eggs.InodeID) (R, error) {
+	c, isClient := from.(Client)
+	if !isClient {
+		return from.Open(ctx, id)
+	}
+	opened, err := Of(c).OpenNoAtime(ctx, id)
+	r, _ := opened.(R) // nil after an error
+	return r, err
+}

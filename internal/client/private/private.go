@@ -4,6 +4,7 @@ package private
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"eggsfs/eggs"
@@ -16,6 +17,10 @@ import (
 type Methods interface {
 	// AnticipateOpen is Client.Anticipate with the context that Open will get. Canceling it does not end the fetch.
 	AnticipateOpen(ctx context.Context, id eggs.InodeID) (unread func())
+	// OpenNoAtime implements the function of that name. It returns a client.Reader.
+	OpenNoAtime(ctx context.Context, id eggs.InodeID) (io.Closer, error)
+	// ChangeXattr is Client.SetXattr or Client.RemoveXattr, with the condition of the change. It ignores change.Id.
+	ChangeXattr(ctx context.Context, id eggs.InodeID, change *wire.SetXattr) error
 	// ReadQueue returns the queue that records the client's reads. It is nil if there is none.
 	ReadQueue() *readqueue.Queue
 	// Successor returns the version that has inherited a file's attributes, or 0. sealed: the coordinator is linking

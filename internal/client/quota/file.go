@@ -10,6 +10,8 @@ import (
 // File is what an open file counts in its quotas: its growth beyond the file that it replaces. The zero value is an
 // empty file without quotas. It is not safe for concurrent use.
 type File struct {
+	IgnoreStored bool // see private.Create
+
 	quotas   []*Cache
 	replaces Usage // of the file that has the name, as far as that is known
 	held     Usage // counted as open in quotas
@@ -30,7 +32,7 @@ func (f *File) Move(quotas []*Cache) {
 // Resize counts the file with size bytes, or fails with Kind Quota. It checks nothing unless the file grows.
 func (f *File) Resize(ctx context.Context, size int64, replaced Replaced) error {
 	all := f.growth(size)
-	if size > f.checked {
+	if size > f.checked && !f.IgnoreStored {
 		if err := CheckStored(ctx, f.quotas, all.Bytes-f.held.Bytes); err != nil {
 			return err
 		}

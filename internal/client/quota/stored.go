@@ -39,7 +39,7 @@ func (c *Cache) checkStored(bytes int64) error {
 // CheckStored fails with Kind Quota if a volume cannot store so many further bytes. Replacing a file frees none, since
 // its old version stays until it is collected. It refreshes the report before it fails.
 func CheckStored(ctx context.Context, quotas []*Cache, bytes int64) error {
-	if len(quotas) == 0 || IgnoresStored(ctx) {
+	if len(quotas) == 0 {
 		return nil
 	}
 	c := quotas[len(quotas)-1] // nothing above a volume's root applies
@@ -58,14 +58,3 @@ func (c *Cache) limitsStored() bool {
 	defer c.mu.Unlock()
 	return c.report.MaxStored > 0
 }
-
-type ignoreStoredKey struct{}
-
-// IgnoreStored returns a context for which CheckStored succeeds. It is for going back to a snapshot, which adds no
-// block. The nodes still enforce the limit for a confined key.
-func IgnoreStored(ctx context.Context) context.Context {
-	return context.WithValue(ctx, ignoreStoredKey{}, true)
-}
-
-// IgnoresStored reports whether a context derives from the result of IgnoreStored.
-func IgnoresStored(ctx context.Context) bool { return ctx.Value(ignoreStoredKey{}) != nil }

@@ -1,7 +1,6 @@
 package registration
 
 import (
-	"context"
 	"time"
 
 	"eggsfs/eggs"
@@ -17,12 +16,8 @@ type mkdir struct {
 	overtaken map[eggs.InodeID]bool // directories in which the client has registered since, with a higher number
 }
 
-type postponesKey struct{}
-
-// WithChangeableFiles marks the context of a mkdir whose caller may create changeable files in the new directory.
-func WithChangeableFiles(ctx context.Context) context.Context {
-	return context.WithValue(ctx, postponesKey{}, true)
-}
+// TakesDelegations reports whether Transact asks for the delegation of a new directory.
+func (t *Table) TakesDelegations() bool { return t.cfg.Delegate && t.Supported() }
 
 // beginMkdir returns the number of the new directory's registration.
 func (t *Table) beginMkdir(postpones bool) uint64 {

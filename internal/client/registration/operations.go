@@ -68,8 +68,8 @@ func (t *Table) Transact(ctx context.Context, r *wire.CdcRequest, send func(*wir
 		defer end()
 	}
 	op := r.Op
-	if v := r.GetMkdir(); v != nil && t.cfg.Delegate && t.Supported() {
-		postpones := ctx.Value(postponesKey{}) != nil && t.SupportsLeases()
+	if v := r.GetMkdir(); v != nil && t.TakesDelegations() {
+		postpones := v.Delegate.GetPostpones() && t.SupportsLeases()
 		number := t.beginMkdir(postpones)
 		defer func() {
 			if t.endMkdir(number, reply); eggs.KindOf(err) == eggs.Indeterminate {

@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/blockio"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/wire"
@@ -176,9 +177,7 @@ type placing interface {
 // put writes blocks, and swaps them into their span.
 func (w *Worker) put(ctx context.Context, s *client.BlockSpan, r replacement, blocks map[int][]byte) error {
 	avoid := r.avoided()
-	if r.keepHeadroom {
-		ctx = blockio.KeepHeadroom(ctx)
-	}
+	private.Options(s).KeepHeadroom = r.keepHeadroom
 	if c, ok := w.c.(placing); ok && len(r.to) > 0 && len(r.to) == len(blocks) {
 		err := c.ReplaceBlocksOn(ctx, s, blocks, r.to)
 		kind := eggs.KindOf(err)

@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/maintenance/space"
 	"eggsfs/internal/maintenance/treewalk"
@@ -82,7 +81,7 @@ func randomChange(t *testing.T, c *client.Client, rng *rand.Rand, tops []eggs.In
 	case n < 14:
 		_ = c.Rename(ctx, dir, name, toDir, to, false)
 	case n < 15:
-		copyFile(private.WithExactCopy(ctx), t, c, e.Target, toDir, to)
+		copyFile(ctx, t, c, e.Target, toDir, to, true)
 	case n < 16:
 		_, err = c.MakeSnapshot(ctx, dir, fmt.Sprint("s", rng.Uint32()), client.SnapshotOptions{})
 		require.NoError(t, err)

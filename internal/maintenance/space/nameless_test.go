@@ -20,11 +20,13 @@ import (
 
 const mib = 1 << 20
 
-func copyFile(ctx context.Context, t *testing.T, c *client.Client, id, dir eggs.InodeID, name string) eggs.InodeID {
+func copyFile(ctx context.Context, t *testing.T, c *client.Client, id, dir eggs.InodeID, name string, exact bool) eggs.InodeID {
 	t.Helper()
+	var o client.CreateOptions
+	private.Options(&o).ExactCopy = exact
 	source, err := c.Stat(ctx, id)
 	require.NoError(t, err)
-	w, err := c.CreateCopy(ctx, &source, dir, name, client.CreateOptions{})
+	w, err := c.CreateCopy(ctx, &source, dir, name, o)
 	require.NoError(t, err)
 	_, err = w.Close(ctx)
 	require.NoError(t, err)
@@ -69,15 +71,15 @@ func TestCopyOutOfLimitedVolume(t *testing.T) {
 	volume := memcluster.MakeVolume(t, c, eggs.Root, "v", &wire.Policies{Stored: &wire.StoredPolicy{MaxBytes: 9 * mib}})
 	file := memcluster.Put(t, c, volume, "f", 2*mib)
 	data, blocks := testtree.Read(t, c, file), w.Blocks()
-	copyFile(ctx, t, c, file, volume, "inside")
+	copyFile(ctx, t, c, file, volume, "inside", false)
 	linked, err := c.Link(ctx, volume, "f", volume, "link")
 	require.NoError(t, err)
-	copyFile(ctx, t, c, file, linked.Anchor, eggs.AnchorName)
+	copyFile(ctx, t, c, file, linked.Anchor, eggs.AnchorName, false)
 	claim := clone(t, c, volume)
 	if w.Blocks() != blocks {
 		t.Errorf("copies within the volume and a clone have made %d blocks of %d", w.Blocks(), blocks)
 	}
-	moved := copyFile(ctx, t, c, file, eggs.Root, "moved")
+	moved := copyFile(ctx, t, c, file, eggs.Root, "moved", false)
 	memcluster.Empty(t, c, volume)
 	memcluster.Empty(t, c, claim)
 	purge(t, c, space.Target{})
@@ -100,7 +102,7 @@ func TestSeparate(t *testing.T) {
 		holder = memcluster.Put(t, c, from, "f", (2+i)*mib)
 		data = testtree.Read(t, c, holder)
 		for _, dir := range dirs {
-			copied = copyFile(ctx, t, c, holder, dir, fmt.Sprint(i))
+			copied = copyFile(ctx, t, c, holder, dir, fmt.Sprint(i), false)
 		}
 	}
 	require.NoError(t, c.Unlink(ctx, from, "f", 0))
@@ -138,12 +140,12 @@ func TestSeparate(t *testing.T) {
 // TestSeparateMany needs several pages and several requests for one shard.
 func TestSeparateMany(t *testing.T) {
 	_, c := newCluster(t)
-	ctx := private.WithExactCopy(t.Context())
+	ctx := t.Context()
 	volume := memcluster.MakeVolume(t, c, eggs.Root, "v", nil)
 	for range 105 {
 		file := memcluster.Put(t, c, volume, "f", 300<<10)
 		for range 10 {
-			copyFile(ctx, t, c, file, eggs.Root, "copy")
+			copyFile(ctx, t, c, file, eggs.Root, "copy", true)
 		}
 	}
 	memcluster.Empty(t, c, volume)

@@ -85,7 +85,7 @@ func Apply(ctx context.Context, changes *Changes, to Destination, o ApplyOptions
 		list: changes.sorted, copying: semaphore.NewWeighted(copyMemory),
 		filesTags: NewFilesTags(o.Source, changes.source.View),
 	}
-	ctx, err := a.prepare(ctx)
+	err := a.prepare(ctx)
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ type SharedSpans struct{ Client *client.Client }
 
 // Create implements Content.
 func (s SharedSpans) Create(ctx context.Context, f *File, o client.CreateOptions) (client.Writer, error) {
-	return s.Client.CreateCopy(private.WithNoAtime(ctx), f.Source, f.Dir, f.Name, o)
+	return s.Client.CreateCopy(ctx, f.Source, f.Dir, f.Name, o)
 }
 
 // Checksum returns the CRC-32C of a file's content. It combines those of the spans, and reads no block.
@@ -169,12 +169,12 @@ func (a *applier) hasBytes(ctx context.Context, have, want *client.Attr) (bool, 
 		return false, err
 	}
 	defer a.copying.Release(2 * size)
-	source, err := a.changes.source.View.Open(private.WithNoAtime(ctx), want.ID)
+	source, err := private.OpenNoAtime(ctx, a.changes.source.View, want.ID)
 	if err != nil {
 		return false, err
 	}
 	defer source.Close()
-	destination, err := a.Client.Open(private.WithNoAtime(ctx), have.ID)
+	destination, err := private.OpenNoAtime(ctx, a.Client, have.ID)
 	if err != nil {
 		return false, errkind.IgnoreNotExist(err)
 	}

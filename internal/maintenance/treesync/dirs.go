@@ -72,7 +72,7 @@ func (a *applier) findOrCreate(ctx context.Context, d *directory) {
 		return
 	}
 	if !a.DryRun {
-		made, err := mkdir(ctx, a.Client, d.parent.id, d.name, d.source, a.copiedTags(d.source))
+		made, err := mkdir(ctx, a.Client, d.parent.id, d.name, a.createOptions(d.source), a.copiedTags(d.source))
 		if a.postpone(&d.Change, err) {
 			d.refusal = err
 			return
@@ -86,11 +86,11 @@ func (a *applier) findOrCreate(ctx context.Context, d *directory) {
 	a.report(ctx, Create, &d.Change, nil)
 }
 
-// mkdir creates a directory like another one, with those of some tags that any client key may set.
-func mkdir(ctx context.Context, c *client.Client, dir eggs.InodeID, name string, like *client.Attr, p *wire.Policies) (
-	client.Attr, error,
-) {
-	made, err := c.Mkdir(ctx, dir, name, createOptions(like))
+// mkdir creates a directory with those of some tags that any client key may set.
+func mkdir(
+	ctx context.Context, c *client.Client, dir eggs.InodeID, name string, o client.CreateOptions, p *wire.Policies,
+) (client.Attr, error) {
+	made, err := c.Mkdir(ctx, dir, name, o)
 	if err == nil {
 		common, _ := policyChanges(nil, p, true)
 		err = common.send(ctx, c, made.ID)
@@ -106,7 +106,7 @@ func MakeDir(ctx context.Context, c *client.Client, dir eggs.InodeID, name strin
 	if like.IsVolume() {
 		return 0, errWasVolume
 	}
-	made, err := mkdir(ctx, c, dir, name, like, like.Policies)
+	made, err := mkdir(ctx, c, dir, name, createOptions(like), like.Policies)
 	if _, reserved := policyChanges(nil, like.Policies, true); err == nil {
 		err = reserved.send(ctx, c, made.ID)
 	}

@@ -98,7 +98,7 @@ func (a *applier) write(ctx context.Context, f *File) error {
 	if a.DryRun {
 		return nil
 	}
-	source, o := f.Source, createOptions(f.Source)
+	source, o := f.Source, a.createOptions(f.Source)
 	o.Mtime, o.Unregistered = source.Mtime, true
 	if source.ID.Kind() == eggs.KindSymlink {
 		if err := a.vacate(ctx, f); err != nil {

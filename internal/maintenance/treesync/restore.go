@@ -7,7 +7,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/client/private"
-	"eggsfs/internal/client/quota"
 	"eggsfs/internal/maintenance/loss"
 )
 
@@ -31,20 +30,27 @@ func (a *applier) isRestore() bool {
 	return shares && !a.Clone
 }
 
-// prepare makes the checks that precede the first change, and returns the context for the passes.
-func (a *applier) prepare(ctx context.Context) (_ context.Context, err error) {
+// createOptions returns those of a copy of an inode.
+func (a *applier) createOptions(like *client.Attr) client.CreateOptions {
+	o, restores := createOptions(like), a.isRestore()
+	*private.Options(&o) = private.Create{NoAtime: true, Clone: !restores, ExactCopy: restores, IgnoreStored: restores}
+	return o
+}
+
+// prepare makes the checks that precede the first change.
+func (a *applier) prepare(ctx context.Context) (err error) {
 	if _, shares := a.Content.(SharedSpans); shares && !a.AcceptLost {
 		if a.checker, err = loss.NewChecker(ctx, a.Source); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if !a.isRestore() {
-		return private.WithClone(ctx), nil
+		return nil
 	}
 	if err := a.findKeptDirs(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	return quota.IgnoreStored(private.WithExactCopy(ctx)), a.checkQuotas(ctx)
+	return a.checkQuotas(ctx)
 }
 
 // checkReadable fails if the source's file with these names is to be shared, but cannot be read. A clone replaces

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"context"
 	"slices"
 
 	"eggsfs/client"
@@ -51,14 +50,6 @@ func (fs *FS) SetACL(c Caller, node eggs.InodeID, name string, value []byte) err
 		value = nil
 	}
 	return fs.SetXattr(node, name, value, false, false)
-}
-
-// storeXattr is the client's SetXattr. It removes an ACL without a value in the way that works on any cluster.
-func (fs *FS) storeXattr(ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool) error {
-	if acl.IsName(name) && len(value) == 0 {
-		return fs.client.RemoveXattr(ctx, id, name)
-	}
-	return fs.client.SetXattr(ctx, id, name, value, create, replace)
 }
 
 // versionOptions are those of a writer for another version of a file, or for the same version again. It inherits

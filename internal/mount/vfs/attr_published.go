@@ -8,6 +8,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/errkind"
+	"eggsfs/internal/model/acl"
+	"eggsfs/wire"
 )
 
 // sealPause is the pause before a change of a sealed version is repeated. A seal lasts for four commits.
@@ -17,7 +19,7 @@ var errReplaced = eggs.E("fuse.setattr", eggs.Stale, "the file has been replaced
 
 // attrChange changes attributes of one version.
 type attrChange struct {
-	apply func(ctx context.Context, version eggs.InodeID) error
+	apply func(version eggs.InodeID, condition *wire.IfCurrent) error
 	// byOwner: the kernel has allowed it because of the file's owner. Otherwise all permissions may have counted.
 	byOwner bool
 	// onlyTimes: it describes content, and so does not follow the overwrite of a write-once file without hard links.
@@ -27,14 +29,14 @@ type attrChange struct {
 // changePublished changes the attributes of the file whose version id a node shows.
 func (fs *FS) changePublished(node, id eggs.InodeID, change attrChange) error {
 	if node.Kind() != eggs.KindFile {
-		return change.apply(fs.ctx, id)
+		return change.apply(id, nil)
 	}
 	current, err := fs.changeCurrent(node, id, change)
 	if err != nil {
 		return err
 	}
 	if current != id { // for the descriptors that still show it; the file itself has the change
-		_ = change.apply(fs.ctx, id)
+		_ = change.apply(id, nil)
 	}
 	return fs.forEachVersion(node, current, change)
 }
@@ -43,7 +45,7 @@ func (fs *FS) changePublished(node, id eggs.InodeID, change attrChange) error {
 func (fs *FS) changeCurrent(node, id eggs.InodeID, change attrChange) (eggs.InodeID, error) {
 	var former eggs.InodeID
 	for start := time.Now(); time.Since(start) < maxLinkWait; {
-		err := change.apply(private.WithIfCurrent(fs.ctx, former), id)
+		err := change.apply(id, &wire.IfCurrent{FormerSuccessor: uint64(former)})
 		if eggs.KindOf(err) != eggs.Conflict {
 			return id, err
 		}
@@ -120,12 +122,13 @@ func (fs *FS) currentVersion(ctx context.Context, at dentry, id eggs.InodeID, kn
 
 // setPublishedAttr changes attributes of a node, and returns those of its version id unless that is gone.
 func (fs *FS) setPublishedAttr(node, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error) {
-	apply := func(ctx context.Context, version eggs.InodeID) error {
+	apply := func(version eggs.InodeID, condition *wire.IfCurrent) error {
 		s := s
 		if version != id && s.Mode != nil { // these bits were meant for other content
 			s.Mode = new(withoutSetID(*s.Mode))
 		}
-		now, err := fs.client.SetAttr(ctx, version, s)
+		private.Options(&s).IfCurrent = condition
+		now, err := fs.client.SetAttr(fs.ctx, version, s)
 		if err == nil && (version == id || a.ID == 0) {
 			a = now
 		}
@@ -140,20 +143,20 @@ func (fs *FS) setPublishedXattr(node, id eggs.InodeID, name string, value []byte
 	if err := fs.checkChangeableXattr(node, id, name, value); err != nil {
 		return err
 	}
-	apply := func(ctx context.Context, version eggs.InodeID) error {
-		return fs.storeXattr(ctx, version, name, value, create, replace)
-	}
-	return fs.changePublished(node, id, attrChange{apply: apply, byOwner: name == client.AccessACL})
+	return fs.changePublishedXattr(node, id, &wire.SetXattr{
+		Name: name, Value: value, Create: create, Replace: replace,
+		Remove: acl.IsName(name) && len(value) == 0, // which works on any cluster
+	})
 }
 
 func (fs *FS) removePublishedXattr(node, id eggs.InodeID, name string) error {
-	apply := func(ctx context.Context, version eggs.InodeID) error {
-		return fs.client.RemoveXattr(ctx, version, name)
-	}
-	return fs.changePublished(node, id, attrChange{apply: apply, byOwner: name == client.AccessACL})
+	return fs.changePublishedXattr(node, id, &wire.SetXattr{Name: name, Remove: true})
 }
 
-// Successor finds none: nothing replaces the files of a read-only view.
-func (noTransfers) Successor(context.Context, eggs.InodeID) (eggs.InodeID, bool, error) {
-	return 0, false, nil
+func (fs *FS) changePublishedXattr(node, id eggs.InodeID, change *wire.SetXattr) error {
+	apply := func(version eggs.InodeID, condition *wire.IfCurrent) error {
+		change.IfCurrent = condition
+		return private.Of(fs.client).ChangeXattr(fs.ctx, version, change)
+	}
+	return fs.changePublished(node, id, attrChange{apply: apply, byOwner: change.Name == client.AccessACL})
 }

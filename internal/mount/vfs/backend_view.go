@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"context"
+	"io"
 	"math"
 	"time"
 
@@ -11,10 +12,11 @@ import (
 	"eggsfs/internal/client/readqueue"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/share"
+	"eggsfs/wire"
 )
 
 // ReadOnly returns the Backend of a view that refuses all changes, such as a past time.
-func ReadOnly(v View) Backend { return readOnly{v, private.NewHandle(noTransfers{})} }
+func ReadOnly(v View) Backend { return readOnly{v, private.NewHandle(noTransfers{v})} }
 
 type readOnly struct {
 	View
@@ -91,7 +93,7 @@ func errInView(op string, id eggs.InodeID, name string) error {
 }
 
 // noTransfers are the private methods of a view, which uploads nothing, and fetches nothing before Open.
-type noTransfers struct{}
+type noTransfers struct{ view View }
 
 func (noTransfers) AnticipateOpen(context.Context, eggs.InodeID) func() { return nil }
 func (noTransfers) UploadIdle() time.Duration                           { return math.MaxInt64 }
@@ -103,3 +105,16 @@ func (noTransfers) WriteLeases() *registration.Table { return nil }
 func (noTransfers) OthersMayWrite(eggs.InodeID) bool { return false }
 
 func (noTransfers) ReadQueue() *readqueue.Queue { return nil }
+
+// Successor finds none: nothing replaces the files of a read-only view.
+func (noTransfers) Successor(context.Context, eggs.InodeID) (eggs.InodeID, bool, error) {
+	return 0, false, nil
+}
+
+func (n noTransfers) OpenNoAtime(ctx context.Context, id eggs.InodeID) (io.Closer, error) {
+	return n.view.Open(ctx, id)
+}
+
+func (noTransfers) ChangeXattr(_ context.Context, id eggs.InodeID, change *wire.SetXattr) error {
+	return errInView("SetXattr", id, change.Name)
+}

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -126,4 +127,13 @@ func (m *testFS) withoutLeases() *testFS {
 	}
 	m.setBackend(memcluster.WithoutWriteLeases(m.backend))
 	return m
+}
+
+// setMethods replaces the private methods of a running FS's client.
+func (fs *FS) setMethods(m private.Methods) {
+	type wrapped struct{ Backend }
+	fs.client = struct {
+		wrapped
+		private.Handle
+	}{wrapped{fs.client}, private.NewHandle(m)}
 }

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/wire"
 )
 
@@ -31,11 +32,11 @@ func (c collected) SetAttr(ctx context.Context, id eggs.InodeID, s client.SetAtt
 	return c.Backend.SetAttr(ctx, id, s)
 }
 
-func (c collected) SetXattr(context.Context, eggs.InodeID, string, []byte, bool, bool) error {
+type collectedMethods struct{ private.Methods }
+
+func (collectedMethods) ChangeXattr(context.Context, eggs.InodeID, *wire.SetXattr) error {
 	return eggs.NotExist
 }
-
-func (c collected) RemoveXattr(context.Context, eggs.InodeID, string) error { return eggs.NotExist }
 
 // runCollected runs a test on an empty write-once file "lock" that is collected after its lookup.
 func runCollected(t *testing.T, test func(m *testFS, node eggs.InodeID)) {
@@ -47,6 +48,7 @@ func runCollected(t *testing.T, test func(m *testFS, node eggs.InodeID)) {
 		e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "lock")
 		m.ok(err)
 		m.setBackend(collected{m.backend, e.ID})
+		m.setMethods(collectedMethods{private.Of(m.backend)})
 		test(m, e.ID)
 	})
 }

@@ -293,21 +293,16 @@ func TestLogMovedToAnotherDirectory(t *testing.T) {
 	})
 }
 
-// stillHeld answers that the closing process has another descriptor of the file.
-type stillHeld struct{ blind }
-
-func (stillHeld) Inspect(procfs.Close) procfs.CloseInfo {
-	return procfs.CloseInfo{By: procfs.ByWriter, Held: procfs.Itself}
-}
-
 // TestCloseBesideIdleHandle: close(2) publishes although the process has opened the file twice, and a child has closed
 // its copy of the other descriptor. That one counted as closed, so this close was taken for that of a duplicate.
 func TestCloseBesideIdleHandle(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
+		held := procfs.Nobody
+		m.procs = scripted{held: &held}
 		m.ok(m.open("f", unix.O_WRONLY).Flush(Caller{}, 0))
 		h := m.open("f", toAppend)
 		m.append(h, "line\n")
-		m.procs = stillHeld{}
+		held = procfs.Itself
 		m.ok(h.Flush(Caller{}, 0))
 		m.published("f", "line\n")
 	})

@@ -9,7 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/client/registration"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -18,11 +18,9 @@ func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 	if err := fs.paths.checkCreate(fs.ctx, &c, dir); err != nil {
 		return Entry{}, err
 	}
-	ctx := fs.ctx
-	if changeable, _ := fs.mayChange(ctx, dir); changeable { // the mkdir reports an error
-		ctx = registration.WithChangeableFiles(ctx)
-	}
-	a, err := fs.client.Mkdir(ctx, dir, name, createOptions(c, mode))
+	o := createOptions(c, mode)
+	private.Options(&o).ChangeableFiles, _ = fs.mayChange(fs.ctx, dir) // the mkdir reports an error
+	a, err := fs.client.Mkdir(fs.ctx, dir, name, o)
 	if err != nil {
 		return Entry{}, fs.createError(c, dentry{dir, name}, err)
 	}

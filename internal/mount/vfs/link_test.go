@@ -437,9 +437,9 @@ func (crashing) Inspect(procfs.Close) procfs.CloseInfo { return procfs.CloseInfo
 // TestLinkOfTornFile: link(2) would publish what a killed writer has left.
 func TestLinkOfTornFile(t *testing.T) {
 	runLinksIn(t, false, func(m, other *lockMount) {
+		m.procs = crashing{m.processes}
 		h := m.open("torn", unix.O_WRONLY)
 		m.write(h, "half")
-		m.procs = crashing{m.processes}
 		m.ok(h.Flush(Caller{}, 1))
 		if err := m.link("torn", "b"); err != ErrNoLink {
 			m.t.Errorf("link: %v, want %v", err, ErrNoLink)

@@ -48,7 +48,7 @@ func (l *lazyReader) open() (Reader, error) {
 	if l.r != nil {
 		return l.r, nil
 	}
-	r, err := l.fs.client.Open(private.WithNoAtime(flow.WithUser(l.fs.ctx, l.uid)), l.id) // see readTimes
+	r, err := private.OpenNoAtime(flow.WithUser(l.fs.ctx, l.uid), l.fs.client, l.id) // see readTimes
 	if err != nil {
 		return nil, err
 	}

@@ -2,11 +2,12 @@ package vfs
 
 import (
 	"context"
+	"io"
 	"testing"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/flow"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -25,13 +26,13 @@ func TestClientPrefetches(t *testing.T) {
 
 // lastUser is a backend that records for whom a file was opened.
 type lastUser struct {
-	Backend
+	private.Methods
 	user any
 }
 
-func (b *lastUser) Open(ctx context.Context, id eggs.InodeID) (client.Reader, error) {
+func (b *lastUser) OpenNoAtime(ctx context.Context, id eggs.InodeID) (io.Closer, error) {
 	b.user = flow.UserOf(ctx)
-	return b.Backend.Open(ctx, id)
+	return b.Methods.OpenNoAtime(ctx, id)
 }
 
 // TestReadsBelongToOpener: changeable and write-once files are read in the turns of the user who opened them.
@@ -41,8 +42,8 @@ func TestReadsBelongToOpener(t *testing.T) {
 			if writeOnce {
 				m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
 			}
-			b, caller := &lastUser{Backend: m.backend}, Caller{UID: 1234}
-			m.setBackend(b)
+			b, caller := &lastUser{Methods: private.Of(m.backend)}, Caller{UID: 1234}
+			m.setMethods(b)
 			h, err := m.Open(m.ctx, caller, m.appendLine("f", "text"), 0)
 			m.ok(err)
 			defer h.Release()

@@ -17,6 +17,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/maintenance/loss"
 	"eggsfs/internal/model/fileattr"
 )
@@ -265,8 +266,13 @@ func (n *clusterNode) removeEntry(ctx context.Context, e entry) error {
 
 func (n *clusterNode) isBoundary(node) bool { return n.stored.IsVolume() }
 
-func (n *clusterNode) read(ctx context.Context) (content, error) {
-	r, err := n.side.tree.Open(ctx, n.stored.ID)
+func (n *clusterNode) read(ctx context.Context, noAtime bool) (_ content, err error) {
+	var r client.Reader
+	if noAtime {
+		r, err = private.OpenNoAtime(ctx, n.side.tree, n.stored.ID)
+	} else {
+		r, err = n.side.tree.Open(ctx, n.stored.ID)
+	}
 	if err != nil {
 		return nil, fspath.ErrorAt(n.a.path, err)
 	}

@@ -360,7 +360,7 @@ func (t *copier) write(ctx context.Context, from node, want *attrs, name string,
 
 // fill copies the content of a file, and reports whether that changed meanwhile.
 func (t *copier) fill(ctx context.Context, to filler, from node) (changed bool, err error) {
-	r, err := from.read(ctx)
+	r, err := from.read(ctx, false)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, errSourceGone
 	} else if err != nil {

@@ -357,7 +357,7 @@ func (n *localNode) child(name string) (*localNode, error) {
 	return c, err
 }
 
-func (n *localNode) read(context.Context) (content, error) {
+func (n *localNode) read(context.Context, bool) (content, error) {
 	if n.side.verifies && !n.side.source {
 		err := retry(func() error { return unix.Fdatasync(n.fd) })
 		if err != nil && err != unix.EINVAL { // otherwise the file system has no such operation

@@ -66,7 +66,7 @@ type node interface {
 	close()
 
 	// read opens the content of a regular file.
-	read(ctx context.Context) (content, error)
+	read(ctx context.Context, noAtime bool) (content, error)
 
 	// The other methods are for directories. The name "." is the directory itself.
 

@@ -11,8 +11,6 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"eggsfs/internal/client/private"
 )
 
 // verify reads the sources and their copies again, and reports each file that differs. Names that only the destination
@@ -175,13 +173,12 @@ func (t *copier) contentDifference(ctx context.Context, n, from node) (string, e
 	case have.size != want.size:
 		return fmt.Sprintf("size is %d, not %d", have.size, want.size), nil
 	}
-	ctx = private.WithNoAtime(ctx) // an import keeps its access times
-	a, err := n.read(ctx)
+	a, err := n.read(ctx, true) // an import keeps its access times
 	if err != nil {
 		return "", err
 	}
 	defer a.close()
-	b, err := from.read(ctx)
+	b, err := from.read(ctx, true)
 	if err != nil {
 		return "", err
 	}

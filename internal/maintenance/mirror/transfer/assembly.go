@@ -211,7 +211,7 @@ func (a *assembly) writeFromSource(ctx context.Context, end int64) error {
 func (a *assembly) copyFrom(ctx context.Context, view client.API, id eggs.InodeID, end int64,
 	onRead func(int, error) error,
 ) error {
-	r, err := view.Open(private.WithNoAtime(ctx), id)
+	r, err := private.OpenNoAtime(ctx, view, id)
 	if err != nil {
 		return onRead(0, err)
 	}

@@ -76,9 +76,10 @@ func (c *Content) copyWhole(ctx context.Context, f *job, base *client.Attr) (cli
 	if have, err := treesync.Checksum(ctx, c.cfg.Replica, base); err != nil || have != f.crc {
 		return nil, err
 	}
-	if base.Size <= share.MinCopy { // otherwise a renamed directory of small files would need its space twice
-		ctx = private.WithExactCopy(ctx)
-	}
+	o := f.options
+	private.Options(&o).NoAtime = true
+	private.Options(&o).ExactCopy = base.Size <= share.MinCopy // or renamed small files would need their space twice
+
 	rewritten := base.Size // spans that are less safe than the directory asks for cannot be shared
 	if base.Size > share.MinVersion {
 		all := share.Range{Size: base.Size}
@@ -89,7 +90,7 @@ func (c *Content) copyWhole(ctx context.Context, f *job, base *client.Attr) (cli
 		rewritten -= sizeOf(extents)
 	}
 	w, err := c.withMemory(ctx, rewritten, func() (client.Writer, error) {
-		return c.cfg.Replica.CreateCopy(private.WithNoAtime(ctx), base, f.Dir, f.Name, f.options)
+		return c.cfg.Replica.CreateCopy(ctx, base, f.Dir, f.Name, o)
 	})
 	if err == nil {
 		c.shared.Add(f.Source.Room())

@@ -1,0 +1,37 @@
+package private
+
+import "eggsfs/wire"
+
+// Hidden adds private options to an argument of the public API, which embeds it under an unexported name.
+type Hidden[T any] struct{ value T }
+
+func (h *Hidden[T]) options() *T { return &h.value }
+
+// Options points to the private options of a *client.CreateOptions, *client.SetAttr or *client.BlockSpan.
+func Options[T any](argument interface{ options() *T }) *T { return argument.options() }
+
+// Create are the private options of client.CreateOptions.
+type Create struct {
+	// ExactCopy makes CreateCopy share the blocks of its source whatever their size and the policy of the directory.
+	// Such a copy needs no free space, and is as safe as its source.
+	ExactCopy bool
+	// Clone makes CreateCopy also share the blocks of a volume that has the limit stored.
+	Clone bool
+	// NoAtime makes CreateCopy leave the access time of its source alone.
+	NoAtime bool
+	// IgnoreStored skips the check of the limit stored. It is for going back to a snapshot, which adds no block. The
+	// nodes still enforce the limit for a confined key.
+	IgnoreStored bool
+	// ChangeableFiles tells Mkdir that its caller may create changeable files in the new directory.
+	ChangeableFiles bool
+}
+
+// SetAttr are the private options of client.SetAttr.
+type SetAttr struct {
+	IfCurrent *wire.IfCurrent // may be nil
+}
+
+// Replace are the private options of a client.BlockSpan whose blocks are replaced.
+type Replace struct {
+	KeepHeadroom bool // the new blocks yield space to writers: see wire.PutBlock
+}
