@@ -134,6 +134,13 @@ func (c *Claim) Become(to Standing) {
 // Renamed follows the rename of an unpublished file.
 func (c *Claim) Renamed(taken bool) { c.update(func(s *State) { s.Intent, s.Taken = Rename, taken }) }
 
+// AttrSet follows a program's change of attributes, after which an overwrite no longer yields.
+func (c *Claim) AttrSet() {
+	if c.Now().Intent == IfUnchanged {
+		c.On(Change)
+	}
+}
+
 // FoundTaken records that another file has been published under the name.
 func (c *Claim) FoundTaken() { c.update(func(s *State) { s.Taken = true }) }
 

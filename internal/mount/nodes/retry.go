@@ -110,8 +110,9 @@ func (t *Table) Take(thread uint32, writes bool) Retry {
 }
 
 // MayBeLast reports whether an OPEN of a finished write-once file by thread 0 must not be refused. Of several callers
-// at once, any may be at its last try. So each gets the node that it has found, as on a local disk.
-func (t *Table) MayBeLast(node eggs.InodeID, home Name, truncates bool) bool {
+// at once, any may be at its last try. So each gets the node that it has found, as on a local disk. urgent:
+// the OPEN truncates, or the kernel reads its node from a local copy.
+func (t *Table) MayBeLast(node eggs.InodeID, home Name, urgent bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a, ok := t.anonymous.Get(home)
@@ -124,12 +125,12 @@ func (t *Table) MayBeLast(node eggs.InodeID, home Name, truncates bool) bool {
 		return true
 	case draft == Waiting: // a caller that truncates will find the same draft
 		a.overlap = time.Now()
-		return !truncates
+		return !urgent
 	case draft == Written && a.isRecent():
 		a.overlap = time.Now()
-	case a.Draft == 0 && truncates:
+	case a.Draft == 0 && urgent:
 		return false
-	case a.Node == node && !truncates: // another caller may have ended this one's retry
+	case a.Node == node && !urgent: // another caller may have ended this one's retry
 		return a.isRecent()
 	}
 	return time.Since(a.overlap) < ConcurrentTime || time.Since(a.Since) < lateTime

@@ -91,6 +91,5 @@ func (*Inspector) ParentOf(thread uint32) uint32 { return statusID(thread, "PPid
 func (*Inspector) SameProcess(a, b uint32) bool               { return SameProcess(a, b) }
 func (*Inspector) Related(pid uint32, to []uint32) bool       { return Related(pid, to) }
 func (*Inspector) Groups(thread, uid uint32) ([]uint32, bool) { return Groups(thread, uid) }
-func (*Inspector) OpenFlags(thread uint32) uint32             { return OpenFlags(thread) }
 func (*Inspector) Gone(pid uint32) bool                       { return Gone(pid) }
 func (*Inspector) OverridesAppend(thread uint32) bool         { return OverridesAppend(thread) }

@@ -68,3 +68,9 @@ func OpensExistingToWrite(thread uint32) bool {
 	flags := OpenFlags(thread)
 	return flags&unix.O_ACCMODE != unix.O_RDONLY && flags&unix.O_CREAT == 0
 }
+
+// MayOpenToWrite reports whether OpenFlags change the file, or are hidden from the mount, as by Yama. It reports false
+// for a thread of another pid namespace.
+func (*Inspector) MayOpenToWrite(thread uint32) bool {
+	return thread != 0 && (readSyscall(thread) == "" || OpenFlags(thread)&(unix.O_ACCMODE|unix.O_TRUNC) != 0)
+}

@@ -3,7 +3,6 @@ package vfs
 import (
 	"context"
 
-	"eggsfs/client"
 	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/closing"
 )
@@ -31,12 +30,4 @@ func (f *file) noteAuthor(by origin, e closing.Event) {
 		by.PID, by.UID = by.h.opener, by.h.uid
 	}
 	f.author = f.fs.actorOf(by.Caller)
-}
-
-// linkContext returns the context in which the file is linked. io is held.
-func (f *file) linkContext(next *client.Succession) context.Context {
-	if next.New {
-		return f.fs.ctx
-	}
-	return actor.With(f.fs.ctx, f.author)
 }

@@ -3,12 +3,14 @@ package vfs
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/inherit"
+	"eggsfs/internal/model/setid"
 )
 
 // Each version of a file has its own mode, owner and extended attributes. Those of an unpublished version are a
@@ -186,10 +188,10 @@ func (f *file) setVisibleAttr(s client.SetAttr, thread uint32) error {
 		return nil
 	}
 	if s.Mode != nil {
-		mode := withoutSetID(*s.Mode)
+		mode := setid.Clear(*s.Mode)
 		s.Mode = &mode
 	}
-	if f.isWriter(thread) {
+	if slices.ContainsFunc(f.writers.Writers(), func(p uint32) bool { return f.fs.procs.SameProcess(p, thread) }) {
 		s.Mtime, s.MtimeNow = nil, false
 	}
 	if s == (client.SetAttr{}) {
@@ -200,7 +202,7 @@ func (f *file) setVisibleAttr(s client.SetAttr, thread uint32) error {
 		return err
 	}
 	if s.Mode == nil && (s.UID != nil || s.GID != nil) { // it may have bits that the new content has lost already
-		mode := withoutSetID(f.base.Mode)
+		mode := setid.Clear(f.base.Mode)
 		s.Mode = &mode
 	}
 	return f.setBaseAttr(id, s)

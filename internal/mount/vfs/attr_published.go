@@ -9,6 +9,7 @@ import (
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/model/setid"
 	"eggsfs/wire"
 )
 
@@ -125,7 +126,7 @@ func (fs *FS) setPublishedAttr(node, id eggs.InodeID, s client.SetAttr) (a clien
 	apply := func(version eggs.InodeID, condition *wire.IfCurrent) error {
 		s := s
 		if version != id && s.Mode != nil { // these bits were meant for other content
-			s.Mode = new(withoutSetID(*s.Mode))
+			s.Mode = new(setid.Clear(*s.Mode))
 		}
 		private.Options(&s).IfCurrent = condition
 		now, err := fs.client.SetAttr(fs.ctx, version, s)
@@ -147,10 +148,6 @@ func (fs *FS) setPublishedXattr(node, id eggs.InodeID, name string, value []byte
 		Name: name, Value: value, Create: create, Replace: replace,
 		Remove: acl.IsName(name) && len(value) == 0, // which works on any cluster
 	})
-}
-
-func (fs *FS) removePublishedXattr(node, id eggs.InodeID, name string) error {
-	return fs.changePublishedXattr(node, id, &wire.SetXattr{Name: name, Remove: true})
 }
 
 func (fs *FS) changePublishedXattr(node, id eggs.InodeID, change *wire.SetXattr) error {

@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/inherit"
+	"eggsfs/internal/model/setid"
 )
 
 // This file has the fallbacks for links that inherit no attributes: those of older clusters and of released mounts. The
@@ -54,10 +55,10 @@ func (f *file) mergeLateAttr(link *client.Succession) error {
 // result. They are newer than any change of the version before it. io is held.
 func (f *file) keepNewerAccess(sent, now *client.Attr) client.Attr {
 	f.meta.Lock()
-	if withoutSetID(now.Mode) != withoutSetID(sent.Mode) {
+	if setid.Clear(now.Mode) != setid.Clear(sent.Mode) {
 		f.attr.Mode = now.Mode
 	} else if now.Mode != sent.Mode { // perhaps only the side effect of a chown(2)
-		f.attr.Mode = withoutSetID(f.attr.Mode) | now.Mode&^withoutSetID(now.Mode)
+		f.attr.Mode = setid.Clear(f.attr.Mode) | now.Mode&^setid.Clear(now.Mode)
 	}
 	if now.UID != sent.UID {
 		f.attr.UID = now.UID

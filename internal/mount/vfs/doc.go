@@ -6,7 +6,8 @@
 //
 // Open (open.go). The handles of a node that is being written share a file, whose mode is write-once or changeable. So
 // do the readers of a changeable file. Package nodes decides which node the kernel gets: the writer of a finished
-// write-once file gets a private one (overwrite.go), so that its readers keep their size and pages.
+// write-once file gets a private one (overwrite.go), so that its readers keep their size and pages. That takes ESTALE
+// and a second OPEN. A new file is a draft until it is opened.
 //
 // Change (file.go). Each change needs the write lease (lease.go) and free space (space.go), and goes to a spool.File.
 //
@@ -24,13 +25,14 @@
 // acknowledged is published even if another writer crashes. link(2) and an unlock are the event "release". A changeable
 // file is also published when another mount needs it (lease_recall.go), at fsync(2), and while it is a log (poll.go).
 //
-// Publish (succession.go). claim.Claim says whether the file has its name, and what it may replace. file.sendVersion
-// turns that into the condition of a link, and starts again if another mount was faster. A changeable file first
-// replays its changes on that mount's version (conflict.go). Content that is never published becomes an unfinished
-// version (unfinished.go).
+// Publish (succession.go). claim.Claim says whether the file has its name, and what it may replace. The mode's method
+// succession turns that into the condition of a link, and file.sendVersion asks again if another mount was faster. A
+// changeable file first replays its changes on that mount's version (conflict.go). Content that is never published
+// becomes an unfinished version (unfinished.go).
 //
 // Pages (pages.go). Whatever changes the content behind the kernel's back tells pagecache.Node. Its method Settle ends
-// each request, and decides whether pages are dropped, and whether the request waits for that.
+// each request, and decides whether pages are dropped, and whether the request waits for that. A recall (RangeLost)
+// and whatever needs the writes of a mapping (WriteBack, Drop) drop them at once.
 //
 // # Choices
 //

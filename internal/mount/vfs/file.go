@@ -2,7 +2,6 @@ package vfs
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -287,11 +286,6 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) (e
 	return nil
 }
 
-// isWriter reports whether a process opened the file or wrote to it.
-func (f *file) isWriter(pid uint32) bool {
-	return slices.ContainsFunc(f.writers.Writers(), func(p uint32) bool { return f.fs.procs.SameProcess(p, pid) })
-}
-
 // failWrite keeps the error of a write, so that close(2) reports it: bytes are missing, and a file that lacks some is
 // not published. io is held.
 func (f *file) failWrite(err error) error {
@@ -424,6 +418,7 @@ func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	if s.Atime != nil { // a queued read of the replaced file would pass on to this one
 		f.fs.reads.queue.Forget(f.base.ID)
 	}
+	f.claim.AttrSet()
 	f.setOwnAttr(s)
 	return f.shownAttr(), nil
 }

@@ -40,7 +40,7 @@ type Processes interface {
 	closing.Processes
 	ParentOf(thread uint32) uint32
 	Related(pid uint32, to []uint32) bool
-	OpenFlags(thread uint32) uint32
+	MayOpenToWrite(thread uint32) bool
 	OverridesAppend(thread uint32) bool
 	Groups(thread, uid uint32) (groups []uint32, known bool)
 	Mapped(pids []uint32, ino uint64) bool

@@ -56,7 +56,8 @@ type standIn struct {
 func newInodeTable() *inodeTable {
 	t := &inodeTable{
 		byNode: map[eggs.InodeID]*inode{}, files: map[dentry][]*file{}, openNames: map[dentry]*openName{},
-		open: map[*file]struct{}{}, known: newKnownNodes(), drafts: map[eggs.InodeID]standIn{},
+		open: map[*file]struct{}{}, drafts: map[eggs.InodeID]standIn{},
+		known:    &knownNodes{byNode: map[eggs.InodeID]*knownNode{}, byName: map[dentry]eggs.InodeID{}},
 		lookedUp: map[*file]*time.Timer{},
 	}
 	t.nodes = nodes.New(t.use)

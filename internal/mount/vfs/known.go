@@ -39,10 +39,6 @@ const walkTime = 100 * time.Millisecond
 
 func (n *knownNode) age() time.Duration { return time.Since(time.Unix(0, n.shownAt)).Abs() }
 
-func newKnownNodes() *knownNodes {
-	return &knownNodes{byNode: map[eggs.InodeID]*knownNode{}, byName: map[dentry]eggs.InodeID{}}
-}
-
 // FileType returns the S_IFMT bits of an inode. a may be nil.
 func FileType(id eggs.InodeID, a *client.Attr) uint32 {
 	if a != nil && a.Special.Valid() {
@@ -211,10 +207,12 @@ func (k *knownNodes) renamed(from, to dentry, exchange bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	follow := func(node eggs.InodeID, from, to dentry) {
-		if n := k.byNode[node]; n != nil {
-			if n.at == from {
+		for _, twin := range nodes.Twins(node) {
+			if n := k.byNode[twin]; n != nil && n.at == from {
 				n.at = to
 			}
+		}
+		if n := k.byNode[node]; n != nil {
 			n.shown = to
 			k.setName(node, to)
 		}

@@ -66,15 +66,6 @@ func (f *file) leaseNewFile(ctx context.Context, by origin) error {
 	return nil
 }
 
-// beginNaming follows the creation of a file by a handle that announces it. io is held.
-func (f *changeable) beginNaming() error {
-	f.claim.SetNaming(claim.Postponed)
-	if f.lease.Load().Postpone() {
-		return nil
-	}
-	return f.announce()
-}
-
 // announce links an empty first version of a file whose name is postponed. The content stays unpublished. If the name
 // is taken, it leaves the file to its publish. io is held.
 func (f *changeable) announce() error {

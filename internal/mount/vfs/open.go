@@ -205,7 +205,7 @@ func (fs *FS) openWriteOnce(ctx context.Context, by origin) error {
 	version := t.versionOf(node)
 	home, _ := fs.nameOfVersion(node, version)
 	t.mu.RLock()
-	if by.PID == 0 && h.publishes && fs.nodes.MayBeLast(node, home.key(), h.truncates()) {
+	if by.PID == 0 && h.publishes && fs.nodes.MayBeLast(node, home.key(), h.truncates() || by.Backed) {
 		by.lastTry = true
 	}
 	n, f, direct := t.byNode[node], t.fileLocked(node), !fs.nodes.MayCache(node)
@@ -304,7 +304,16 @@ func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error
 	case e.Attr.Size > 0 && !second && !isPrivate && !fs.inodes.file(node).isUnclosed():
 		return fs.retryPrivately(by, at, nodes.Open{})
 	}
-	return fs.reopen(by, at, e.Attr, named || truncates || overwritten)
+	if named || truncates || overwritten {
+		return fs.reopen(by, at, e.Attr, true)
+	}
+	moved, err := fs.followRename(ctx, node, at)
+	if err != nil {
+		return err
+	} else if moved != nil {
+		at, _ = fs.names.get(node)
+	}
+	return fs.reopen(by, at, e.Attr, moved != nil)
 }
 
 // openEmpty opens an empty file to be truncated, which changes only its time.

@@ -29,7 +29,7 @@ func (fs *FS) twinFor(ctx context.Context, c Caller, at dentry, a *client.Attr) 
 	if !retries && !c.Reopens || !isRegular(a) || a.Size == 0 && !backed || t.file(fs.nodes.Of(first)).isUnclosed() {
 		return 0
 	}
-	writes := retries && (r.Writes && sameName || Mutates(fs.procs.OpenFlags(c.PID)))
+	writes := retries && (r.Writes && sameName || fs.procs.MayOpenToWrite(c.PID))
 	changeable, _ := fs.mayChange(ctx, at.dir) // the OPEN reports an error
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/internal/model/actor"
 	"eggsfs/internal/mount/claim"
 )
 
@@ -116,7 +117,11 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 		f.noteSending(f.writer.ID())
 	}
 	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
-	if _, err = f.writer.Close(f.linkContext(next)); err != nil {
+	ctx := f.fs.ctx
+	if !next.New {
+		ctx = actor.With(ctx, f.author)
+	}
+	if _, err = f.writer.Close(ctx); err != nil {
 		f.sent = f.writer
 	}
 	return err

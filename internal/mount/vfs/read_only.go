@@ -28,11 +28,6 @@ func (fs *FS) refuseChange(op string, at dentry, cause string) error {
 	return eggs.E(op, eggs.ReadOnly, cause)
 }
 
-// explainSecondWriter follows EROFS for a file that another mount is writing, or has written since it was opened.
-func (fs *FS) explainSecondWriter(at dentry) {
-	fs.explainWriteOnce(at, "cannot be written by several mounts, as MPI-IO or a shared log needs")
-}
-
 // explainWriteOnce logs what a write-once file does not allow, and the remedy, once for a directory.
 func (fs *FS) explainWriteOnce(at dentry, limit string) {
 	if logged, _ := fs.explained.ContainsOrAdd(explanation{at.dir, limit}, struct{}{}); logged {

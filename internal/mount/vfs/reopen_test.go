@@ -48,3 +48,21 @@ func TestTruncateAfterRefusedWrite(t *testing.T) {
 		})
 	}
 }
+
+// TestRenameBetweenOpens: a writer has used the kernel's retry to get its twin. It must still follow a rename.
+func TestRenameBetweenOpens(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		a.putElsewhere("f", "old")
+		c := Caller{PID: 1}
+		_, err := a.Open(a.ctx, c, a.lookupInRoot(c, "f").ID, unix.O_WRONLY)
+		a.fails("the first OPEN", err, eggs.Stale)
+		twin := a.lookupInRoot(c, "f").ID
+		b.ok(b.Rename(b.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0))
+		h, err := a.Open(a.ctx, c, twin, unix.O_WRONLY)
+		a.ok(err)
+		a.truncateTo(h, 0)
+		a.writeAt(h, 0, "new")
+		a.closeFile(h)
+		a.has("g", "new")
+	})
+}

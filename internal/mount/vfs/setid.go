@@ -25,10 +25,7 @@ func (g callerGroups) Contains(gid uint32) bool {
 	return slices.Contains(groups, gid)
 }
 
-// withoutSetID returns the mode of a file after a change of its owner or its content.
-func withoutSetID(mode uint32) uint32 { return setid.Clear(mode) }
-
-// modeAfterChange is withoutSetID for a change by the caller.
+// modeAfterChange is setid.Clear for a change by the caller.
 func (c Caller) modeAfterChange(a *client.Attr) uint32 {
 	return setid.ClearBy(setid.Creator{UID: c.UID, GID: c.GID, Groups: callerGroups{c.PID, c.UID}}, a.Mode, a.GID)
 }

@@ -61,7 +61,10 @@ func (f *file) start(ctx context.Context, by origin) (err error) {
 			defer l.Resume()
 		}
 		if c := f.changeable.Load(); c != nil && by.h.announces() {
-			err = c.beginNaming()
+			f.claim.SetNaming(claim.Postponed)
+			if !f.lease.Load().Postpone() {
+				err = c.announce()
+			}
 		}
 	}
 	if err != nil {

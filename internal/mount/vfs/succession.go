@@ -184,11 +184,8 @@ func (f writeOnce) findReplaced(firstTry bool) (*client.Succession, error) {
 	return &client.Succession{Replaces: origin, MayDefer: true}, nil
 }
 
-// isIdle reports whether the file's program has only opened it with O_TRUNC, and has set no attribute. io is held.
-func (f writeOnce) isIdle() bool {
-	own := f.currentAttr()
-	return f.claim.Now().Intent == claim.IfUnchanged && own.Ctime == own.Mtime
-}
+// isIdle reports whether the file's program has only opened it with O_TRUNC.
+func (f writeOnce) isIdle() bool { return f.claim.Now().Intent == claim.IfUnchanged }
 
 // succession replays the changes on the version that they replace.
 func (f *changeable) succession(try, notFree int) (*client.Succession, error) {

@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/model/acl"
+	"eggsfs/wire"
 )
 
 // SetXattr sets an extended attribute. create and replace are the flags of setxattr(2). See also SetACL.
@@ -21,7 +22,7 @@ func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, rep
 // RemoveXattr removes an extended attribute.
 func (fs *FS) RemoveXattr(node eggs.InodeID, name string) error {
 	return fs.changeXattr("fuse.removexattr", node, func(f *file) error { return f.removeXattr(name) },
-		func(id eggs.InodeID) error { return fs.removePublishedXattr(node, id, name) })
+		func(id eggs.InodeID) error { return fs.changePublishedXattr(node, id, removalOf(name)) })
 }
 
 func (fs *FS) changeXattr(op string, node eggs.InodeID, open func(*file) error, closed func(eggs.InodeID) error) error {
@@ -103,6 +104,7 @@ func (f *file) setXattr(name string, value []byte, create, replace bool) error {
 	defer f.meta.Unlock()
 	f.xattrs = withXattr(f.xattrs, &f.attr.Mode, name, value)
 	if name == acl.Access {
+		f.claim.AttrSet()
 		f.attr.Ctime = eggs.TimeOf(time.Now())
 	}
 	return nil
@@ -152,7 +154,7 @@ func (f *file) removeXattr(name string) error {
 	f.io.Lock()
 	defer f.io.Unlock()
 	if s := f.info(); !s.unpublished {
-		return f.fs.removePublishedXattr(f.node, s.id, name)
+		return f.fs.changePublishedXattr(f.node, s.id, removalOf(name))
 	}
 	if err := f.catchUpAttr(); err != nil {
 		return err
@@ -162,7 +164,7 @@ func (f *file) removeXattr(name string) error {
 		return err
 	}
 	if _, there := f.base.Xattrs[name]; there && visible != 0 {
-		if err := f.fs.removePublishedXattr(f.node, visible, name); err != nil {
+		if err := f.fs.changePublishedXattr(f.node, visible, removalOf(name)); err != nil {
 			return err
 		}
 		f.changeBase(func(base *client.Attr) { delete(base.Xattrs, name) })
@@ -175,3 +177,5 @@ func (f *file) removeXattr(name string) error {
 	delete(f.xattrs, name)
 	return nil
 }
+
+func removalOf(name string) *wire.SetXattr { return &wire.SetXattr{Name: name, Remove: true} }
