@@ -163,3 +163,20 @@ with open('/proc/self/fd/%d' % f.fileno(), 'w+b') as g:
 E
 	[ "$(tail -c 3 $O/f)" = END ]; [ $(stat -c %s $O/f) = 103 ]`)
 }
+
+// TestUnlinkOfOpenLockFile: the writer's inode is not the one that unlink(2) finds, and showed a link for another tick.
+// So two programs held a lock file that each checks by st_nlink.
+func TestUnlinkOfOpenLockFile(t *testing.T) {
+	r := newTestMount(t)
+	for range 20 {
+		r.ok(os.WriteFile(r.path("lock"), []byte("pid"), 0o644))
+		f := r.open("lock", os.O_RDWR)
+		r.ok(os.Remove(r.path("lock")))
+		var st syscall.Stat_t
+		r.ok(syscall.Fstat(int(f.Fd()), &st))
+		r.ok(f.Close())
+		if st.Nlink != 0 {
+			t.Fatalf("the removed file has %d links", st.Nlink)
+		}
+	}
+}

@@ -40,7 +40,7 @@ func (fs *FS) attr(a *client.Attr, timeout time.Duration) Attr {
 	if out.Blocks == 0 && a.Size > 0 && fs.mayHaveDirtyPages(a.ID) {
 		out.Blocks = 1 // "tar -S" does not read a file without blocks
 	}
-	if f := fs.inodes.file(a.ID); f != nil && f.needsLeaseForSize() {
+	if f := fs.inodes.file(a.ID); f != nil && f.needsLeaseForSize() || nodes.IsTwin(a.ID) {
 		out.Timeout = 0
 	}
 	return out
