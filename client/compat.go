@@ -31,6 +31,9 @@ func (c *Client) placesLinks() bool { return c.protocol() >= wire.LinkPlacesVers
 // storesActors reports whether the cluster records who has ended a name.
 func (c *Client) storesActors() bool { return c.protocol() >= wire.ActorVersion }
 
+// keepsCheckpoints reports whether files under construction are known to outlast their writers on request.
+func (c *Client) keepsCheckpoints() bool { return c.protocol() >= wire.WritebackVersion }
+
 // renamesTouch reports whether renames are known to advance the ctime of files.
 func (c *Client) renamesTouch() bool { return c.protocol() >= wire.RenameCtimeVersion }
 

@@ -20,7 +20,7 @@ func newLoadCounter(router Router) *attribution.Counter {
 	return counter
 }
 
-// reportLoad sends the load since its last call in the background. A report that fails is not repeated.
+// reportLoad sends the load since its last call in the background. Only refusals are repeated after a failure.
 func (c *Client) reportLoad() {
 	w, ok := c.o.Router.(*rpc.Watcher)
 	if !ok {
@@ -28,12 +28,14 @@ func (c *Client) reportLoad() {
 	}
 	report, conn := c.load.Meter.Report(), w.Conn()
 	if report == nil || conn == nil || conn.Peer().MaxVersion < wire.LoadVersion {
+		c.load.Meter.Refusals.Add(report.GetRefused()...)
 		return
 	}
 	c.spawn(func() {
 		ctx, cancel := context.WithTimeout(c.rpc.Context(), tickEvery)
 		defer cancel()
 		if err := conn.Call(ctx, wire.MethodReportLoad, report, &wire.LoadReportReply{}); err != nil {
+			c.load.Meter.Refusals.Add(report.Refused...)
 			c.log.Debug("the load report was not accepted", "err", err)
 		}
 	})

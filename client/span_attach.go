@@ -48,7 +48,7 @@ func (f *transientFile) attachVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
 // pendingVerbs construct the file if necessary, attach spans, and add the queue, which follows them. mu is held.
 func (f *transientFile) pendingVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
 	if f.cookie == nil {
-		verbs = append(verbs, f.attrs.construct(f.dir, f.name))
+		verbs = append(verbs, f.construct())
 	}
 	return slices.Concat(verbs, f.attachVerbs(spans), f.content.queue.Verbs(f.fileRef(), f.cookie))
 }

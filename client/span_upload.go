@@ -248,7 +248,7 @@ func (u *spanUpload) explainShortage(noSpace error) error {
 func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*wire.Verb, attach []*spanUpload) {
 	f := u.file
 	if f.cookie == nil {
-		verbs = append(verbs, f.attrs.construct(f.dir, f.name))
+		verbs = append(verbs, f.construct())
 	}
 	if !replace {
 		for _, span := range f.content.unattached {

@@ -10,6 +10,8 @@ import (
 // fileContent tells where the bytes of a transientFile are. In the order of their offsets they are attached at the
 // shard, uploaded but unattached, queued, or buffered. It is guarded by transientFile.mu.
 type fileContent struct {
+	checkpoint checkpoint
+
 	// These never change.
 	policy    eggs.Policies
 	byDefault bool // policy.Span is the default

@@ -46,12 +46,16 @@ func (f *transientFile) completeVerbs() []*wire.Verb {
 // newLink returns the LinkFile that gives the file its name. markExclusive completes it. mu is held.
 func (f *transientFile) newLink() *wire.LinkFile {
 	s := &f.succession
-	return &wire.LinkFile{
+	link := &wire.LinkFile{
 		File: f.fileRef(), Cookie: f.cookie, Dir: uint64(f.dir), Name: f.name,
 		Replaces: uint64(cmp.Or(s.Replaces, f.mustReplace)), Follows: uint64(s.Follows), IfAbsent: s.New,
 		ObjectLock: wire.ObjectLockOf(f.version.lock), Origin: int64(f.version.origin), FreeSince: int64(f.freeSince),
 		Lease: f.lease, Base: f.attrs.base,
 	}
+	if p := s.Private; p != nil {
+		link.Interim, link.Continues, link.Truncates = p.Interim, p.Continues, p.Truncates
+	}
+	return link
 }
 
 // markExclusive tells the shard whether a link is exclusive, or only assumes that its name is free. It is exclusive if

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/client/fileread"
 	"eggsfs/internal/model/auth"
 	"eggsfs/wire"
 )
@@ -65,14 +66,14 @@ func (c *Client) unfinishedOf(
 	ctx context.Context, shard eggs.ShardID, dir eggs.InodeID, each func(UnfinishedFile) error,
 ) error {
 	for after, end := eggs.InodeID(0), false; !end; {
-		files, now, last, err := c.ListTransient(ctx, shard, after, 1000, false)
+		files, _, last, err := c.ListTransient(ctx, shard, after, 1000, false)
 		if err != nil {
 			return err
 		}
 		end = last || len(files) == 0
 		for _, f := range files {
 			after = f.ID
-			if f.Name == "" || f.Size == 0 || f.Expired || f.Deadline <= now || dir != 0 && f.Dir != dir {
+			if f.Name == "" || f.Size == 0 || f.Expired || dir != 0 && f.Dir != dir {
 				continue
 			}
 			u := UnfinishedFile{ID: f.ID, Dir: f.Dir, Name: f.Name, Size: f.Size, Changed: f.Deadline - UnfinishedLife}
@@ -107,23 +108,14 @@ func (c *Client) finish(
 	if c.o.Key == nil {
 		return 0, eggs.E("", eggs.Unsupported, "the cluster key is required")
 	}
-	cookie := c.o.Key.Cookie(u.ID)
-	a, err := c.direct.stat(ctx, u.ID)
+	a, r, err := c.openUnfinished(ctx, u.ID)
 	if err != nil {
 		return 0, err
 	}
-	ans, err := c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(u.ID.Shard()),
-		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: uint64(u.ID), Length: 1, Cookie: cookie}},
-	})
-	if err != nil {
-		return 0, err
-	}
-	r := c.reads.NewReader(u.ID, cookie, int64(ans.GetGetSpans().GetSize()))
 	defer r.Close()
-	w, err := c.create(ctx, dir, name, CreateOptions{
-		Mode: a.ModeWithoutACL(), UID: a.UID, GID: a.GID, Mtime: a.Mtime, Exclusive: !replace, NoInherit: true,
-	})
+	o := unfinishedOptions(&a)
+	o.Exclusive = !replace
+	w, err := c.create(ctx, dir, name, o)
 	if err != nil {
 		return 0, err
 	}
@@ -136,6 +128,28 @@ func (c *Client) finish(
 		err = &eggs.Error{Kind: eggs.IO, Err: errors.New("the file ends early")}
 	}
 	return n, err
+}
+
+// openUnfinished returns the attributes and the uploaded part of a file under construction.
+func (c *Client) openUnfinished(ctx context.Context, id eggs.InodeID) (Attr, *fileread.Reader, error) {
+	cookie := c.o.Key.Cookie(id)
+	a, err := c.direct.stat(ctx, id)
+	if err != nil {
+		return a, nil, err
+	}
+	ans, err := c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(id.Shard()),
+		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: uint64(id), Length: 1, Cookie: cookie}},
+	})
+	if err != nil {
+		return a, nil, err
+	}
+	return a, c.reads.NewReader(id, cookie, int64(ans.GetGetSpans().GetSize())), nil
+}
+
+// unfinishedOptions are those of a copy of an unfinished file.
+func unfinishedOptions(a *Attr) CreateOptions {
+	return CreateOptions{Mode: a.ModeWithoutACL(), UID: a.UID, GID: a.GID, Mtime: a.Mtime, NoInherit: true}
 }
 
 // ListTransient lists a shard's transient files with id > after; due: only those that may be destroyed now.

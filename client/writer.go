@@ -121,6 +121,9 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 		return nil, err
 	}
 	w.initContent(f)
+	if c.keepsCheckpoints() {
+		w.content.checkpoint.keep = private.Options(&o).Keep
+	}
 	w.spans.shorten(o.MaxSpan)
 	w.attrs = newPendingAttrs(o, permissions)
 	w.attrs.Volume = f.volume

@@ -22,6 +22,9 @@ func (w *writer) Save(ctx context.Context) error {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
 	err := w.save(ctx)
+	if err == nil {
+		err = w.markCheckpoint(ctx)
+	}
 	return failIn("Save", w.ID(), w.name, err)
 }
 

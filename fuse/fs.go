@@ -129,7 +129,7 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 	f.vfs = vfs.New(vfs.Config{
 		Backend: backend, Kernel: f, Processes: f.procs, Actor: f.actors.Current, Logger: c.Logger, Root: c.Root,
 		Limits: &f.limits, NoLinks: c.NoLinks, CrossVolumes: c.CrossVolumes, Cache: f.cache,
-		RootPath: c.RootPath, Mountpoint: c.Mountpoint,
+		RootPath: c.RootPath, Mountpoint: c.Mountpoint, Refused: f.requests.meter.Refusals.Count,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,
 		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly, NoAtime: c.NoAtime,
 		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,

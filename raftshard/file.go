@@ -50,6 +50,9 @@ func (a *apply) construct(v *wire.Construct) (*wire.Result, error) {
 		r.Life = v.LifeNs
 	}
 	r.Deadline = int64(a.now + life(r))
+	if v.Keep {
+		a.keep(r, v.Name)
+	}
 	a.transient.add(id, r) // the id was never used
 	a.constructed = id
 	return &wire.Result{Result: &wire.Result_Constructed{
@@ -81,10 +84,14 @@ func (a *apply) writing(file uint64) (eggs.InodeID, *TransientRecord, error) {
 	if file != 0 && a.listed(a.entry.Denied) {
 		return id, nil, fail(eggs.Permission, id, "", "wrong cookie")
 	}
-	if eggs.Time(t.Deadline) <= a.now {
+	if t.isExpired(a.now) {
 		return id, nil, fail(eggs.Expired, id, "", "")
 	}
+	kept := t.isKept()
 	t.Deadline = t.File.limitDeadline(a.now + life(t))
+	if kept {
+		t.KeptDeadline = t.Deadline
+	}
 	a.transient.touch(a.tx, id)
 	return id, t, nil
 }
@@ -196,8 +203,9 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 		l.edge.Origin, l.edge.ObjectLock = v.Origin, a.lockRecord(p, v.ObjectLock)
 	}
 	p.reported = reportedDirTime(a, v.DirTime)
+	l.edge.Interim = v.Interim && a.version() >= wire.WritebackVersion && a.follows(old, v)
 	replaced = a.linkName(p, l.edge, old)
-	a.markThin(p, old, v.Follows)
+	a.markThin(p, old, l.edge, v)
 	lessor{a}.linked(p, v, lease, old.GetTarget(), l.edge.Target)
 	a.endReservation(p)
 	if !v.KeepReserved {
@@ -378,6 +386,9 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 	id := eggs.InodeID(v.Id)
 	if id == 0 {
 		id = a.constructed
+	}
+	if v.KeepAs != "" && !id.IsDir() {
+		a.keep(a.transient.get(a.tx, id), v.KeepAs)
 	}
 	if v.Set&(setAtime|setAtimeNow) != 0 && !id.IsDir() {
 		if f := a.files.get(a.tx, id); f != nil {

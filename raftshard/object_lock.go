@@ -95,7 +95,7 @@ func (a *apply) setObjectLock(v *wire.SetObjectLock) (*wire.Result, error) {
 		current.ObjectLock = record
 		a.putEdge(&p, current, current)
 	} else {
-		s.ObjectLock, s.Thin = record, false
+		s.ObjectLock, s.Thin, s.Interim = record, false, false
 		a.tx.Set(snapshotKey(p.dir, p.hash, p.name, eggs.Time(v.Edge.Time)), encode(s))
 	}
 	a.rescan(&p)

@@ -408,10 +408,15 @@ func (a *query) listTransient(v *wire.ListTransient) error {
 				out.End = false
 				return false
 			}
-			out.Files = append(out.Files, &wire.TransientFile{
+			f := &wire.TransientFile{
 				Id: u64(k[1:]), Deadline: t.Deadline, Dir: t.Dir, Name: t.Name,
-				Size: t.File.GetSize(), Expired: t.Deadline <= int64(a.now),
-			})
+				Size: t.File.GetSize(), Expired: t.isExpired(a.now),
+			}
+			if v.GetDue() && t.isKept() {
+				out.Abandoned = append(out.Abandoned, f)[:min(len(out.Abandoned)+1, limit)]
+				return true
+			}
+			out.Files = append(out.Files, f)
 			size += 48 + len(t.Name)
 			return true
 		})

@@ -1286,9 +1286,10 @@ type TransientRecord struct {
 	State         uint32                 `protobuf:"varint,3,opt,name=state,proto3" json:"state,omitempty"` // wire.SpanState of the last span
 	Dir           uint64                 `protobuf:"fixed64,4,opt,name=dir,proto3" json:"dir,omitempty"`    // its intended directory and name
 	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
-	MtimeGiven    bool                   `protobuf:"varint,6,opt,name=mtime_given,json=mtimeGiven,proto3" json:"mtime_given,omitempty"` // otherwise mtime is the time of the last write
-	Life          int64                  `protobuf:"fixed64,7,opt,name=life,proto3" json:"life,omitempty"`                              // how far each change extends the deadline; 0: ConstructionLife
-	Complete      bool                   `protobuf:"varint,8,opt,name=complete,proto3" json:"complete,omitempty"`                       // its writer has sent CompleteFile. Since protocol version 12
+	MtimeGiven    bool                   `protobuf:"varint,6,opt,name=mtime_given,json=mtimeGiven,proto3" json:"mtime_given,omitempty"`        // otherwise mtime is the time of the last write
+	Life          int64                  `protobuf:"fixed64,7,opt,name=life,proto3" json:"life,omitempty"`                                     // how far each change extends the deadline; 0: ConstructionLife
+	Complete      bool                   `protobuf:"varint,8,opt,name=complete,proto3" json:"complete,omitempty"`                              // its writer has sent CompleteFile. Since protocol version 12
+	KeptDeadline  int64                  `protobuf:"fixed64,9,opt,name=kept_deadline,json=keptDeadline,proto3" json:"kept_deadline,omitempty"` // equal to deadline while wire.SetAttr.keep_as applies. Since protocol version 24
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1377,6 +1378,13 @@ func (x *TransientRecord) GetComplete() bool {
 		return x.Complete
 	}
 	return false
+}
+
+func (x *TransientRecord) GetKeptDeadline() int64 {
+	if x != nil {
+		return x.KeptDeadline
+	}
+	return 0
 }
 
 // SpanRecord is a span; its file and offset are in the key, its state with the file.
@@ -1580,6 +1588,7 @@ type EdgeRecord struct {
 	Anchor        uint64                 `protobuf:"fixed64,8,opt,name=anchor,proto3" json:"anchor,omitempty"`     // as in wire.Entry; size is then the last one that was reported. Since protocol version 14
 	Presences     []*PresenceRecord      `protobuf:"bytes,9,rep,name=presences,proto3" json:"presences,omitempty"` // of the file's earlier edges. Since protocol version 16
 	Moves         uint64                 `protobuf:"varint,10,opt,name=moves,proto3" json:"moves,omitempty"`       // as in wire.Link. Since protocol version 18
+	Interim       bool                   `protobuf:"varint,11,opt,name=interim,proto3" json:"interim,omitempty"`   // as in wire.LinkFile. Since protocol version 24
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1682,6 +1691,13 @@ func (x *EdgeRecord) GetMoves() uint64 {
 		return x.Moves
 	}
 	return 0
+}
+
+func (x *EdgeRecord) GetInterim() bool {
+	if x != nil {
+		return x.Interim
+	}
+	return false
 }
 
 // PresenceRecord is a wire.Presence.
@@ -1898,6 +1914,7 @@ type SnapshotRecord struct {
 	Presences     []*PresenceRecord `protobuf:"bytes,9,rep,name=presences,proto3" json:"presences,omitempty"`                   // as in EdgeRecord, only if owned. Since protocol version 16
 	RenamedTo     string            `protobuf:"bytes,10,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // as in wire.SnapshotEdge. Since protocol version 19
 	Actor         []byte            `protobuf:"bytes,11,opt,name=actor,proto3" json:"actor,omitempty"`                          // wire.Actor. Since protocol version 22
+	Interim       bool              `protobuf:"varint,12,opt,name=interim,proto3" json:"interim,omitempty"`                     // as in wire.SnapshotEdge. Since protocol version 24
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2007,6 +2024,13 @@ func (x *SnapshotRecord) GetActor() []byte {
 		return x.Actor
 	}
 	return nil
+}
+
+func (x *SnapshotRecord) GetInterim() bool {
+	if x != nil {
+		return x.Interim
+	}
+	return false
 }
 
 // ReservationRecord reserves a name for an O_EXCL create.
@@ -2293,7 +2317,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\"1\n" +
 	"\x05Xattr\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xea\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x8f\x02\n" +
 	"\x0fTransientRecord\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.eggs.raftshard.FileRecordR\x04file\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\x12\x14\n" +
@@ -2303,7 +2327,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\vmtime_given\x18\x06 \x01(\bR\n" +
 	"mtimeGiven\x12\x12\n" +
 	"\x04life\x18\a \x01(\x10R\x04life\x12\x1a\n" +
-	"\bcomplete\x18\b \x01(\bR\bcomplete\"\xaa\x02\n" +
+	"\bcomplete\x18\b \x01(\bR\bcomplete\x12#\n" +
+	"\rkept_deadline\x18\t \x01(\x10R\fkeptDeadline\"\xaa\x02\n" +
 	"\n" +
 	"SpanRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x10\n" +
@@ -2324,7 +2349,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
 	"RiskRecord\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\x04R\x05spans\x12\x18\n" +
-	"\acounted\x18\x02 \x01(\x04R\acounted\"\xc7\x02\n" +
+	"\acounted\x18\x02 \x01(\x04R\acounted\"\xe1\x02\n" +
 	"\n" +
 	"EdgeRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
@@ -2338,7 +2363,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x06anchor\x18\b \x01(\x06R\x06anchor\x12<\n" +
 	"\tpresences\x18\t \x03(\v2\x1e.eggs.raftshard.PresenceRecordR\tpresences\x12\x14\n" +
 	"\x05moves\x18\n" +
-	" \x01(\x04R\x05moves\"L\n" +
+	" \x01(\x04R\x05moves\x12\x18\n" +
+	"\ainterim\x18\v \x01(\bR\ainterim\"L\n" +
 	"\x0ePresenceRecord\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
@@ -2355,7 +2381,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"compliance\x18\x02 \x01(\bR\n" +
 	"compliance\x12\x1d\n" +
 	"\n" +
-	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xe4\x02\n" +
+	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xfe\x02\n" +
 	"\x0eSnapshotRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05owned\x18\x02 \x01(\bR\x05owned\x12\x12\n" +
@@ -2370,7 +2396,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
 	"renamed_to\x18\n" +
 	" \x01(\tR\trenamedTo\x12\x14\n" +
-	"\x05actor\x18\v \x01(\fR\x05actor\"I\n" +
+	"\x05actor\x18\v \x01(\fR\x05actor\x12\x18\n" +
+	"\ainterim\x18\f \x01(\bR\ainterim\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"\xcb\x01\n" +

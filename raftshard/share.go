@@ -43,7 +43,7 @@ func (a *apply) source(id eggs.InodeID) (*FileRecord, uint64, error) {
 	}
 	t := a.transient.get(a.tx, id)
 	switch {
-	case t == nil || eggs.Time(t.Deadline) <= a.now:
+	case t == nil || t.isExpired(a.now):
 		return nil, 0, fail(eggs.NotExist, id, "", "the source was deleted")
 	case a.listed(a.entry.Unproven):
 		return nil, 0, fail(eggs.Permission, id, "", "wrong cookie of the source")
@@ -193,7 +193,7 @@ func (a *apply) beginLink(v *wire.BeginLink) (*wire.Result, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case eggs.Time(t.Deadline) <= a.now:
+	case t.isExpired(a.now):
 		return nil, fail(eggs.Expired, id, "", "")
 	case !t.Complete:
 		return nil, fail(eggs.Permission, id, "", "its writer has not completed the file")

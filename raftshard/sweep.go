@@ -139,7 +139,7 @@ func (a *apply) expired(file uint64) (eggs.InodeID, *TransientRecord, error) {
 	if err != nil {
 		return id, nil, err
 	}
-	if eggs.Time(t.Deadline) > a.now {
+	if !t.isExpired(a.now) {
 		return id, nil, fail(eggs.Conflict, id, "", "the file is under construction")
 	}
 	return id, t, nil

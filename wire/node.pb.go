@@ -815,6 +815,7 @@ type NodeStatus struct {
 	DataStalled   bool             `protobuf:"varint,37,opt,name=data_stalled,json=dataStalled,proto3" json:"data_stalled,omitempty"` // it is not ready since its data directory is stalled; optional
 	Warnings      []*Problem       `protobuf:"bytes,40,rep,name=warnings,proto3" json:"warnings,omitempty"`                           // they call for action, and do not affect the health; optional
 	Check         *CheckRecord     `protobuf:"bytes,41,opt,name=check,proto3" json:"check,omitempty"`                                 // the newest that it was given; optional
+	Refused       []*RefusedWrites `protobuf:"bytes,42,rep,name=refused,proto3" json:"refused,omitempty"`                             // as its clients have reported them; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1097,6 +1098,13 @@ func (x *NodeStatus) GetWarnings() []*Problem {
 func (x *NodeStatus) GetCheck() *CheckRecord {
 	if x != nil {
 		return x.Check
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetRefused() []*RefusedWrites {
+	if x != nil {
+		return x.Refused
 	}
 	return nil
 }
@@ -3632,6 +3640,7 @@ type LoadReport struct {
 	IntervalNs    int64                  `protobuf:"varint,1,opt,name=interval_ns,json=intervalNs,proto3" json:"interval_ns,omitempty"`
 	Rows          []*LoadRow             `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`          // none: the client has become idle
 	Sequence      uint64                 `protobuf:"varint,3,opt,name=sequence,proto3" json:"sequence,omitempty"` // increases with each report of a client
+	Refused       []*RefusedWrites       `protobuf:"bytes,4,rep,name=refused,proto3" json:"refused,omitempty"`    // since the last report that was accepted; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3687,6 +3696,82 @@ func (x *LoadReport) GetSequence() uint64 {
 	return 0
 }
 
+func (x *LoadReport) GetRefused() []*RefusedWrites {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+// RefusedWrites counts the changes of write-once files that mounts have refused to a program in a directory.
+type RefusedWrites struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Program       string                 `protobuf:"bytes,2,opt,name=program,proto3" json:"program,omitempty"`
+	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	Path          []byte                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"` // of dir; the node sets it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedWrites) Reset() {
+	*x = RefusedWrites{}
+	mi := &file_wire_node_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedWrites) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedWrites) ProtoMessage() {}
+
+func (x *RefusedWrites) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedWrites.ProtoReflect.Descriptor instead.
+func (*RefusedWrites) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *RefusedWrites) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *RefusedWrites) GetProgram() string {
+	if x != nil {
+		return x.Program
+	}
+	return ""
+}
+
+func (x *RefusedWrites) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *RefusedWrites) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
 type LoadRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Actor         *Actor                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`     // absent: the sum of the actors that have no row
@@ -3701,7 +3786,7 @@ type LoadRow struct {
 
 func (x *LoadRow) Reset() {
 	*x = LoadRow{}
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3713,7 +3798,7 @@ func (x *LoadRow) String() string {
 func (*LoadRow) ProtoMessage() {}
 
 func (x *LoadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3726,7 +3811,7 @@ func (x *LoadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRow.ProtoReflect.Descriptor instead.
 func (*LoadRow) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{42}
+	return file_wire_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *LoadRow) GetActor() *Actor {
@@ -3779,7 +3864,7 @@ type LoadReportReply struct {
 
 func (x *LoadReportReply) Reset() {
 	*x = LoadReportReply{}
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3791,7 +3876,7 @@ func (x *LoadReportReply) String() string {
 func (*LoadReportReply) ProtoMessage() {}
 
 func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3804,7 +3889,7 @@ func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReportReply.ProtoReflect.Descriptor instead.
 func (*LoadReportReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{43}
+	return file_wire_node_proto_rawDescGZIP(), []int{44}
 }
 
 type Ping struct {
@@ -3815,7 +3900,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3827,7 +3912,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3840,7 +3925,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{44}
+	return file_wire_node_proto_rawDescGZIP(), []int{45}
 }
 
 type Pong struct {
@@ -3853,7 +3938,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3865,7 +3950,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3878,7 +3963,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{45}
+	return file_wire_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -3906,7 +3991,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3918,7 +4003,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3931,7 +4016,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{46}
+	return file_wire_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -3959,7 +4044,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4056,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4069,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{47}
+	return file_wire_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -4041,7 +4126,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4053,7 +4138,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4066,7 +4151,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{48}
+	return file_wire_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -4102,7 +4187,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[49]
+	mi := &file_wire_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4114,7 +4199,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[49]
+	mi := &file_wire_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4127,7 +4212,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{49}
+	return file_wire_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -4155,7 +4240,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[50]
+	mi := &file_wire_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4167,7 +4252,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[50]
+	mi := &file_wire_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4180,7 +4265,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{50}
+	return file_wire_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -4270,8 +4355,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
 	"\amembers\x18\x03 \x01(\fR\amembers\x12!\n" +
-	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xf3\n" +
-	"\n" +
+	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xa7\v\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -4313,7 +4397,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05notes\x18$ \x03(\tR\x05notes\x12!\n" +
 	"\fdata_stalled\x18% \x01(\bR\vdataStalled\x12.\n" +
 	"\bwarnings\x18( \x03(\v2\x12.eggs.wire.ProblemR\bwarnings\x12,\n" +
-	"\x05check\x18) \x01(\v2\x16.eggs.wire.CheckRecordR\x05check\"\xaf\x01\n" +
+	"\x05check\x18) \x01(\v2\x16.eggs.wire.CheckRecordR\x05check\x122\n" +
+	"\arefused\x18* \x03(\v2\x18.eggs.wire.RefusedWritesR\arefused\"\xaf\x01\n" +
 	"\vCheckRecord\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
 	"\bfindings\x18\x02 \x03(\v2\x12.eggs.wire.ProblemR\bfindings\x12\x1c\n" +
@@ -4534,13 +4619,19 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bprotocol\x18\n" +
 	" \x01(\rR\bprotocol\x12\x1a\n" +
 	"\brequests\x18\v \x01(\x04R\brequests\x12)\n" +
-	"\x04load\x18\f \x01(\v2\x15.eggs.wire.LoadReportR\x04load\"q\n" +
+	"\x04load\x18\f \x01(\v2\x15.eggs.wire.LoadReportR\x04load\"\xa5\x01\n" +
 	"\n" +
 	"LoadReport\x12\x1f\n" +
 	"\vinterval_ns\x18\x01 \x01(\x03R\n" +
 	"intervalNs\x12&\n" +
 	"\x04rows\x18\x02 \x03(\v2\x12.eggs.wire.LoadRowR\x04rows\x12\x1a\n" +
-	"\bsequence\x18\x03 \x01(\x04R\bsequence\"\xb8\x01\n" +
+	"\bsequence\x18\x03 \x01(\x04R\bsequence\x122\n" +
+	"\arefused\x18\x04 \x03(\v2\x18.eggs.wire.RefusedWritesR\arefused\"e\n" +
+	"\rRefusedWrites\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x18\n" +
+	"\aprogram\x18\x02 \x01(\tR\aprogram\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x12\n" +
+	"\x04path\x18\x04 \x01(\fR\x04path\"\xb8\x01\n" +
 	"\aLoadRow\x12&\n" +
 	"\x05actor\x18\x01 \x01(\v2\x10.eggs.wire.ActorR\x05actor\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x06R\x06volume\x12\x10\n" +
@@ -4595,7 +4686,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -4641,94 +4732,97 @@ var file_wire_node_proto_goTypes = []any{
 	(*ListClientsReply)(nil),   // 41: eggs.wire.ListClientsReply
 	(*ClientConnection)(nil),   // 42: eggs.wire.ClientConnection
 	(*LoadReport)(nil),         // 43: eggs.wire.LoadReport
-	(*LoadRow)(nil),            // 44: eggs.wire.LoadRow
-	(*LoadReportReply)(nil),    // 45: eggs.wire.LoadReportReply
-	(*Ping)(nil),               // 46: eggs.wire.Ping
-	(*Pong)(nil),               // 47: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 48: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 49: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 50: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 51: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 52: eggs.wire.KeptLease
-	(*Error)(nil),              // 53: eggs.wire.Error
-	(*Process)(nil),            // 54: eggs.wire.Process
-	(*Actor)(nil),              // 55: eggs.wire.Actor
-	(*SpanPolicy)(nil),         // 56: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 57: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 58: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 59: eggs.wire.Facts
-	(*Safety)(nil),             // 60: eggs.wire.Safety
-	(*Lineage)(nil),            // 61: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 62: eggs.wire.FactsDelta
-	(*VolumeList)(nil),         // 63: eggs.wire.VolumeList
-	(*NamedSnapshot)(nil),      // 64: eggs.wire.NamedSnapshot
-	(*SnapshotSchedule)(nil),   // 65: eggs.wire.SnapshotSchedule
-	(*RegistrationState)(nil),  // 66: eggs.wire.RegistrationState
+	(*RefusedWrites)(nil),      // 44: eggs.wire.RefusedWrites
+	(*LoadRow)(nil),            // 45: eggs.wire.LoadRow
+	(*LoadReportReply)(nil),    // 46: eggs.wire.LoadReportReply
+	(*Ping)(nil),               // 47: eggs.wire.Ping
+	(*Pong)(nil),               // 48: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 49: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 50: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 51: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 52: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 53: eggs.wire.KeptLease
+	(*Error)(nil),              // 54: eggs.wire.Error
+	(*Process)(nil),            // 55: eggs.wire.Process
+	(*Actor)(nil),              // 56: eggs.wire.Actor
+	(*SpanPolicy)(nil),         // 57: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 58: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 59: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 60: eggs.wire.Facts
+	(*Safety)(nil),             // 61: eggs.wire.Safety
+	(*Lineage)(nil),            // 62: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 63: eggs.wire.FactsDelta
+	(*VolumeList)(nil),         // 64: eggs.wire.VolumeList
+	(*NamedSnapshot)(nil),      // 65: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 66: eggs.wire.SnapshotSchedule
+	(*RegistrationState)(nil),  // 67: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	53, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	54, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
-	55, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
+	54, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	55, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	56, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
 	6,  // 3: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 4: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	56, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	57, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 6: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	57, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	58, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
 	20, // 8: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
 	21, // 9: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
 	25, // 10: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
 	27, // 11: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
 	24, // 12: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	58, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	59, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	59, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	60, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
 	17, // 15: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
 	18, // 16: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	60, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	61, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	61, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	62, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
 	16, // 19: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	62, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	63, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
 	15, // 21: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
 	14, // 22: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	63, // 23: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	64, // 23: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
 	13, // 24: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
 	11, // 25: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
 	27, // 26: eggs.wire.NodeStatus.warnings:type_name -> eggs.wire.Problem
 	10, // 27: eggs.wire.NodeStatus.check:type_name -> eggs.wire.CheckRecord
-	27, // 28: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
-	12, // 29: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
-	64, // 30: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
-	64, // 31: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
-	65, // 32: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
-	42, // 33: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
-	0,  // 34: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	19, // 35: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	19, // 36: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	19, // 37: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	23, // 38: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	22, // 39: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	55, // 40: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
-	53, // 41: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 42: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	53, // 43: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	53, // 44: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	21, // 45: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	53, // 46: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	53, // 47: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	53, // 48: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	42, // 49: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	54, // 50: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	43, // 51: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
-	44, // 52: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
-	55, // 53: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
-	66, // 54: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	49, // 55: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	52, // 56: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	49, // 57: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	44, // 28: eggs.wire.NodeStatus.refused:type_name -> eggs.wire.RefusedWrites
+	27, // 29: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
+	12, // 30: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
+	65, // 31: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
+	65, // 32: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	66, // 33: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	42, // 34: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
+	0,  // 35: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	19, // 36: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	19, // 37: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	19, // 38: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	23, // 39: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	22, // 40: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	56, // 41: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
+	54, // 42: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 43: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	54, // 44: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	54, // 45: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	21, // 46: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	54, // 47: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	54, // 48: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	54, // 49: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	42, // 50: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	55, // 51: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	43, // 52: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
+	45, // 53: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
+	44, // 54: eggs.wire.LoadReport.refused:type_name -> eggs.wire.RefusedWrites
+	56, // 55: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
+	67, // 56: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	50, // 57: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	53, // 58: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	50, // 59: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -4746,7 +4840,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2494,6 +2494,7 @@ type Construct struct {
 	Name          string                 `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
 	Atime         int64                  `protobuf:"varint,8,opt,name=atime,proto3" json:"atime,omitempty"`                 // 0: the group time
 	LifeNs        int64                  `protobuf:"varint,9,opt,name=life_ns,json=lifeNs,proto3" json:"life_ns,omitempty"` // idle time after which it expires; 0, or more than 2 h: 2 h
+	Keep          bool                   `protobuf:"varint,10,opt,name=keep,proto3" json:"keep,omitempty"`                  // as SetAttr.keep_as, with name. Since version 24
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2589,6 +2590,13 @@ func (x *Construct) GetLifeNs() int64 {
 		return x.LifeNs
 	}
 	return 0
+}
+
+func (x *Construct) GetKeep() bool {
+	if x != nil {
+		return x.Keep
+	}
+	return false
 }
 
 type Constructed struct {
@@ -3615,7 +3623,11 @@ type LinkFile struct {
 	// The attributes of the replaced version as the writer has last seen them. The file inherits what has changed since,
 	// and becomes that version's successor. If the version is in another shard, it takes the CDC and replaces. Since
 	// version 20, and not with archive.
-	Base          *FileAttrs `protobuf:"bytes,18,opt,name=base,proto3" json:"base,omitempty"`
+	Base *FileAttrs `protobuf:"bytes,18,opt,name=base,proto3" json:"base,omitempty"`
+	// Since version 24, and only with follows.
+	Interim       bool `protobuf:"varint,19,opt,name=interim,proto3" json:"interim,omitempty"`     // no program has asked for this version
+	Continues     bool `protobuf:"varint,20,opt,name=continues,proto3" json:"continues,omitempty"` // the writer of the replaced version goes on, so an interim one need not be retained
+	Truncates     bool `protobuf:"varint,21,opt,name=truncates,proto3" json:"truncates,omitempty"` // it removes bytes of the replaced version, whose snapshot edge therefore names the actor
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3774,6 +3786,27 @@ func (x *LinkFile) GetBase() *FileAttrs {
 		return x.Base
 	}
 	return nil
+}
+
+func (x *LinkFile) GetInterim() bool {
+	if x != nil {
+		return x.Interim
+	}
+	return false
+}
+
+func (x *LinkFile) GetContinues() bool {
+	if x != nil {
+		return x.Continues
+	}
+	return false
+}
+
+func (x *LinkFile) GetTruncates() bool {
+	if x != nil {
+		return x.Truncates
+	}
+	return false
 }
 
 // FileAttrs are the attributes that a version passes on, as shards store them.
@@ -5664,14 +5697,17 @@ type SetAttr struct {
 	Cookie []byte                 `protobuf:"bytes,2,opt,name=cookie,proto3" json:"cookie,omitempty"`
 	// Bits: 1 mode, 2 uid, 4 gid, 8 mtime, 16 atime, 32 mtime now, 64 atime now. Each also sets the ctime. Since version
 	// 19, 128 sets only that.
-	Set           uint32     `protobuf:"varint,3,opt,name=set,proto3" json:"set,omitempty"`
-	Mode          uint32     `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
-	Uid           uint32     `protobuf:"varint,5,opt,name=uid,proto3" json:"uid,omitempty"`
-	Gid           uint32     `protobuf:"varint,6,opt,name=gid,proto3" json:"gid,omitempty"`
-	Mtime         int64      `protobuf:"varint,7,opt,name=mtime,proto3" json:"mtime,omitempty"`
-	Atime         int64      `protobuf:"varint,8,opt,name=atime,proto3" json:"atime,omitempty"`
-	Ctime         int64      `protobuf:"varint,9,opt,name=ctime,proto3" json:"ctime,omitempty"`                          // of a file, as in LinkFile; since version 13 also of a directory, as LinkFile.dir_time
-	IfCurrent     *IfCurrent `protobuf:"bytes,10,opt,name=if_current,json=ifCurrent,proto3" json:"if_current,omitempty"` // since version 20
+	Set       uint32     `protobuf:"varint,3,opt,name=set,proto3" json:"set,omitempty"`
+	Mode      uint32     `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid       uint32     `protobuf:"varint,5,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid       uint32     `protobuf:"varint,6,opt,name=gid,proto3" json:"gid,omitempty"`
+	Mtime     int64      `protobuf:"varint,7,opt,name=mtime,proto3" json:"mtime,omitempty"`
+	Atime     int64      `protobuf:"varint,8,opt,name=atime,proto3" json:"atime,omitempty"`
+	Ctime     int64      `protobuf:"varint,9,opt,name=ctime,proto3" json:"ctime,omitempty"`                          // of a file, as in LinkFile; since version 13 also of a directory, as LinkFile.dir_time
+	IfCurrent *IfCurrent `protobuf:"bytes,10,opt,name=if_current,json=ifCurrent,proto3" json:"if_current,omitempty"` // since version 20
+	// A file under construction gets this intended name, and outlasts its deadline: the collector then makes it an
+	// unfinished version of the name. set must not be 0. Since version 24.
+	KeepAs        string `protobuf:"bytes,11,opt,name=keep_as,json=keepAs,proto3" json:"keep_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5774,6 +5810,13 @@ func (x *SetAttr) GetIfCurrent() *IfCurrent {
 		return x.IfCurrent
 	}
 	return nil
+}
+
+func (x *SetAttr) GetKeepAs() string {
+	if x != nil {
+		return x.KeepAs
+	}
+	return ""
 }
 
 // NoteReads advances the access times of files, if they are a day old. It changes nothing else, and ignores unknown ids.
@@ -11725,6 +11768,7 @@ type TransientFiles struct {
 	BlockLeases   []uint64               `protobuf:"fixed64,4,rep,packed,name=block_leases,json=blockLeases,proto3" json:"block_leases,omitempty"`       // with due, in the first page: those past their deadline. Since version 9
 	EndedLinks    []*EndedLink           `protobuf:"bytes,5,rep,name=ended_links,json=endedLinks,proto3" json:"ended_links,omitempty"`                   // with due: those after that id which await ForgetLink. Since version 14
 	DeferredDisks []uint64               `protobuf:"fixed64,6,rep,packed,name=deferred_disks,json=deferredDisks,proto3" json:"deferred_disks,omitempty"` // with due, in the first page: those that await SettleErases. Since version 23
+	Abandoned     []*TransientFile       `protobuf:"bytes,7,rep,name=abandoned,proto3" json:"abandoned,omitempty"`                                       // with due: the files with keep_as, which files omits. Since version 24
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11797,6 +11841,13 @@ func (x *TransientFiles) GetEndedLinks() []*EndedLink {
 func (x *TransientFiles) GetDeferredDisks() []uint64 {
 	if x != nil {
 		return x.DeferredDisks
+	}
+	return nil
+}
+
+func (x *TransientFiles) GetAbandoned() []*TransientFile {
+	if x != nil {
+		return x.Abandoned
 	}
 	return nil
 }
@@ -11931,6 +11982,7 @@ type SnapshotEdge struct {
 	Presences     []*Presence `protobuf:"bytes,11,rep,name=presences,proto3" json:"presences,omitempty"`
 	RenamedTo     string      `protobuf:"bytes,12,opt,name=renamed_to,json=renamedTo,proto3" json:"renamed_to,omitempty"` // the name in this directory to which a rename took the target. Since version 19
 	Actor         *Actor      `protobuf:"bytes,13,opt,name=actor,proto3" json:"actor,omitempty"`                          // who deleted, moved or replaced the name. Since version 22
+	Interim       bool        `protobuf:"varint,14,opt,name=interim,proto3" json:"interim,omitempty"`                     // thin, and the collector retains one such version per day. Since version 24
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12054,6 +12106,13 @@ func (x *SnapshotEdge) GetActor() *Actor {
 		return x.Actor
 	}
 	return nil
+}
+
+func (x *SnapshotEdge) GetInterim() bool {
+	if x != nil {
+		return x.Interim
+	}
+	return false
 }
 
 type SnapshotEdges struct {
@@ -14535,7 +14594,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\bLeaseIds\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\"\x1d\n" +
 	"\tIdsLeased\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\x06R\x03ids\"\xbe\x01\n" +
+	"\x03ids\x18\x01 \x03(\x06R\x03ids\"\xd2\x01\n" +
 	"\tConstruct\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -14545,7 +14604,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x06 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\a \x01(\tR\x04name\x12\x14\n" +
 	"\x05atime\x18\b \x01(\x03R\x05atime\x12\x17\n" +
-	"\alife_ns\x18\t \x01(\x03R\x06lifeNs\"i\n" +
+	"\alife_ns\x18\t \x01(\x03R\x06lifeNs\x12\x12\n" +
+	"\x04keep\x18\n" +
+	" \x01(\bR\x04keep\"i\n" +
 	"\vConstructed\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x1a\n" +
@@ -14627,7 +14688,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\" \n" +
 	"\fNamesOrdered\x12\x10\n" +
-	"\x03end\x18\x01 \x01(\bR\x03end\"\x9b\x04\n" +
+	"\x03end\x18\x01 \x01(\bR\x03end\"\xf1\x04\n" +
 	"\bLinkFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -14649,7 +14710,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04size\x18\x0f \x01(\x04R\x04size\x12\x19\n" +
 	"\bdir_time\x18\x10 \x01(\x03R\adirTime\x12*\n" +
 	"\x05lease\x18\x11 \x01(\v2\x14.eggs.wire.LinkLeaseR\x05lease\x12(\n" +
-	"\x04base\x18\x12 \x01(\v2\x14.eggs.wire.FileAttrsR\x04base\"\xd5\x01\n" +
+	"\x04base\x18\x12 \x01(\v2\x14.eggs.wire.FileAttrsR\x04base\x12\x18\n" +
+	"\ainterim\x18\x13 \x01(\bR\ainterim\x12\x1c\n" +
+	"\tcontinues\x18\x14 \x01(\bR\tcontinues\x12\x1c\n" +
+	"\ttruncates\x18\x15 \x01(\bR\ttruncates\"\xd5\x01\n" +
 	"\tFileAttrs\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
@@ -14781,7 +14845,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"3\n" +
 	"\x05Scrap\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
-	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\xf2\x01\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\x8b\x02\n" +
 	"\aSetAttr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -14794,7 +14858,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05ctime\x18\t \x01(\x03R\x05ctime\x123\n" +
 	"\n" +
 	"if_current\x18\n" +
-	" \x01(\v2\x14.eggs.wire.IfCurrentR\tifCurrent\"5\n" +
+	" \x01(\v2\x14.eggs.wire.IfCurrentR\tifCurrent\x12\x17\n" +
+	"\akeep_as\x18\v \x01(\tR\x06keepAs\"5\n" +
 	"\tNoteReads\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\",\n" +
@@ -15281,7 +15346,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x04R\x04size\x12\x18\n" +
-	"\aexpired\x18\x06 \x01(\bR\aexpired\"\xe5\x01\n" +
+	"\aexpired\x18\x06 \x01(\bR\aexpired\"\x9d\x02\n" +
 	"\x0eTransientFiles\x12.\n" +
 	"\x05files\x18\x01 \x03(\v2\x18.eggs.wire.TransientFileR\x05files\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\x03R\x03now\x12\x10\n" +
@@ -15289,7 +15354,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\fblock_leases\x18\x04 \x03(\x06R\vblockLeases\x125\n" +
 	"\vended_links\x18\x05 \x03(\v2\x14.eggs.wire.EndedLinkR\n" +
 	"endedLinks\x12%\n" +
-	"\x0edeferred_disks\x18\x06 \x03(\x06R\rdeferredDisks\"\xd9\x01\n" +
+	"\x0edeferred_disks\x18\x06 \x03(\x06R\rdeferredDisks\x126\n" +
+	"\tabandoned\x18\a \x03(\v2\x18.eggs.wire.TransientFileR\tabandoned\"\xd9\x01\n" +
 	"\rListSnapshots\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -15299,7 +15365,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04back\x18\x06 \x01(\bR\x04back\x12\x14\n" +
 	"\x05since\x18\a \x01(\x03R\x05since\x12\x1c\n" +
 	"\tpresences\x18\b \x01(\bR\tpresences\x12\x16\n" +
-	"\x06actors\x18\t \x01(\bR\x06actors\"\x8c\x03\n" +
+	"\x06actors\x18\t \x01(\bR\x06actors\"\xa6\x03\n" +
 	"\fSnapshotEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -15316,7 +15382,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\tpresences\x18\v \x03(\v2\x13.eggs.wire.PresenceR\tpresences\x12\x1d\n" +
 	"\n" +
 	"renamed_to\x18\f \x01(\tR\trenamedTo\x12&\n" +
-	"\x05actor\x18\r \x01(\v2\x10.eggs.wire.ActorR\x05actor\"\xe6\x01\n" +
+	"\x05actor\x18\r \x01(\v2\x10.eggs.wire.ActorR\x05actor\x12\x18\n" +
+	"\ainterim\x18\x0e \x01(\bR\ainterim\"\xe6\x01\n" +
 	"\rSnapshotEdges\x12-\n" +
 	"\x05edges\x18\x01 \x03(\v2\x17.eggs.wire.SnapshotEdgeR\x05edges\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
@@ -15966,32 +16033,33 @@ var file_wire_shard_proto_depIdxs = []int32{
 	125, // 239: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
 	127, // 240: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
 	39,  // 241: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	182, // 242: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	191, // 243: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	176, // 244: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	130, // 245: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	170, // 246: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	170, // 247: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	140, // 248: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	140, // 249: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	189, // 250: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	143, // 251: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 252: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	147, // 253: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	152, // 254: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	200, // 255: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 256: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	88,  // 257: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	161, // 258: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 259: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	164, // 260: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	165, // 261: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	168, // 262: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	263, // [263:263] is the sub-list for method output_type
-	263, // [263:263] is the sub-list for method input_type
-	263, // [263:263] is the sub-list for extension type_name
-	263, // [263:263] is the sub-list for extension extendee
-	0,   // [0:263] is the sub-list for field type_name
+	127, // 242: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	182, // 243: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	191, // 244: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	176, // 245: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	130, // 246: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	170, // 247: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	170, // 248: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	140, // 249: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	140, // 250: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	189, // 251: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	143, // 252: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 253: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	147, // 254: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	152, // 255: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	200, // 256: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 257: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	88,  // 258: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	161, // 259: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 260: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	164, // 261: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	165, // 262: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	168, // 263: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	264, // [264:264] is the sub-list for method output_type
+	264, // [264:264] is the sub-list for method input_type
+	264, // [264:264] is the sub-list for extension type_name
+	264, // [264:264] is the sub-list for extension extendee
+	0,   // [0:264] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }

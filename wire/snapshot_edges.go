@@ -26,7 +26,7 @@ func NewerVersions(edges []*SnapshotEdge) []int {
 		newer[i] = n + max(0, repeats-uncountedRepeats)
 		origin := cmp.Or(e.Origin, e.Time)
 		switch {
-		case e.Target == 0:
+		case e.Target == 0, e.Interim: // a job's writeback must not push out the version from before it
 			continue
 		case eggs.InodeID(e.Target).IsDir(), !files[e.Target] && !origins[origin]:
 			n++

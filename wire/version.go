@@ -82,6 +82,8 @@ import (
 //	23 2026-12-31  absent disks (since 4e3fc8d6). The coordinator marks a silent disk as absent and does not retire
 //	               it: see packages cdc and placer. Shards record the erases that such a disk has missed: see
 //	               packages raftshard and gc
+//	24 2027-01-01  writeback (since XXXXXXXX). The checkpoint of a dead mount becomes an unfinished version, interim
+//	               versions are thinned to one a day, and a truncation has an actor: see packages raftshard and gc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -95,7 +97,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 23
+const newest = 24
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -164,6 +166,8 @@ const (
 	ChargeVersion    = 22 // nameless files are listed, and their charge can move to another volume
 
 	AbsentDiskVersion = 23 // silent disks become absent, and shards defer their erases
+
+	WritebackVersion = 24 // checkpoints outlast their deadline, and versions can be interim
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -154,6 +154,8 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	}
 	if layout != nil {
 		d.describe(layout)
+	} else {
+		d.o.say("by default, files are %s", filesPolicyInWords(eggs.FilesPolicy{}, d.command(), "/"))
 	}
 	d.advise()
 	return d.watch(ctx)

@@ -233,3 +233,12 @@ func printPolicies(p eggs.Policies, quotas []quotaLine) error {
 	}
 	return w.Flush()
 }
+
+// filesPolicyInWords names the tag files of a directory, and says how to allow changes.
+func filesPolicyInWords(p eggs.FilesPolicy, command, dir string) string {
+	if p.Changeable {
+		return "changeable"
+	}
+	return fmt.Sprintf("write-once; to allow appends and changes in place: %s policy set %s files=changeable",
+		command, display.ShellWord(dir))
+}

@@ -63,9 +63,9 @@ To read an old version: 'eggs cat --at TIME PATH', 'eggs ls --at TIME DIR'.
 
 --who shows who deleted, moved or replaced each retained version. For a path in a removed or
 moved tree, it begins with the top of that tree. The nodes verify the key; the rest is what
-the client reports. A restricted key sees only what was done with that key. No actor is
-recorded for changes within a changeable file, for unfinished files, or by nodes up to 0.3.
-Clients up to 0.3 report no user or job.
+the client reports. A restricted key sees only what was done with that key. Of the
+changes within a changeable file, only truncations have an actor. None is recorded for
+unfinished files, or by nodes up to 0.3. Clients up to 0.3 report no user or job.
 
 For named snapshots, see 'eggs snapshot' and 'eggs snapshot list'.
 

@@ -94,3 +94,14 @@ func TestTopByUsage(t *testing.T) {
 		}
 	}
 }
+
+func TestTopByJobSeparatesUsersOfUnit(t *testing.T) {
+	for job, want := range map[string]int{"4711": 3, "cron.service": 4} {
+		later := loadedCluster(12, job, "python", "gpu1")
+		rows := later.ByNode[2].Connections[1].Load.Rows
+		rows[0] = &wire.LoadRow{Actor: &wire.Actor{Uid: new(uint32(7)), Job: job}, Ops: 1}
+		if got, _ := ranking.Rank(ranking.ByJob, loadedCluster(10, job, "python", "gpu1"), later); len(got) != want {
+			t.Errorf("%s: %d rows, want %d", job, len(got), want)
+		}
+	}
+}

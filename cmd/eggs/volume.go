@@ -72,6 +72,9 @@ deleted and unfinished files.
 				}
 				o.say("volume %s is created; 'eggs key make --role client --volume %[1]s NAME' makes a key for it",
 					quoted(a[0]))
+				if p, err := c.Policies(ctx, root.ID); err == nil {
+					o.say("its files are %s", filesPolicyInWords(p.Files, "eggs", a[0]))
+				}
 				if policies.Snapshot != nil {
 					o.say("its retention is %s", retentionInWords(retention.PolicyOf(policies.Snapshot)))
 				}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"eggsfs/internal/model/load"
 	"eggsfs/internal/node/authz"
 	"eggsfs/wire"
 )
@@ -26,7 +27,11 @@ func (n *Node) listClients(_ context.Context, q *wire.ListClients) (wire.Message
 
 // reportLoad keeps a client's load report for listClients.
 func (n *Node) reportLoad(ctx context.Context, body []byte, from *wire.Hello) (wire.Message, error) {
-	return answered(&wire.LoadReportReply{}, n.stats.loads.Put(from, authz.VolumeOf(ctx), body))
+	err := n.stats.loads.Put(from, authz.VolumeOf(ctx), body)
+	if err == nil {
+		err = n.noteRefusedWrites(ctx, load.RefusedIn(body))
+	}
+	return answered(&wire.LoadReportReply{}, err)
 }
 
 func connectionOf(p wire.Peer) *wire.ClientConnection {

@@ -26,7 +26,8 @@ type stats struct {
 	calls    callTimes
 	clients  atomic.Int64 // that follow the routes here
 
-	loads load.Store // as the clients report them
+	loads    load.Store // as the clients report them
+	refusals load.Refusals
 }
 
 // method is what a request to the metadata asks for, by the name of its message, such as lookup.

@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/membership"
 	"eggsfs/internal/maintenance/problems"
+	"eggsfs/internal/node/authz"
 	"eggsfs/internal/node/placer"
 	"eggsfs/internal/node/restore"
 	"eggsfs/internal/node/web"
@@ -57,6 +58,9 @@ func (n *Node) statusFor(ctx context.Context, q *wire.GetNodeStatus) *wire.NodeS
 		if st.OldClients != nil && wire.Guarded(ctx) { // only the cluster key may list clients
 			st.OldClients.Listed = nil
 		}
+		if authz.VolumeOf(ctx) != 0 { // they name directories of other volumes
+			st.Refused = nil
+		}
 		return st
 	}
 	st := &wire.NodeStatus{Id: uint64(n.id), Cluster: n.router.Routes().Cluster}
@@ -82,7 +86,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 			st.Anchors += shard.Anchors()
 		}
 	}
-	st.OldClients = oldClients(n.rpc.Peers())
+	st.OldClients, st.Refused = oldClients(n.rpc.Peers()), n.refusedWrites()
 	st.Safety, st.Rebalance = n.fileSafety(), n.repair.scheduler.RebalanceStatus()
 	for _, g := range n.replicas.host.Groups() {
 		st.Groups = append(st.Groups, g.Status())

@@ -139,8 +139,8 @@ func (r *run) open(ctx context.Context) error {
 		if r.writesBehind(i) {
 			own = append(own, "--write-behind")
 		}
-		if i == r.o.Mounts-1 { // larger files than this are changed on the disk, or sent before their close
-			own = append(own, "--file-memory", "64KiB")
+		if i == r.o.Mounts-1 { // larger files than this are written back all the time
+			own = append(own, "--file-memory", "64KiB", "--spill-max", "16KiB")
 		}
 		if r.o.Cache {
 			dir, err := filepath.Abs(filepath.Join(r.o.Out, "data", fmt.Sprint("cache", i+1)))

@@ -95,6 +95,7 @@ func (e *diagnosis) run() {
 	e.rebalancing()
 	e.restoreHold()
 	e.oldMounts()
+	e.refusedWrites()
 	for _, n := range e.Nodes {
 		e.Notes = append(e.Notes, n.Notes...)
 		for _, w := range n.Warnings {

@@ -24,7 +24,19 @@ type Create struct {
 	IgnoreStored bool
 	// ChangeableFiles tells Mkdir that its caller may create changeable files in the new directory.
 	ChangeableFiles bool
+	// Keep says whether the file becomes an unfinished version if its writer dies.
+	Keep Keep
 }
+
+// Keep is the type of Create.Keep.
+type Keep uint8
+
+// The values of Keep. KeepSaved is for the successor of a checkpoint: until Save it lacks bytes, and is not listed.
+const (
+	KeepNothing Keep = iota
+	KeepUploaded
+	KeepSaved
+)
 
 // SetAttr are the private options of client.SetAttr.
 type SetAttr struct {

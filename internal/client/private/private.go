@@ -45,6 +45,9 @@ type Maintenance interface {
 	ProbeBlock(ctx context.Context, cert *wire.Certificate) error
 	// ActorKeys returns the names of the keys whose actors the client may see. It fails if the cluster stores none.
 	ActorKeys(ctx context.Context) (map[uint64]string, error)
+	// ArchiveAbandoned makes the checkpoint of a dead mount an unfinished version, and discards it. If its name can have
+	// no version, it reports false for as long as a deleted file would be retained. It needs the cluster key.
+	ArchiveAbandoned(ctx context.Context, f *wire.TransientFile, now eggs.Time) (done bool, err error)
 	// Cookie returns what gives the cluster key access to a file under construction.
 	Cookie(id eggs.InodeID) []byte
 	// DefaultPolicies returns those of a root that has no tags.
@@ -79,6 +82,8 @@ type Link[Attr any] struct {
 	Base Attr
 	// KeepsReads makes the link take over the last recorded read of Base, too.
 	KeepsReads bool
+	// Interim, Continues and Truncates are those of wire.LinkFile.
+	Interim, Continues, Truncates bool
 	// Inherits is set by Succeed, unless the cluster cannot do that, or another file than Base is replaced.
 	Inherits bool
 }

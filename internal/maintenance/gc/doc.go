@@ -20,13 +20,16 @@
 //	a thin version              when the version before it is thin and was replaced in the same minute, and it was
 //	                            replaced at least 10 minutes ago (eggs.ThinTo and ThinAfter). When the
 //	                            policy keeps nothing, any thin version goes after these 10 minutes
+//	an interim version          like a thin one, unless it had the name at midnight (UTC). A mount's writeback has made
+//	                            it, and the same writer has replaced it. It never counts for KeepVersions
 //	the name of a removed       when the directory is there no more, and the above holds
 //	directory
 //	a deletion marker           when no older version is left that it would hide
 //	a removed directory         when it has no old version left, and the policy would not keep
 //	                            something that was deleted when it was
 //	a file without a name       when its deadline is past: at once if it lost its last version,
-//	                            2 h after the last change if it was never finished
+//	                            2 h after the last change if it was never finished. A mount's checkpoint first
+//	                            becomes an unfinished version (abandoned.go)
 //	a block lease               2 minutes after it was given; its unused blocks become a file without a name
 //
 // A removed directory inherits its policy from the directory that had it last, removed or not. No newer versions appear

@@ -46,6 +46,7 @@ func (g *Collector) transients(
 			}
 			continue // their blocks are in transient files now
 		}
+		t.check(g.archiveAbandoned(ctx, shard, got.GetAbandoned()))
 		g.settleDeferred(ctx, shard, got.GetDeferredDisks(), t)
 		var small, large []eggs.InodeID
 		for _, f := range got.GetFiles() {

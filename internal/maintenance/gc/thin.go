@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -12,6 +13,10 @@ import (
 // longName is the number of edges from which a name is thinned by separate queries. What lists the names of a directory
 // has the oldest edges of such a name only.
 const longName = page
+
+// interimTo is the interval per which one interim version is kept. A job makes thousands a day, and each can retain
+// blocks that the next one has sent again.
+const interimTo = eggs.Time(24 * time.Hour)
 
 // thinned remembers up to which minute long names have been thinned out, so that their later visits cost what is new.
 type thinned struct {
@@ -102,7 +107,11 @@ func (t *thinning) remove(ctx context.Context, edges []*wire.SnapshotEdge) (stay
 		}
 		ended := eggs.Time(edges[i+1].Time)
 		t.to = ended - ended%eggs.Time(eggs.ThinTo)
-		if !e.Thin || t.to != t.minute || t.anchor.policyEndsIn(eggs.Time(e.Time), ended) {
+		stays := !e.Thin || t.to != t.minute
+		if e.Interim {
+			stays = eggs.Time(e.Time)/interimTo != ended/interimTo
+		}
+		if stays || t.anchor.policyEndsIn(eggs.Time(e.Time), ended) {
 			if e.Thin {
 				t.minute = t.to
 			}

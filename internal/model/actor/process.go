@@ -37,3 +37,8 @@ func JobOf(cgroups string) string {
 	}
 	return ""
 }
+
+// IsUnit reports whether a job is a systemd unit. Unlike other jobs, one such as cron.service works for many users.
+func IsUnit(job string) bool {
+	return strings.HasSuffix(job, ".service") || strings.HasSuffix(job, ".scope")
+}

@@ -19,6 +19,8 @@ const (
 
 // Meter counts the load of one client. It is safe for concurrent use.
 type Meter struct {
+	Refusals Refusals // Report takes them
+
 	origin time.Time // of all times in the meter
 
 	mu       sync.Mutex
@@ -110,13 +112,15 @@ func (m *Meter) Report() *wire.LoadReport {
 	defer m.mu.Unlock()
 	now := time.Since(m.origin)
 	interval := now - m.since
-	rows := m.takeRows(now)
-	if len(rows) == 0 && !m.wasBusy {
+	rows, refused := m.takeRows(now), m.Refusals.list(true)
+	if len(rows)+len(refused) == 0 && !m.wasBusy {
 		return nil
 	}
 	m.wasBusy = len(rows) > 0
 	m.sequence++
-	return &wire.LoadReport{IntervalNs: int64(interval), Sequence: m.sequence, Rows: rowsToWire(rows...)}
+	return &wire.LoadReport{
+		IntervalNs: int64(interval), Sequence: m.sequence, Rows: rowsToWire(rows...), Refused: refused,
+	}
 }
 
 // takeRows returns the rows of a report, and begins the next interval. mu is held.

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxReportBytes bounds an encoded report. The largest one of a Meter has 2.5 KiB.
+	// maxReportBytes bounds an encoded report. The largest one of a Meter has 3.6 KiB.
 	maxReportBytes = 4 << 10
 	// maxStoredBytes is half of a message, since one reply has all reports and all connections.
 	maxStoredBytes = wire.MaxBody / 2

@@ -11,6 +11,8 @@ import (
 const (
 	// MinVersion is the size up to which a version is sent whole. That takes about as long as the requests for sharing.
 	MinVersion = 1 << 20
+	// MinAppended is the same for a version that only appends, which a log does thousands of times.
+	MinAppended = 16 << 10
 	// minForeign is the same for a file whose name has moved to another shard. A version that is sent whole is in the
 	// shard of its directory again, and its successors need no coordinator.
 	minForeign = 32 << 20
@@ -31,10 +33,13 @@ const (
 // one. Each costs two writes of the shard for every version.
 const maxParts = 512
 
+// Scattered is the number of separate changes above which a version costs far more than their size.
+const Scattered = 64
+
 // Worthwhile reports whether a version in a directory should share spans of its predecessor, of which it keeps up to
 // size bytes.
 func Worthwhile(dir, predecessor eggs.InodeID, size int64) bool {
-	return size > minForeign || size > MinVersion && dir.Shard() == predecessor.Shard()
+	return size > minForeign || size > MinAppended && dir.Shard() == predecessor.Shard()
 }
 
 // Plan says how to write a version.
@@ -71,10 +76,15 @@ func plan(extents []Extent, unchanged []Range, size int64) Plan {
 	return Plan{limitParts(mergeTail(dropSparseHolders(extents, size), unchanged, size), size), cuts}
 }
 
-// cutsOf divides the unchanged bytes that are in no extent, which are the rests of changed spans.
+// cutsOf divides the unchanged bytes that are in no extent, which are the rests of changed spans. Among many
+// changes it leaves short rests alone: the file would consist of short spans, which are stored as full copies.
 func cutsOf(extents []Extent, unchanged []Range) (cuts []int64) {
+	shortest := int64(minCut)
+	if len(unchanged) > Scattered {
+		shortest = cutEvery
+	}
 	divide := func(from, to int64) {
-		if to-from < minCut {
+		if to-from < shortest {
 			return
 		}
 		cuts = append(cuts, from)

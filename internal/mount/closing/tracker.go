@@ -8,6 +8,7 @@ package closing
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/internal/mount/procfs"
@@ -42,7 +43,7 @@ type Processes interface {
 }
 
 // Tracker has the handles H whose close may publish a file, and their processes. The caller serializes all calls,
-// except those of AddMapper, Writers and Mappers.
+// except those of AddMapper, OnlyMapped, Writers and Mappers.
 type Tracker[H comparable] struct {
 	procs       Processes
 	handles     []*handle[H] // until their RELEASE
@@ -51,6 +52,7 @@ type Tracker[H comparable] struct {
 	thread      uint32   // that wrote last
 	holders     []uint32 // children that were found to hold it open
 	mayBeMapped bool
+	onlyMapped  atomic.Bool
 
 	mu      sync.Mutex
 	writers []uint32 // processes that wrote, the opener first
@@ -87,6 +89,7 @@ func (t *Tracker[H]) Opened(id H, thread uint32) bool {
 	h, known := t.find(id)
 	h.thread, h.closed = thread, false
 	if !known {
+		t.Unmapped()
 		t.handles = append(t.handles, h)
 	}
 	return !known
@@ -144,6 +147,7 @@ func (t *Tracker[H]) Flushed(id H, c procfs.Close, changeable bool, waited time.
 		}
 	}
 	if !changeable {
+		t.onlyMapped.Store(info.OnlyMapped && !slices.ContainsFunc(t.handles, func(h *handle[H]) bool { return !h.flushed }))
 		return t.writeOnceEvent(info), info.By == procfs.ByCrashed
 	}
 	isRedirection := info.Held == procfs.Itself && c.Empty // a shell has truncated it, and closes a duplicate
@@ -165,6 +169,12 @@ func (t *Tracker[H]) writeOnceEvent(info procfs.CloseInfo) Event {
 	}
 	return None
 }
+
+// OnlyMapped reports whether nothing but a mapping held a write-once file at its last close.
+func (t *Tracker[H]) OnlyMapped() bool { return t.onlyMapped.Load() }
+
+// Unmapped clears OnlyMapped.
+func (t *Tracker[H]) Unmapped() { t.onlyMapped.Store(false) }
 
 // Closed is Flushed for a file that has nothing to publish.
 func (t *Tracker[H]) Closed(id H) {

@@ -48,6 +48,8 @@ type CloseInfo struct {
 	Held  Holder
 	Retry bool   // another process is starting a program, so the answer may be definite in a moment
 	Child uint32 // the holder, if it is a child that is meant to fill an empty file
+
+	OnlyMapped bool // the holders are mappings, and have no descriptor
 }
 
 // Inspect finds out who closes a file, and who still holds it. It looks at the process that closes, at its ancestors up
@@ -108,6 +110,11 @@ func (s search) run() (info CloseInfo) {
 	wrote := slices.ContainsFunc(s.Writers, s.isCloser)
 	info.Held, info.Child = s.holder()
 	info.Retry = info.Held == Uncertain
+	if info.Held == Another && s.Mapped {
+		s.Mapped = false
+		held, _ := s.holder()
+		info.OnlyMapped = held == Nobody
+	}
 	switch {
 	case wrote && Crashing(s.PID):
 		// This may be a process that had called close(2) before it was killed. When a group of processes is killed,

@@ -14,6 +14,9 @@ func (f *File) DetachBase() error {
 			return err
 		}
 		if !allZeros(p) {
+			if err := f.admit(int64(len(p))); err != nil {
+				return err
+			}
 			if err := o.write(p, off); err != nil {
 				return err
 			}

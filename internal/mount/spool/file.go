@@ -30,9 +30,10 @@ type Limits struct {
 	SpillDir    string // directory for spill files
 	SpillMax    int64  // bytes in all spill files together
 
-	memory     atomic.Int64 // bytes in use
-	spill      atomic.Int64 // bytes in use
-	spillFiles atomic.Int64 // that are open
+	memory      atomic.Int64 // bytes in use
+	spill       atomic.Int64 // bytes in use
+	spillFiles  atomic.Int64 // that are open
+	diskRetryAt atomic.Int64 // see diskRetry; in ns since 1970
 
 	makeSending sync.Once
 	sending     chan struct{} // has an element for each staged file that is being sent
@@ -55,6 +56,7 @@ type File struct {
 	stream      Writer
 	over        *overlay
 	overwritten bool // a write went below end
+	overdraws   bool // see Overdraw
 	checkpoints int  // each one ends a span
 	holes       holeWriter
 
@@ -138,6 +140,9 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 	case sequential:
 		return f.extend(p, off, writer)
 	}
+	if err := f.admit(int64(len(p))); err != nil {
+		return err
+	}
 	if err := f.ToOverlay(); err != nil {
 		return err
 	}
@@ -147,6 +152,9 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 	f.size = max(f.size, to)
 	return nil
 }
+
+// AvoidStream makes a file that outgrows its memory an overlay, as if it had been written out of order.
+func (f *File) AvoidStream() { f.overwritten = true }
 
 // extend is a sequential write that exceeds the file's memory. It stages the file or starts streaming it.
 func (f *File) extend(p []byte, off int64, writer func() (Writer, error)) error {
@@ -272,6 +280,11 @@ func (f *File) Zero(off, n int64) error {
 		f.invalidate(off)
 		clear(f.resize(f.end)[off:min(off+n, f.end)])
 		return nil
+	}
+	if off%blockSize != 0 || n%blockSize != 0 {
+		if err := f.admit(min(n, 2*blockSize)); err != nil {
+			return err
+		}
 	}
 	if err := f.ToOverlay(); err != nil {
 		return err

@@ -1,16 +1,12 @@
 package spool
 
 import (
-	"errors"
 	"io"
 	"math"
 	"math/bits"
 	"os"
-	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"eggsfs/eggs"
 )
 
 // blockSize is the granularity of an overlay in bytes. It is one page, because mapped files are written back in pages.
@@ -32,6 +28,7 @@ type overlay struct {
 	staged  bool    // see File.staged
 	ahead   uploads // see File.UploadAhead
 
+	inMemory    bool // the spill file is not on the local disk
 	changesBase bool // a write began below baseLen; otherwise the spill file has only copies of the bytes there
 	fragmented  bool // the base is a stream with so many spans that it should not be shared
 	freshBase   bool // the base is a stream that UploadAhead has finished
@@ -96,31 +93,6 @@ func (o *overlay) close() {
 	}
 }
 
-func spillError(err error) error {
-	k := eggs.IO
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		k = eggs.NoSpace
-	}
-	return &eggs.Error{Op: "fuse.spill", Kind: k, Err: err}
-}
-
-// open checks that n more bytes are within the limit, and creates the spill file if necessary.
-func (o *overlay) open(n int64) error {
-	if o.lim.spill.Load()+n > o.lim.SpillMax {
-		return eggs.E("fuse.spill", eggs.NoSpace, "too many bytes in local files of the mount: eggsfuse --spill-max")
-	}
-	if o.file != nil {
-		return nil
-	}
-	f, err := createUnlinked(o.lim.SpillDir)
-	if err != nil {
-		return spillError(err)
-	}
-	o.file = f
-	o.lim.spillFiles.Add(1)
-	return nil
-}
-
 // createUnlinked creates a file without a name in the file system of dir.
 func createUnlinked(dir string) (*os.File, error) {
 	if fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600); err == nil {
@@ -148,7 +120,7 @@ func (o *overlay) copyUp(b int64) error {
 			return err
 		}
 		if _, err := o.file.WriteAt(p[:n], b*blockSize); err != nil {
-			return spillError(err)
+			return o.failure(err)
 		}
 	}
 	o.set(b)
@@ -157,7 +129,7 @@ func (o *overlay) copyUp(b int64) error {
 
 // prepare readies the spill file for a write to [off, to) by copying up the partial blocks at its edges.
 func (o *overlay) prepare(off, to int64) error {
-	if err := o.open(to - off); err != nil {
+	if err := o.open(); err != nil {
 		return err
 	}
 	if off%blockSize != 0 {
@@ -181,7 +153,7 @@ func (o *overlay) write(p []byte, off int64) error {
 		return err
 	}
 	if _, err := o.file.WriteAt(p, off); err != nil {
-		return spillError(err)
+		return o.failure(err)
 	}
 	for b := off / blockSize; b*blockSize < to; b++ {
 		o.set(b)
@@ -222,7 +194,7 @@ func (o *overlay) discard(from, to int64) error {
 	if o.file != nil && unix.Fallocate(int(o.file.Fd()), punchHole, from*blockSize, (to-from)*blockSize) != nil {
 		for b := o.nextSpilled(from, to); b < to; b = o.nextSpilled(b+1, to) { // hole punching is unsupported
 			if _, err := o.file.WriteAt(zeros[:blockSize], b*blockSize); err != nil {
-				return spillError(err)
+				return o.failure(err)
 			}
 		}
 	}
@@ -241,7 +213,7 @@ func (o *overlay) truncate(size int64) error {
 		err = o.file.Truncate(size)
 	}
 	if err != nil {
-		return spillError(err)
+		return o.failure(err)
 	}
 	o.unset(blocksIn(size), int64(len(o.bits))<<6)
 	return nil
@@ -288,7 +260,7 @@ func (o *overlay) readPart(p []byte, off int64, source blockSource) error {
 	if source == inSpillFile {
 		n, err := o.file.ReadAt(p, off)
 		if err != nil && err != io.EOF {
-			return spillError(err)
+			return o.failure(err)
 		}
 		clear(p[n:])
 		return nil

@@ -1,5 +1,7 @@
 package spool
 
+import "context"
+
 // maxCheckpoints limits the spans that checkpoints may split a file into. Each span costs readers a request, so a file
 // with more is sent again as a whole.
 const maxCheckpoints = 64
@@ -47,30 +49,34 @@ func (f *File) invalidate(off int64) {
 	}
 }
 
-// Checkpoint is Send for a writer that stays open, as in fsync(2). A file that is entirely in memory stays there. Any
-// other continues as a stream to w.
-func (f *File) Checkpoint(w Writer) error {
-	if f.over == nil && f.stream == nil && f.end == f.size {
-		if err := writeAll(w, f.buffered()[f.sentTo(w):f.end]); err != nil {
-			return err
-		}
+// Checkpoint is Send and Save for a writer that stays open, as in fsync(2). A file that is entirely in memory stays
+// there. Any other continues as a stream to w. After an error, a file that is no stream has all its bytes, and needs
+// another writer.
+func (f *File) Checkpoint(ctx context.Context, w Writer) (err error) {
+	inMemory := f.over == nil && f.stream == nil && f.end == f.size
+	if inMemory {
+		err = writeAll(w, f.buffered()[f.sentTo(w):f.end])
+	} else {
+		err = f.send(w, &f.holes)
+	}
+	if err == nil {
+		err = w.Save(ctx)
+	}
+	if err != nil {
+		f.checkpoint.stale = f.stream == nil
+		return err
+	}
+	if !f.HasOverlay() { // otherwise share.Plan bounds the parts
 		f.checkpoints++
+	} else if !f.over.sharesOrigin(w.ID()) {
+		f.checkpoints = 0
+	}
+	if inMemory {
 		f.checkpoint.to, f.checkpoint.bytes, f.checkpoint.stale = w, f.end, f.checkpoints%maxCheckpoints == 0
 		return nil
 	}
-	if err := f.send(w, &f.holes); err != nil {
-		return err
-	}
-	if f.HasBase() { // w may need the base until then
-		if err := w.Flush(); err != nil {
-			return err
-		}
-	}
-	size, checkpoints := f.size, f.checkpoints+1
-	if f.stream == nil {
-		f.Release()
-	}
-	f.size, f.end, f.stream, f.checkpoints = size, size, w, checkpoints
+	f.Release()
+	f.end, f.stream = f.size, w
 	return nil
 }
 

@@ -32,7 +32,7 @@ func (f *File) staged() bool { return f.over != nil && f.over.staged }
 // does not depend on a local disk.
 func (f *File) stage(p []byte, off int64) bool {
 	to := off + int64(len(p))
-	if to > f.lim.FileMemory {
+	if to > f.lim.FileMemory || f.lim.avoidsDisk() || f.admit(int64(len(p))) != nil {
 		return false
 	}
 	if !f.staged() {
@@ -41,7 +41,7 @@ func (f *File) stage(p []byte, off int64) bool {
 		}
 		f.over.staged = true
 	}
-	if f.over.write(p, off) != nil {
+	if f.over.write(p, off) != nil || f.over.inMemory {
 		return false
 	}
 	f.end, f.size = to, max(f.size, to)

@@ -2,6 +2,7 @@ package spool
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"path/filepath"
 	"sync/atomic"
@@ -137,7 +138,7 @@ func TestStagedFileMatchesModel(t *testing.T) {
 			f := newSequentialFile(t, exhaustedLimits(t))
 			if f.add(0, 1+r.IntN(MinMemory)); r.IntN(2) == 0 {
 				w, _ := f.writer()
-				require.NoError(t, f.Checkpoint(w))
+				require.NoError(t, f.Checkpoint(context.Background(), w))
 			}
 			f.add(0, MinMemory)
 			for range r.IntN(12) {

@@ -98,6 +98,9 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 	if err := fs.unsettled.settle(ctx, at); err != nil {
 		return Entry{}, err
 	}
+	for _, f := range fs.inodes.filesAt(at) {
+		f.awaitUnmapped()
+	}
 	if e, err := fs.lookupUnpublished(ctx, at, c.PID); e.ID != 0 || err != nil {
 		return e, err
 	}
@@ -388,7 +391,7 @@ func (fs *FS) truncate(by origin, f *file, id eggs.InodeID, size uint64) error {
 	case at == dentry{}: // the kernel looks the name up again
 		return eggs.E("fuse.truncate", eggs.Stale, "the file's name is not known")
 	case size > 0:
-		return fs.refuseChange("fuse.truncate", at, "the file is finished")
+		return fs.refuseChange("fuse.truncate", by.Caller, at, "the file is finished")
 	}
 	version := fs.inodes.versionOf(id)
 	if f != nil {

@@ -28,8 +28,8 @@ type changeable struct {
 
 	turn *registration.Lease // during a publish; may be nil
 
-	lastCommit time.Time
-	commitTook time.Duration
+	interim   bool // no program has asked for the publish in progress
+	continues bool // nor for the last one
 }
 
 func (f *changeable) onFirstChange(e closing.Event) error {
@@ -145,7 +145,7 @@ func (f *changeable) commit() error {
 	f.committed(next, start)
 	f.setLineage(next.Lineage(f.id))
 	f.notePublished()
-	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
+	f.indeterminate, f.continues = nil, f.interim
 	return nil
 }
 

@@ -30,6 +30,9 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 			if crashed {
 				f.on(closing.Crash)
 			}
+			if f.writers.OnlyMapped() && f.pages.WroteBack() && f.hasName() && f.body.HasOverlay() {
+				_ = f.offload(false) // no call waits for the publish at the RELEASE, which is short after this
+			}
 			return f.apply(e)
 		}
 	}
@@ -54,8 +57,9 @@ func pause(io sync.Locker) {
 func (f *file) countOpen(h *Handle) {
 	if h.publishes && f.writers.Opened(h, h.opener) {
 		if f.writers.Unclosed() == 1 || !f.state.unpublished() {
-			f.growth.begun = time.Now()
+			f.writeback.Begin()
 		}
+		f.retainVersion()
 		f.pages.SetMappable(f.pages.Mappable() || h.mayMap())
 	}
 }

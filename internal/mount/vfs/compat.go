@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/writeback"
 )
 
 // This file has the fallbacks for clusters without registrations, shared spans or hard links, and for clusters and
@@ -87,7 +88,8 @@ func publishTruncation(f *file, h *Handle) error {
 // publishRenamedLog publishes a new file that was renamed, if programs only append to it, and slowly. So it does
 // with one whose name other mounts must find. io is held.
 func (f *changeable) publishRenamedLog() {
-	isLog := f.writers.Unclosed() > 0 && !f.hasOverwriter() && f.changes.OnlyAppends() && f.body.Size() <= logPart
+	isLog := f.writers.Unclosed() > 0 && !f.hasOverwriter() && f.changes.OnlyAppends() &&
+		f.body.Size() <= writeback.LogBytes
 	if (isLog || f.claim.Now().Naming == claim.Postponed) && f.err == nil && !f.midLine(nil) {
 		_ = f.commit() // it logs a failure, and the next poll or close tries again
 	}

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"eggsfs/internal/mount/nodes"
 	"eggsfs/internal/mount/pagecache"
 	"eggsfs/internal/mount/spool"
+	"eggsfs/internal/mount/writeback"
 )
 
 // file is the state that the handles of a node share while it is open for writing or, if it is changeable, open at all.
@@ -72,9 +74,9 @@ type data struct {
 	counted   linkSize // as resizeLink has reported it
 
 	// How it was written. This is recorded for write-once files, too, since they may become changeable.
-	changes spool.Changes // since the last version
-	growth  growth
-	split   splitWrite
+	changes   spool.Changes // since the last version
+	writeback writeback.Policy
+	split     splitWrite
 
 	writers closing.Tracker[*Handle]
 }
@@ -145,10 +147,12 @@ func (f *file) isExclusive() bool        { return f.claim.Now().Exclusive }
 // newFile returns a file with one handle, which is not in the inode table yet.
 func (fs *FS) newFile(node eggs.InodeID, b binding, c claim.State) *file {
 	b.handles, b.via = 1, fs.viaOf(b.at)
-	return &file{fs: fs, node: node, claim: claim.New(c), binding: b, data: data{
-		body: spool.New(fs.config.Limits), charge: fs.client.NewCharge(), growth: growth{begun: time.Now()},
+	f := &file{fs: fs, node: node, claim: claim.New(c), binding: b, data: data{
+		body: spool.New(fs.config.Limits), charge: fs.client.NewCharge(),
 		writers: closing.New[*Handle](fs.procs),
 	}}
+	f.writeback.Begin()
+	return f
 }
 
 // errorOf returns an error that names the file.
@@ -175,6 +179,8 @@ func (f *file) currentAttr() client.Attr {
 // touch records a change of content in the attributes. io is held.
 func (f *file) touch() {
 	f.synced, f.sent = false, nil
+	f.writeback.Changed()
+	f.writeback.SetLocal(f.body.LocalBytes())
 	f.charge.Shrink(f.body.Size())
 	now := eggs.TimeOf(time.Now())
 	f.meta.Lock()
@@ -200,7 +206,7 @@ func (f *file) beginChange(by origin, e closing.Event) error {
 		return f.staleError(errMovedAway)
 	}
 	if transitions[f.stateFor(by.h)][e] == erofs {
-		return f.noteResult(by.h, f.fs.refuseChange("fuse.write", f.info().at,
+		return f.noteResult(by.h, f.fs.refuseChange("fuse.write", by.Caller, f.info().at,
 			"the file is finished, and can only be truncated to 0"))
 	}
 	if by.h != nil {
@@ -274,15 +280,20 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) (e
 		return err
 	}
 	off, appends = f.mode().placeWrite(by, off, appends)
-	if err := f.resumeStream(off); err != nil {
+	if err := f.loadIfSmall(off); err != nil {
 		return err
+	}
+	if err := f.offloadIfFull(off); err != nil {
+		return f.failWrite(err)
 	}
 	if err := f.writeBody(p, off); err != nil {
 		return f.failWrite(err)
 	}
 	f.record(func(c *spool.Changes) { c.Write(off, int64(len(p)), appends) })
-	f.growth.recent += int64(len(p))
 	f.touch()
+	if f.writeback.Wrote(int64(len(p)), f.body.Streaming()); writeback {
+		f.writeback.WroteMapped()
+	}
 	return nil
 }
 
@@ -290,7 +301,8 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) (e
 // not published. io is held.
 func (f *file) failWrite(err error) error {
 	f.charge.Shrink(f.body.Size())
-	if eggs.KindOf(err) != eggs.TooLarge {
+	f.writeback.SetLocal(f.body.LocalBytes())
+	if eggs.KindOf(err) != eggs.TooLarge && !errors.Is(err, spool.ErrLocalSpace) {
 		f.err = err
 		f.fs.log.Warn("a write has failed", "name", f.info().at.name, "err", err)
 	}
@@ -341,10 +353,12 @@ func (f *file) setSize(by origin, size int64) error {
 		f.body.Reset()
 	}
 	if size == 0 {
-		f.growth = growth{begun: time.Now()}
+		f.writeback.Emptied()
 	}
 	if size > f.body.Size() {
 		f.writers.MayBeMapped()
+	} else if size < f.body.Size() {
+		f.noteAuthor(by, closing.Truncate)
 	}
 	if err := f.body.Truncate(size); err != nil {
 		return f.failWrite(err)

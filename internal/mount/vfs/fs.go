@@ -58,7 +58,8 @@ type Config struct {
 	Limits    *spool.Limits    // memory and disk space for unpublished content
 	Cache     *filecache.Cache // published files are read through it; default none
 
-	Actor func(thread, uid uint32) actor.Actor // identifies who ends a name; default: by the uid only
+	Actor   func(thread, uid uint32) actor.Actor   // identifies who ends a name; default: by the uid only
+	Refused func(dir eggs.InodeID, program string) // counts a refused change of a write-once file; default: nothing
 
 	CrossVolumes         bool   // show what is in the volumes below Root
 	RootPath, Mountpoint string // of Root in the cluster and on this machine, for the log; default "/" and none

@@ -138,7 +138,8 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	}
 	err := h.checkLocks()
 	if err == nil {
-		err = f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback, writeback)
+		appends := flags&unix.O_APPEND != 0 && !writeback
+		err = f.withLocalSpace(func() error { return f.write(origin{c, h}, p, off, appends, writeback) })
 	}
 	if err != nil {
 		// The kernel has copied the bytes into its pages already. Some versions keep them there if the write fails.
@@ -176,7 +177,7 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 		return err
 	}
 	if mode&zeroes != 0 {
-		if err := f.zero(origin{c, h}, off, n); err != nil {
+		if err := f.withLocalSpace(func() error { return f.zero(origin{c, h}, off, n) }); err != nil {
 			return err
 		}
 	}
@@ -187,7 +188,7 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 }
 
 // Fsync makes what was written durable. It has no name before its close, but survives the writer, the mount and the
-// machine for two hours: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version.
+// machine: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version.
 func (h *Handle) Fsync() error {
 	if err := h.checkLocks(); err != nil {
 		return err

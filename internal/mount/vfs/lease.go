@@ -172,7 +172,7 @@ func (f *file) accessError(ctx context.Context, a access, err error) error {
 	case f.err != nil:
 		return f.err
 	case refused && kind == eggs.ReadOnly:
-		f.fs.explainWriteOnce(at, "cannot be written by several mounts, as MPI-IO or a shared log needs")
+		f.fs.explainWriteOnce(a.by.Caller, at, "cannot be written by several mounts, as MPI-IO or a shared log needs")
 		err = registration.ErrRefused
 	case refused && a.kind == accessRead && !a.by.h.mayWrite(): // it reads the published version
 		f.pages.Outdated()

@@ -42,7 +42,7 @@ func (f *changeable) checkLease(ctx context.Context, a access) (*writelease.Requ
 		case f.unlocated:
 			_, err = f.locateLeased(ctx)
 		case f.changes.Full() && f.state.unpublished() && !s.Rights.IsAll() && f.stage == inPlace:
-			err = f.commit()
+			err = f.commitInterim()
 		default:
 			return nil, f.beginAccess(ctx, a, q, s.Rights.IsAll())
 		}
@@ -243,7 +243,7 @@ func (f *changeable) renewLease(ctx context.Context, locked pagecache.Range) err
 // caller's request has locked. io is held, and is released meanwhile.
 func (f *changeable) surrender(locked pagecache.Range) error {
 	if f.state.unpublished() {
-		if err := f.commit(); err != nil {
+		if err := f.commitInterim(); err != nil {
 			return err
 		}
 	}

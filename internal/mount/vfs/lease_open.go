@@ -48,7 +48,7 @@ func (f *file) answerOpen() error {
 		return s.unpublished && s.HasName() && !s.Taken && f.err == nil && f.state != torn && f.body.Size() == 0 &&
 			!f.writers.Any((*Handle).truncates)
 	}
-	for isUntouched() && !f.pages.Mappable() && time.Since(f.growth.begun) < maxCreatorWait {
+	for isUntouched() && !f.pages.Mappable() && f.writeback.SinceBegin() < maxCreatorWait {
 		pause(&f.io)
 	}
 	if isUntouched() && f.pages.Mappable() {

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"slices"
+	"time"
 
 	"eggsfs/eggs"
 )
@@ -41,4 +42,23 @@ func (t *inodeTable) swapLostMapping(node eggs.InodeID, cause error) (old error)
 		old, n.lostMapping = n.lostMapping, cause
 	}
 	return old
+}
+
+// releaseTime is longer than the kernel takes from the last write of an unmapped file to its RELEASE.
+const releaseTime = time.Second
+
+// awaitUnmapped waits for the publish of a write-once file whose writers have closed and then unmapped it. The kernel
+// lets them exit before its RELEASE. io must not be held.
+func (f *file) awaitUnmapped() {
+	if !f.writers.OnlyMapped() || f.isMapped() {
+		return
+	}
+	f.io.Lock()
+	defer f.io.Unlock()
+	for start := time.Now(); f.writers.OnlyMapped() && f.writers.Handles() > 0; pause(&f.io) {
+		changed := time.Unix(0, int64(f.currentAttr().Ctime))
+		if min(time.Since(start), time.Since(changed)) > releaseTime {
+			f.writers.Unmapped() // an unknown process has inherited the mapping
+		}
+	}
 }

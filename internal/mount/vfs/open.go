@@ -300,7 +300,7 @@ func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error
 	case truncates && !second && !(isPrivate && named):
 		return fs.replace(by, at, e.Attr, named)
 	case e.Attr.Size > 0 && by.h.flags&unix.O_APPEND != 0 && !truncates:
-		return fs.refuseChange("fuse.open", at, "the file is finished")
+		return fs.refuseChange("fuse.open", by.Caller, at, "the file is finished")
 	case e.Attr.Size > 0 && !second && !isPrivate && !fs.inodes.file(node).isUnclosed():
 		return fs.retryPrivately(by, at, nodes.Open{})
 	}

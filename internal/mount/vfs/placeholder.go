@@ -204,7 +204,8 @@ func (f *file) changePlaceholder(e closing.Event) error {
 		f.endPlaceholderLookup()
 		return nil
 	case transitions[f.state][e] == erofs:
-		return f.fs.refuseChange("fuse.write", f.info().at, "another mount has finished the file since it was opened")
+		return f.fs.refuseChange("fuse.write", Caller{PID: f.writers.LastThread()}, f.info().at,
+			"another mount has finished the file since it was opened")
 	}
 	if err := f.beginVersion(e); err != nil {
 		return err

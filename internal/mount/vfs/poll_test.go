@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/spool"
+	"eggsfs/internal/mount/writeback"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -21,7 +22,7 @@ import (
 // last version, so one burst stopped the publishing for good.
 func TestLogAfterBurst(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
-		h, burst := m.open("log", toAppend), strings.Repeat("b", 2*logPart+1)
+		h, burst := m.open("log", toAppend), strings.Repeat("b", 2*writeback.LogBytes+1)
 		m.append(h, burst)
 		m.Poll()
 		if _, err := m.other.Lookup(m.ctx, eggs.Root, "log"); !errors.Is(err, eggs.NotExist) {
@@ -110,7 +111,7 @@ func TestPollSkipsFileThatBecameWriteOnce(t *testing.T) {
 		if h.file.isChangeable() {
 			m.t.Fatal("the file is still changeable after the rename")
 		}
-		listed.publishLog()
+		listed.writeBack()
 		if _, err := m.other.Lookup(m.ctx, dir.ID, "log"); eggs.KindOf(err) != eggs.NotExist {
 			m.t.Errorf("before the close, another mount's lookup returns %v; want NotExist", err)
 		}
@@ -130,7 +131,7 @@ func TestGrowingFile(t *testing.T) {
 			for _, h := range []*Handle{out, again, db} {
 				m.writeAt(h, i, "x")
 			}
-			m.writeAt(stream, int(stream.file.body.Size()), strings.Repeat("c", 1+i*logPart))
+			m.writeAt(stream, int(stream.file.body.Size()), strings.Repeat("c", 1+i*writeback.LogBytes))
 			m.Poll()
 			time.Sleep(pollInterval)
 			if i > 0 {
@@ -198,7 +199,7 @@ func TestPollOfStalledFile(t *testing.T) {
 			}
 		}
 		stacks := make([]byte, 1<<22)
-		polls := bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("(*changeable).poll("))
+		polls := bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("(*file).poll("))
 		if polls != 1 {
 			m.t.Errorf("%d polls of the stalled file are in progress, want 1", polls)
 		}
@@ -213,7 +214,7 @@ func TestCopyAfterSlowPoll(t *testing.T) {
 	runChangeable(t, func(other *testFS) {
 		m := other.startPolling()
 		defer m.Close()
-		h, part := m.open("copy", toAppend), strings.Repeat("c", logPart/2)
+		h, part := m.open("copy", toAppend), strings.Repeat("c", writeback.LogBytes/2)
 		m.append(h, part+part+part)
 		h.file.io.Lock()
 		time.Sleep(2*pollInterval + pollPatience - time.Millisecond)

@@ -34,6 +34,8 @@ func (f *file) committed(next *client.Succession, start time.Time) {
 		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}
 	f.body.Rebase(&lazyReader{fs: f.fs, id: f.id, uid: f.user}, f.wholeSize())
+	f.writeback.SetLocal(0)
+	f.writeback.Done()
 	f.fs.log.Debug("published", "inode", f.id, "name", at.name, "size", f.body.Size(), "took", time.Since(start))
 }
 
@@ -113,8 +115,11 @@ func (f *file) closeWriter(next *client.Succession) (err error) {
 	f.nameLease(next)
 	next.Private.Base = f.base
 	next.Private.KeepsReads = f.isChangeable() && f.id != 0 // setVisibleAttr clears them if a program sets the time
-	if !f.isChangeable() {
+	if c := f.changeable.Load(); c == nil {
 		f.noteSending(f.writer.ID())
+	} else if next.Follows != 0 {
+		next.Private.Interim, next.Private.Continues = c.interim, c.continues
+		next.Private.Truncates = f.changes.Shortens()
 	}
 	f.writer.Succeed(*next) // the writer may still have the condition of an earlier try
 	ctx := f.fs.ctx

@@ -23,13 +23,17 @@ type explanation struct {
 // refuseChange returns the error for a change of a finished write-once file. Programs show only "Read-only file
 // system", so the first one in a directory is explained in the log. A file with hard links is explained separately; at
 // is then its home.
-func (fs *FS) refuseChange(op string, at dentry, cause string) error {
-	fs.explainWriteOnce(at, "cannot be changed in place")
+func (fs *FS) refuseChange(op string, c Caller, at dentry, cause string) error {
+	fs.explainWriteOnce(c, at, "cannot be changed in place")
 	return eggs.E(op, eggs.ReadOnly, cause)
 }
 
-// explainWriteOnce logs what a write-once file does not allow, and the remedy, once for a directory.
-func (fs *FS) explainWriteOnce(at dentry, limit string) {
+// explainWriteOnce counts a refusal. It logs what a write-once file does not allow, and the remedy,
+// once for a directory.
+func (fs *FS) explainWriteOnce(c Caller, at dentry, limit string) {
+	if via := fs.viaOf(at); fs.config.Refused != nil && !via.inAnchor() {
+		fs.config.Refused(via.dir, fs.actorOf(c).Program)
+	}
 	if logged, _ := fs.explained.ContainsOrAdd(explanation{at.dir, limit}, struct{}{}); logged {
 		return
 	}
@@ -75,7 +79,7 @@ func (h *Handle) CheckMappable() error {
 	}
 	fs, at := h.fs, h.file.info().at
 	if at.name == "lock.mdb" || strings.HasSuffix(at.name, "mdb-lock") {
-		return fs.refuseChange("fuse.open", at, "the lock file is finished")
+		return fs.refuseChange("fuse.open", Caller{PID: h.opener}, at, "the lock file is finished")
 	}
 	fs.unmappable.Do(func() {
 		fs.log.Info("a write-once file was opened for reading and writing: a shared mmap(2) of it fails with ENODEV. "+

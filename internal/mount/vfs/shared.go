@@ -136,7 +136,7 @@ func (f *file) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
 		if err != nil {
 			return err
 		}
-		return f.fs.refuseChange("fuse.open", f.info().at, "the file is finished")
+		return f.fs.refuseChange("fuse.open", Caller{PID: h.opener}, f.info().at, "the file is finished")
 	}
 	return nil
 }

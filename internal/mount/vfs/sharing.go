@@ -15,10 +15,21 @@ import (
 
 // wholeSize returns the size up to which the file's next version is sent whole, so that it may as well be in memory.
 func (f *file) wholeSize() int64 {
-	if f.isChangeable() && f.fs.client.SharesSpans() {
-		return share.MinVersion
+	switch {
+	case !f.isChangeable() || !f.fs.client.SharesSpans():
+		return math.MaxInt64
+	case f.changes.AtEnd() && !f.changes.BeganEmpty():
+		return share.MinAppended
 	}
-	return math.MaxInt64
+	return share.MinVersion
+}
+
+// loadIfSmall precedes a write at off. The first one within a small version reads that into memory. io is held.
+func (f *file) loadIfSmall(off int64) error {
+	if _, published := f.body.Origin().(*lazyReader); !published || off >= f.body.Size() || f.writer != nil {
+		return nil
+	}
+	return f.body.Load(share.MinVersion)
 }
 
 // retainedVersion reads a version that the collector may have removed: see client.Client.Retain.
@@ -159,7 +170,7 @@ func (f *file) shareExtents(by origin, off int64, src *share.Source, extents []s
 		return 0, f.failWrite(err)
 	}
 	f.record(func(c *spool.Changes) { c.Write(off, n, false) })
-	f.growth.recent += n
 	f.touch()
+	f.writeback.Wrote(n, true)
 	return n, nil
 }

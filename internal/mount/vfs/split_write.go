@@ -86,7 +86,7 @@ func (f *changeable) awaitsRestOfWrite(bytes pagecache.Range, start time.Time) b
 // is held, and released while it waits.
 //
 // The time counts from now and not from the request, since the mount itself may have been stalled.
-func (f *changeable) awaitWriteEnd() bool {
+func (f *file) awaitWriteEnd() bool {
 	timeout := time.After(splitWriteTime)
 	for first := true; f.split.possible; first = false {
 		if f.split.next == nil {

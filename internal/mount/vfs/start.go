@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"eggsfs/client"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/claim"
 )
 
@@ -24,6 +25,7 @@ func (fs *FS) newDraft(ctx context.Context, c Caller, b binding, s claim.State, 
 		s.Standing = claim.Pending
 		o.Exclusive, o.Unregistered = false, true
 	}
+	private.Options(&o).Keep = private.KeepUploaded
 	w, err := fs.create(ctx, b.at, o)
 	if err != nil {
 		o.Charge.Release()

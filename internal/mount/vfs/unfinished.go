@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -22,6 +23,7 @@ func (f *file) makeDurable() (err error) {
 	if f.err != nil {
 		return f.err
 	}
+	f.retainVersion()
 	if f.durable = true; f.state.unpublished() {
 		if err := f.mode().onFsync(); errors.Is(err, client.ErrUnreportedLoss) {
 			return cmp.Or(f.fs.Sync(), err) // this call reports the loss, so the next one can publish
@@ -45,7 +47,7 @@ func (f *file) saveUnfinished() error {
 // gets what is new. Otherwise another writer gets everything. io is held.
 func (f *file) checkpoint() error {
 	moved := f.writer != nil && f.writerFor.dir != f.info().at.dir
-	if f.synced && !moved {
+	if f.synced && !moved && f.writer != nil {
 		return nil
 	}
 	if moved && f.body.Streaming() { // its bytes are in the shard of the directory in which it was created
@@ -61,14 +63,12 @@ func (f *file) checkpoint() error {
 	}
 	defer f.body.AwaitTurn(f.fs.ctx)()
 	w := f.writer
-	err := f.body.Checkpoint(w)
-	if err == nil {
-		err = w.Save(f.fs.ctx)
-	}
+	f.describe()
+	err := f.body.Checkpoint(f.fs.ctx, w)
+	f.writeback.SetLocal(f.body.LocalBytes())
 	if err != nil && !f.body.Streaming() && w != old { // the old writer has all that was saved before
 		w.Abort()
 		f.writer, f.writerFor = old, oldFor
-		f.body.SetWriterStale(true)
 		return err
 	}
 	if old != nil && old != w {
@@ -80,7 +80,7 @@ func (f *file) checkpoint() error {
 
 // archiveUnfinished keeps unpublished content as an unfinished version of its name: after its writer was killed, after
 // a write or a publish has failed, or when the mount ends. If only the link fails, as in a removed directory, the
-// cluster keeps the content for two hours. It ends the file's writer. io is held.
+// cluster keeps the content as a checkpoint. It ends the file's writer. io is held.
 func (f *file) archiveUnfinished() {
 	// A program that write(2) has told of full disks has no use for a part of its file, which would keep them full.
 	discard := eggs.KindOf(f.err) == eggs.NoSpace && !f.refused && !f.durable
@@ -106,7 +106,7 @@ func (f *file) archiveUnfinished() {
 	f.describe()
 	f.writer = nil
 	if err := w.Archive(f.fs.ctx); err != nil {
-		f.fs.log.Warn("an unfinished file is kept for two hours: eggs undelete --unfinished", "name", name, "err", err)
+		f.fs.log.Warn("an unfinished file is kept without a name: eggs undelete --unfinished", "name", name, "err", err)
 		return
 	}
 	f.fs.log.Info("an unfinished file is kept: eggs undelete", "name", name)
@@ -129,7 +129,9 @@ func (f *file) saveContent() error {
 			return err
 		}
 	}
-	w, err := f.fs.create(f.fs.ctx, at, f.writerOptions(f.body.Beside(at.dir)))
+	o := f.writerOptions(f.body.Beside(at.dir))
+	private.Options(&o).Keep = private.KeepSaved
+	w, err := f.fs.create(f.fs.ctx, at, o)
 	if err != nil {
 		return err
 	}

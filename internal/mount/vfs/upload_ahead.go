@@ -23,13 +23,13 @@ func (f *changeable) uploadAhead() error {
 	return f.body.UploadAhead(&f.changes, dir, scratchFiles{f.file})
 }
 
-// scratchFiles implements spool.Scratch for a changeable file.
+// scratchFiles implements spool.Scratch. The holes of a write-once stream are rarely filled, and need none.
 type scratchFiles struct{ f *file }
 
 // Create returns a writer that claims no name, and whose bytes the file has already charged to its quotas. io is held.
 func (s scratchFiles) Create(beside eggs.InodeID) (Writer, error) {
 	f := s.f
-	if !f.isChangeable() || !f.fs.client.SharesSpans() {
+	if !f.isChangeable() && !f.body.HasOverlay() || !f.fs.client.SharesSpans() {
 		return nil, eggs.Unsupported
 	}
 	return f.fs.create(f.fs.ctx, dentry{f.info().at.dir, scratchName}, f.writerOptions(beside))

@@ -1,133 +1,214 @@
 package vfs
 
 import (
-	"sync/atomic"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/gc"
+	"eggsfs/internal/mount/spool"
+	"eggsfs/internal/mount/writeback"
+	"eggsfs/internal/testing/memcluster"
 )
 
-// lateKernel sends a byte of writeback only when the mount waits for it.
-type lateKernel struct {
-	h            *Handle
-	queued, held []int64 // offsets
-	truncating   atomic.Bool
-	err          error // why it cannot wait
+var jobHours = flag.Int("job-hours", 2, "for how long the job of TestLongJob runs on the fake clock")
+
+func (m *testFS) pollWhenOld() {
+	time.Sleep(writeback.MaxAge)
+	m.Poll()
 }
 
-func (k *lateKernel) AwaitHeldWriteback(eggs.InodeID) bool {
-	if k.truncating.Load() {
-		return false
+func (m *testFS) collect() {
+	m.t.Helper()
+	_, err := gc.NewCollector(gc.Config{Client: m.other}).CollectAll(m.t.Context())
+	m.ok(err)
+}
+
+func atMost[N int | int64](m *testFS, what string, got, most N) {
+	m.t.Helper()
+	if got > most {
+		m.t.Errorf("%d %s, want at most %d", got, what, most)
 	}
-	k.queued, k.held = append(k.queued, k.held...), nil
-	return true
 }
 
-func (k *lateKernel) AwaitWriteback([]eggs.InodeID) error {
-	for ; len(k.queued) > 0; k.queued = k.queued[1:] {
-		if err := k.h.Write(Caller{}, []byte("m"), k.queued[0], 0, true); err != nil {
-			return err
-		}
-	}
-	return k.err
-}
-
-// TestLateWriteback: what publishes a file includes the writes of a mapping that has ended, which it has overtaken.
-func TestLateWriteback(t *testing.T) {
-	whole := Lock{End: 1<<63 - 1, Write: true, Flock: true, Owner: 1}
-	for name, publish := range map[string]func(*testFS, *Handle){
-		"unlock": func(m *testFS, h *Handle) { m.ok(h.Unlock(whole)) },
-		"link":   func(m *testFS, h *Handle) { m.ok(h.file.publishForLink()) },
-		"recall": func(m *testFS, _ *Handle) { m.second().put("f", unix.O_WRONLY, 2, "m") },
-	} {
-		t.Run(name, func(t *testing.T) {
-			runChangeable(t, func(m *testFS) {
-				k := &lateKernel{}
-				m.Pages().LateWriter = k
-				m.appendLine("f", "....")
-				k.h = m.open("f", unix.O_RDWR)
-				if name == "unlock" {
-					m.tryLock(k.h, whole, nil)
-				}
-				m.reads(k.h, "....")
-				k.queued, k.held = []int64{1}, []int64{2}
-				publish(m, k.h)
-				m.published("f", ".mm.")
-			})
+func underBothPolicies(t *testing.T, test func(*testFS)) {
+	for _, changeable := range []bool{false, true} {
+		t.Run(fmt.Sprint("changeable=", changeable), func(t *testing.T) {
+			runInCluster(t, client.Options{}, filesTag(changeable), test)
 		})
 	}
 }
 
-// lockOnLateKernel opens and locks the file f, whose content is "....".
-func lockOnLateKernel(m *testFS) *lateKernel {
-	k := &lateKernel{}
-	m.Pages().LateWriter = k
-	m.appendLine("f", "....")
-	k.h = m.open("f", unix.O_RDWR)
-	m.tryLock(k.h, flock(1, true), nil)
-	return k
-}
-
-// TestUnlockOutlastsTruncation: the kernel holds writeback back during another thread's truncation. The unlock waited
-// for only a second.
-func TestUnlockOutlastsTruncation(t *testing.T) {
+func TestChangesInPlaceArePublishedByAge(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
-		k := lockOnLateKernel(m)
-		k.held = []int64{1}
-		k.truncating.Store(true)
-		end := k.h.file.pages.Truncating()
-		time.AfterFunc(3*time.Second, func() { k.truncating.Store(false); end() })
-		m.ok(k.h.Unlock(flock(1, true)))
-		m.published("f", ".m..")
+		m.putElsewhere("f", "0:")
+		h := m.open("f", unix.O_RDWR)
+		m.writeAt(h, 0, "1:a")
+		time.Sleep(writeback.MaxAge - time.Second)
+		m.writeAt(h, 0, "2:ab")
+		m.Poll()
+		m.published("f", "0:")
+		time.Sleep(time.Second)
+		m.Poll()
+		m.published("f", "2:ab")
 	})
 }
 
-// TestOvertakenWritebackIsReported: without fusectl, an unlock that had overtaken all writes of a mapping succeeded,
-// and so did they.
-func TestOvertakenWritebackIsReported(t *testing.T) {
-	runChangeable(t, func(m *testFS) {
-		k := lockOnLateKernel(m)
-		k.err = eggs.Unsupported
-		m.ok(k.h.Unlock(flock(1, true)))
-		m.fails("the late write", k.h.Write(Caller{}, []byte("m"), 1, 0, true), eggs.Unsupported)
-		m.closeFile(k.h)
-		m.published("f", ".m..")
-	})
-}
-
-// TestRenameFollowsWriteback: after close(2), munmap(2) and rename(2), other mounts read the new name without the
-// writes of the mapping.
-func TestRenameFollowsWriteback(t *testing.T) {
-	runChangeable(t, func(m *testFS) {
-		k := &lateKernel{}
-		m.Pages().LateWriter = k
-		m.appendLine("f", "....")
-		k.h = m.open("f", unix.O_RDWR)
-		m.ok(k.h.Flush(Caller{}, 0))
-		k.queued = []int64{1}
-		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0))
-		m.published("g", ".m..")
-	})
-}
-
-// TestRenameReportsLostMapping: on full disks, such a rename replaced a complete file by one without those writes.
-func TestRenameReportsLostMapping(t *testing.T) {
-	for _, released := range []bool{false, true} {
-		runChangeable(t, func(m *testFS) {
-			m.appendLine("g", "good")
-			m.appendLine("f", "....")
-			h := m.open("f", unix.O_RDWR)
-			m.ok(h.Flush(Caller{}, 0))
-			m.ok(h.Write(Caller{}, []byte("m"), 1, 0, true))
-			m.setBackend(failingCreates{m.backend})
-			if released {
-				h.Release()
+// A replacement stays invisible. After its mount has died, its last checkpoint becomes the only unfinished version.
+func TestCheckpointOutlastsMount(t *testing.T) {
+	for _, size := range []int{10, 10_000, 3 * spool.MinMemory} {
+		underBothPolicies(t, func(m *testFS) {
+			m.putElsewhere("f", "old")
+			h, record := m.open("f", unix.O_WRONLY|unix.O_TRUNC), strings.Repeat("r", size)
+			for i := range 3 {
+				m.writeAt(h, i*size, record)
+				m.writeAt(h, 0, fmt.Sprint(i))
+				m.pollWhenOld()
 			}
-			m.fails("rename", m.Rename(m.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0), eggs.Timeout)
-			m.published("g", "good")
+			time.Sleep(time.Second)
+			m.collect()
+			m.has("f", "old")
+			m.partition(true)
+			m.world.Advance(20 * time.Hour)
+			for range 2 {
+				m.collect()
+				m.has("f", "old", "2"+strings.Repeat(record, 3)[1:])
+			}
 		})
 	}
+}
+
+func TestCheckpointEndsWithFile(t *testing.T) {
+	underBothPolicies(t, func(m *testFS) {
+		m.putElsewhere("f", "old")
+		h, content := m.open("f", unix.O_WRONLY|unix.O_TRUNC), strings.Repeat("r", 3*spool.MinMemory)
+		m.writeAt(h, 0, content)
+		for _, outage := range []bool{false, true, false} {
+			m.writeAt(h, 0, "h")
+			m.partition(outage)
+			m.pollWhenOld()
+		}
+		m.writeAt(h, 1, "i")
+		m.closeFile(h)
+		time.Sleep(time.Second)
+		m.world.Advance(3 * time.Hour)
+		m.collect()
+		m.has("f", "hi"+content[2:])
+	})
+}
+
+// Files with a header exceed the local space, also together and without a usable spill directory.
+func TestWritersShareLocalSpace(t *testing.T) {
+	const files, record, size = 4, 32 << 10, 1 << 20
+	for _, dir := range []string{"", "missing"} {
+		underBothPolicies(t, func(m *testFS) {
+			limits := m.config.Limits
+			limits.SpillMax, limits.SpillDir = 8*record, filepath.Join(limits.SpillDir, dir)
+			var writers sync.WaitGroup
+			for i := range files {
+				h := m.open(fmt.Sprint(i), unix.O_WRONLY|unix.O_TRUNC)
+				writers.Go(func() {
+					for off := int64(0); off < size; off += record {
+						m.writeNumbered(h, off, off+record, 1)
+						m.writeNumbered(h, 0, 8, 1)
+						atMost(m, "local bytes", limits.SpillUsed(), 2*limits.SpillMax)
+					}
+					m.has(fmt.Sprint(i), "")
+					m.closeFile(h)
+				})
+			}
+			writers.Wait()
+			for i := range files {
+				m.hasNumbered(fmt.Sprint(i), size)
+			}
+			atMost(m, "local bytes", limits.SpillUsed(), 0)
+		})
+	}
+}
+
+func TestWriteFailsIfSpaceCannotBeFreed(t *testing.T) {
+	underBothPolicies(t, func(m *testFS) {
+		m.config.Limits.SpillMax = 4096
+		h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+		m.writeNumbered(h, 0, 8, 1)
+		m.writeNumbered(h, 0, 1<<20, 1)
+		m.partition(true)
+		err := h.Write(Caller{}, []byte("x"), 1<<20, unix.O_WRONLY, false)
+		m.partition(false)
+		m.fails("the close after the failed write", h.Flush(Caller{}, 0), eggs.KindOf(err))
+		m.has("f", "")
+	})
+}
+
+func TestAppendCostsItsSize(t *testing.T) {
+	runWithSpans(t, 32<<20, func(m *testFS) {
+		m.config.Limits.FileMemory = 4 << 20
+		old, line := strings.Repeat("o", 1e6), strings.Repeat("l", 80)
+		m.putElsewhere("log", old)
+		for range 100 {
+			m.appendLine("log", line)
+		}
+		m.published("log", old+strings.Repeat(line, 100))
+		atMost(m, "bytes sent", m.bytesSent(), 100*4096)
+	})
+}
+
+// A job adds a record and updates its header each second. Neither the cost of a step nor what is retained grows out of
+// proportion, and the version from before the job stays.
+func TestLongJob(t *testing.T) {
+	const record = 1000
+	p := memcluster.Policy(0, 2)
+	p.Files = filesTag(true).Files
+	runInCluster(t, client.Options{}, p, func(m *testFS) {
+		m.options.Network = &countingNetwork{Network: m.options.Network}
+		m = m.second()
+		m.putElsewhere("f", "before")
+		h, size := m.open("f", unix.O_RDWR), int64(0)
+		var sent [2]int64 // in each half of the time
+		for hour := range *jobHours {
+			before := m.bytesSent()
+			for range time.Hour / writeback.MaxAge {
+				for range writeback.MaxAge / time.Second {
+					m.writeNumbered(h, size, size+record, 1)
+					m.writeNumbered(h, 0, 8, 1)
+					size += record
+				}
+				m.pollWhenOld()
+			}
+			sent[2*hour / *jobHours] += m.bytesSent() - before
+			m.collect()
+		}
+		m.hasNumbered("f", size)
+		time.Sleep(2 * eggs.ThinAfter)
+		for range 3 {
+			m.collect()
+		}
+		stored := m.world.BlockBytes()
+		memcluster.Put(m.t, m.other, eggs.Root, "copy", int(size))
+		plain := m.world.BlockBytes() - stored
+		m.t.Logf("%d bytes: sent %d, stored %d in %d versions; a copy stores %d", size, sent, stored, m.countVersions("f"), plain)
+		atMost(m, "bytes sent in the second half", sent[1], sent[0]*5/4)
+		atMost(m, "bytes stored", stored, 2*plain)
+		atMost(m, "versions", m.countVersions("f"), 2+*jobHours/24)
+		if !m.hasVersion("f", "before") {
+			m.t.Error("the version from before the job is gone")
+		}
+	})
+}
+
+func TestTruncationHasActor(t *testing.T) {
+	runWithActors(t, func(m *testFS) {
+		m.ok(m.backend.SetPolicy(m.ctx, eggs.Root, filesTag(true), 0))
+		m.putElsewhere("f", "x")
+		m.overwriteAs(numberedUser(7), "f")
+		m.endedBy(eggs.Root, "f", 7)
+	})
 }

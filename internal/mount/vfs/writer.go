@@ -5,15 +5,20 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
+	"eggsfs/internal/client/streams"
 	"eggsfs/internal/mount/spool"
 )
 
 // writeBody writes to the content. A stream starts in another writer if the last one was published, is stale, or was
-// created for another directory. That one is abandoned, but not before the new one has saved what fsync(2) had made
-// durable. io is held.
+// created for another directory. That one is abandoned, but not before the new one has saved what its checkpoint
+// had. io is held.
 func (f *file) writeBody(p []byte, off int64) error {
 	old := f.writer
 	f.body.SeparateHoles(scratchFiles{f})
+	if f.isInterleaved(off) {
+		f.body.AvoidStream()
+	}
 	err := f.body.Write(p, off, func() (spool.Writer, error) {
 		if old != nil && f.writerFor.dir == f.info().at.dir && !f.body.WriterStale() {
 			return old, nil
@@ -23,7 +28,7 @@ func (f *file) writeBody(p []byte, off int64) error {
 	if old == nil || old == f.writer {
 		return err
 	}
-	if f.durable && f.hasName() {
+	if (f.durable || old.Size() > 0) && f.hasName() {
 		if err == nil {
 			err = f.writer.Save(f.fs.ctx)
 		}
@@ -33,6 +38,14 @@ func (f *file) writeBody(p []byte, off int64) error {
 	}
 	f.retireWriter(old)
 	return err
+}
+
+// isInterleaved reports whether a write leaves a short gap, which another mount may fill. A stream would store zeros
+// there, and none of its spans could be shared. io is held.
+func (f *file) isInterleaved(off int64) bool {
+	l, gap := f.lease.Load(), off-f.body.Size()
+	return gap > 0 && gap < streams.MinSpan && f.body.Size() > 0 && f.isChangeable() && l != nil &&
+		!l.State().Rights.IsAll()
 }
 
 // newWriter creates another writer for the same name, which shares the registration and the reservation of the
@@ -46,6 +59,12 @@ func (f *file) newWriterBeside(source eggs.InodeID) (Writer, error) {
 	s := f.info()
 	o := f.writerOptions(source)
 	o.Continues = f.writer
+	if s.HasName() {
+		private.Options(&o).Keep = private.KeepUploaded
+		if f.body.HasOverlay() || f.writer != nil && f.writer.Size() > 0 {
+			private.Options(&o).Keep = private.KeepSaved
+		}
+	}
 	// An indeterminate close ends the reservation, and may yet link the first version of a changeable file.
 	o.Exclusive, o.IfAbsent = f.isExclusive() && !f.isChangeable(), f.isExclusive()
 	w, err := f.fs.create(f.fs.ctx, s.at, o)

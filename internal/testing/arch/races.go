@@ -228,7 +228,7 @@ var Races = slices.Concat([]Race{
 	{
 		"writer past its deadline", "raftshard", "Scripts/collect",
 		"writing refuses a file whose deadline is past in the group's time",
-		cut("raftshard/file.go", "if eggs.Time(t.Deadline) <= a.now {", "if eggs.Time(t.Deadline) <= a.now && !OFF {"),
+		cut("raftshard/file.go", "if t.isExpired(a.now) {", "if t.isExpired(a.now) && !OFF {"),
 	},
 	{
 		"write reaching the disk after the erase", "blockd", "TestEraseDuringPut",

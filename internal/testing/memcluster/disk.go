@@ -54,6 +54,18 @@ func (w *World) Blocks() (n int) {
 	return n
 }
 
+// BlockBytes returns the size of the blocks of all disks.
+func (w *World) BlockBytes() (n int) {
+	for _, d := range w.order {
+		d.mu.Lock()
+		for _, b := range d.blocks {
+			n += len(b.data)
+		}
+		d.mu.Unlock()
+	}
+	return n
+}
+
 // Len returns how many blocks the disk holds.
 func (d *Disk) Len() int {
 	d.mu.Lock()

@@ -83,8 +83,10 @@ func (d *draft) next() version {
 	return v
 }
 
-// isLog reports whether a poll publishes a draft that has been open for a while.
-func (d *draft) isLog() bool { return d.base == nil || !d.inPlace }
+// isWrittenBack reports whether a poll publishes a draft that has been open for a while.
+func (d *draft) isWrittenBack() bool {
+	return d.base == nil || d.announced || !d.inPlace || !d.truncated
+}
 
 // keepsVersion reports whether a draft stays with its version for the sake of its readers.
 func (d *draft) keepsVersion() bool {

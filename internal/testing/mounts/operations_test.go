@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/mount/vfs"
+	"eggsfs/internal/mount/writeback"
 	"eggsfs/wire"
 )
 
@@ -238,12 +239,12 @@ func (w *world) read(m *mount, d *descriptor) {
 
 // fsync publishes a changeable file. After an outage it is repeated, and must not append anything twice.
 //
-// Write-once files meet no outage here, because that fails their writer for good.
+// Write-once files and streams meet no outage here, because that fails their writer for good.
 func (w *world) fsync(m *mount, d *descriptor) {
 	if d.open.failed {
 		return
 	}
-	if d.open.changeable && !d.open.exclusive && w.chance(outageOneIn/2) {
+	if d.open.changeable && !d.open.exclusive && w.chance(outageOneIn/2) && !m.streams {
 		w.syncAll()
 		w.logf(m, "fsync %d", d.pid)
 		if err := w.duringOutage(m, d.handle.Fsync); !isOutage(err) {
@@ -427,15 +428,15 @@ func (w *world) toggleDir(m *mount) {
 	}
 }
 
-// idle lets leases expire and the kernel evict inodes. The mount then refreshes open files and publishes open logs.
+// idle lets leases expire and the kernel evict inodes. The mount then refreshes open files and writes changes back.
 func (w *world) idle(m *mount) {
 	w.logf(m, "idle")
-	time.Sleep(30 * time.Second) // a log is published less often if that is slow
+	time.Sleep(writeback.MaxAge)
 	m.forget()
 	m.fs.Poll()
 	for _, d := range w.drafts {
 		if d.mount == m && d.changeable {
-			if w.refresh(d); d.isLog() {
+			if w.refresh(d); d.isWrittenBack() {
 				_ = w.publish(d) // no program sees the error
 			}
 		}

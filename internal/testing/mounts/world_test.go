@@ -85,6 +85,7 @@ type mount struct {
 	finder      *snapshots.Finder
 	writeBehind bool
 	stalled     bool
+	streams     bool // it keeps no file in memory, and most writes in place wait for a checkpoint
 }
 
 // world is one run: a cluster, its mounts and the model.
@@ -103,7 +104,7 @@ type world struct {
 	dirIDs   map[eggs.InodeID]bool // all directories that have existed
 	named    [2]map[string]string  // what the snapshots of snapshotNames show, by path
 	made     int                   // snapshots
-	recorded requests // see recordRequests
+	recorded requests              // see recordRequests
 }
 
 // mismatch is the panic that ends a run.
@@ -186,9 +187,13 @@ func (w *world) start() *mount {
 		Network: w.net.Host(m.host), Lease: true, WriteBehind: m.writeBehind, Timeout: callTimeout, Logger: logger,
 		Clock: func() time.Duration { return time.Since(begun) },
 	})
+	limits := &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30}
+	if m.streams = n%2 == 0; m.streams {
+		limits.FileMemory, limits.SpillMax = 0, 4096
+	}
 	m.fs = vfs.New(vfs.Config{
 		Backend: m.client, Kernel: m.kernel, Processes: m.kernel, Logger: logger, Root: eggs.Root,
-		Limits:       &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30},
+		Limits:       limits,
 		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
 	})
 	m.finder = snapshots.NewFinder(m.fs.Context(), snapshots.Config{

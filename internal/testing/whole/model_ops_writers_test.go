@@ -242,7 +242,7 @@ func (m *model) bindOnNewMount(p string, fileMemory int64) *writingMount {
 	w.fs = vfs.New(vfs.Config{
 		Backend: c, Kernel: noKernel{}, Processes: noKernel{}, Logger: logger, Root: eggs.Root, CrossVolumes: true,
 		Limits: &spool.Limits{
-			FileMemory: fileMemory, TotalMemory: 1 << 30, SpillDir: m.dir, SpillMax: 1 << 30,
+			FileMemory: fileMemory, TotalMemory: 1 << 30, SpillDir: m.dir, SpillMax: 8 << 10, // so that writers checkpoint
 		},
 		PollInterval: 1000 * time.Hour, // only calls publish, so that the model knows what a snapshot shows
 	})

@@ -96,6 +96,8 @@ func (by By) keyOf(c *Client, m *wire.LoadRow) (k groupKey) {
 		k.Volume = eggs.InodeID(m.Volume)
 	case by == ByUser:
 		k.Actor.UID, k.Actor.HasUID = who.UID, who.HasUID
+	case actor.IsUnit(who.Job):
+		k.Actor = actor.Actor{Job: who.Job, UID: who.UID, HasUID: who.HasUID}
 	case who.Job != "":
 		k.Actor.Job = who.Job
 	default:

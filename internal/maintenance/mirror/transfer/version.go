@@ -47,7 +47,7 @@ func (c *Content) writeBeside(ctx context.Context, j *job, relative treesync.Nod
 		return c.copyWhole(ctx, j, a.base)
 	}
 	o := j.options
-	if share.Worthwhile(j.Dir, a.base.ID, min(a.base.Size, j.Source.Size)) {
+	if n := min(a.base.Size, j.Source.Size); n > share.MinVersion && share.Worthwhile(j.Dir, a.base.ID, n) {
 		o.Beside = a.base.ID
 	}
 	return c.assemble(ctx, a, o)

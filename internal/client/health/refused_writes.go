@@ -1,0 +1,46 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"eggsfs/internal/display"
+)
+
+// maxRefusalNotes is how many pairs of a directory and a program get a note each.
+const maxRefusalNotes = 5
+
+// refusedWrites notes the programs that have tried to change write-once files, since many ignore the error.
+func (e *diagnosis) refusedWrites() {
+	type key struct{ dir, program string }
+	counts := map[key]int{}
+	for _, n := range e.Nodes {
+		for _, r := range n.Refused {
+			counts[key{path.Join("/", string(r.Path)), r.Program}] += int(r.Count)
+		}
+	}
+	keys := slices.SortedFunc(maps.Keys(counts), func(a, b key) int {
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.dir, b.dir), cmp.Compare(a.program, b.program))
+	})
+	rest := 0
+	for i, k := range keys {
+		if i >= maxRefusalNotes {
+			rest += counts[k]
+			continue
+		}
+		program := "a program"
+		if k.program != "" {
+			program = display.Quote(k.program)
+		}
+		e.Notes = append(e.Notes, fmt.Sprintf("mounts have refused %s by %s in the write-once directory %s, and some "+
+			"programs ignore that error; to allow such writes: eggs policy set %s files=changeable",
+			count(counts[k], "write"), program, display.Quote(k.dir), display.ShellWord(k.dir)))
+	}
+	if rest > 0 {
+		e.Notes = append(e.Notes, fmt.Sprintf("mounts have refused %s to write-once files; their logs name the directories",
+			count(rest, "more write")))
+	}
+}

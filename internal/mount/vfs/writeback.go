@@ -1,0 +1,158 @@
+package vfs
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"eggsfs/internal/mount/claim"
+	"eggsfs/internal/mount/pagecache"
+	"eggsfs/internal/mount/spool"
+	"eggsfs/internal/mount/writeback"
+)
+
+// dueWriteback returns what a poll has to do now. io is held.
+func (f *file) dueWriteback() writeback.Action {
+	if s := f.info(); !s.unpublished || !s.HasName() || s.ended || f.err != nil {
+		return writeback.Wait
+	}
+	c := &f.changes
+	return f.writeback.AtPoll(writeback.File{
+		Changeable: f.isChangeable(),
+		Grows:      f.id == 0 || f.claim.Now().Naming == claim.Announced || c.AtEnd(),
+		Appends:    c.Appends(),
+		InPlace:    !c.BeganEmpty() || f.id != 0 && f.stage == inPlace && !c.Discards() && !c.AtEnd(),
+		Streaming:  f.body.Streaming(),
+		Resent:     !f.hasCheapVersions(),
+	})
+}
+
+// writeBack is the part of a poll that publishes or checkpoints changes. The next poll repeats one that fails.
+func (f *file) writeBack() {
+	defer f.settle(pagecache.Publish)
+	f.io.Lock()
+	defer f.io.Unlock()
+	defer f.writeback.Polled()
+	due := f.dueWriteback()
+	if due == writeback.Wait || due != writeback.PublishLog && !f.reachesCluster() {
+		return
+	}
+	complete := due != writeback.Checkpoint && f.awaitWriteEnd()
+	if due = f.dueWriteback(); due == writeback.Wait {
+		return
+	}
+	if due == writeback.PublishLog && complete || due == writeback.Publish && !f.midLine(nil) {
+		c := f.changeable.Load()
+		if f.isCostly() {
+			defer f.writeback.Pause(time.Now())
+		}
+		if c.keepStream() == nil {
+			_ = c.commitInterim() // it logs a failure
+		}
+	} else if f.writeback.IsOld() && (f.body.Size() == 0 || f.offload(f.body.Streaming()) == nil) {
+		f.writeback.Done()
+	}
+}
+
+// reachesCluster finds out about an outage while the file's writers go on. A stream would not survive a failed request
+// of its own. io is held, and is released meanwhile.
+func (f *file) reachesCluster() bool {
+	f.io.Unlock()
+	defer f.io.Lock()
+	_, err := f.fs.client.FreshPolicies(f.fs.ctx, f.info().at.dir)
+	return !isOutage(err)
+}
+
+// isCostly reports whether a writeback sends far more than the changes. io is held.
+func (f *file) isCostly() bool {
+	return f.body.Scattered() || !f.fs.client.SharesSpans() && f.body.Size() > writeback.LogBytes
+}
+
+// commitInterim publishes a version that no program has asked for. io is held.
+func (f *changeable) commitInterim() error {
+	f.interim = true
+	defer func() { f.interim = false }()
+	return f.commit()
+}
+
+// offload is a checkpoint that no program has asked for. Unless the file is to go on as a stream, its later changes are
+// local again, where they survive a failed upload. io is held.
+func (f *file) offload(asStream bool) error {
+	if err := f.announceBeforeStream(); err != nil || !f.state.unpublished() {
+		return err
+	}
+	if f.isCostly() {
+		defer f.writeback.Pause(time.Now())
+	}
+	if err := f.checkpoint(); err != nil {
+		f.fs.log.Warn("changes could not be written back", "name", f.info().at.name, "err", err)
+		return err
+	}
+	if f.body.Streaming() && !asStream {
+		return f.body.ToOverlay()
+	}
+	return nil
+}
+
+// offloadIfFull precedes a write at off. A large append becomes a stream at once, and needs no local space. io is held.
+func (f *file) offloadIfFull(off int64) error {
+	appends := f.body.HasBase() && off >= f.body.Size() && f.changes.Growth() > f.fs.config.Limits.FileMemory
+	if appends || f.writeback.IsFull() && f.hasCheapVersions() {
+		f.synced = false
+		return f.offload(appends)
+	}
+	return nil
+}
+
+// withLocalSpace repeats a change for as long as it lacks local space, and frees some in between. So a writer that is
+// faster than the cluster waits. No file's io may be held.
+func (f *file) withLocalSpace(change func() error) error {
+	for {
+		if err := change(); !errors.Is(err, spool.ErrLocalSpace) {
+			return err
+		}
+		if freed, err := f.freeLocalSpace(); !freed {
+			f.io.Lock()
+			if f.body.Overdraw(); err != nil {
+				err = f.failWrite(err)
+			}
+			f.io.Unlock()
+			if err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// freeLocalSpace checkpoints one of the mount's files. Only the failure of f itself is an error.
+func (f *file) freeLocalSpace() (freed bool, err error) {
+	for files := f.fs.inodes.all(); ; {
+		i := writeback.Largest(files, func(f *file) *writeback.Policy { return &f.writeback })
+		if i < 0 {
+			return false, nil
+		}
+		if freed, err := files[i].releaseLocalSpace(); freed || files[i] == f {
+			return freed, err
+		}
+		files = slices.Delete(files, i, i+1)
+	}
+}
+
+func (f *file) releaseLocalSpace() (freed bool, err error) {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if f.body.LocalBytes() > 0 && f.err == nil && f.state.unpublished() {
+		f.synced = false // a write that has failed may have spilled a saved file
+		err = f.offload(false)
+	}
+	f.writeback.SetLocal(f.body.LocalBytes())
+	return f.body.LocalBytes() == 0, err
+}
+
+// retainVersion keeps the published version from being thinned out as an interim one. It may be what a program has
+// synced, or the state from before another job. io is held.
+func (f *file) retainVersion() {
+	if c := f.changeable.Load(); c != nil {
+		c.continues = false
+	}
+}
