@@ -82,7 +82,7 @@ import (
 //	23 2026-12-31  absent disks (since 4e3fc8d6). The coordinator marks a silent disk as absent and does not retire
 //	               it: see packages cdc and placer. Shards record the erases that such a disk has missed: see
 //	               packages raftshard and gc
-//	24 2027-01-01  writeback (since XXXXXXXX). The checkpoint of a dead mount becomes an unfinished version, interim
+//	24 2027-01-01  writeback (since 6cedf12c). The checkpoint of a dead mount becomes an unfinished version, interim
 //	               versions are thinned to one a day, and a truncation has an actor: see packages raftshard and gc
 //
 // A change that raises it adds a line and a constant, and follows these rules:
