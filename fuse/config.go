@@ -59,7 +59,7 @@ type Config struct {
 	FileMemory  int64  // bytes of one file under construction kept in memory; default 4 MiB
 	TotalMemory int64  // the same for all files; beyond, each keeps 64 KiB; default 96 MiB
 	SpillDir    string // for files that are written out of order or exceed TotalMemory; default SpillFolder()
-	SpillMax    int64  // bytes of all of them together, then ENOSPC; default 64 GiB
+	SpillMax    int64  // bytes of all of them together, then writers wait for a checkpoint; default 64 GiB
 
 	Semantics
 

@@ -41,8 +41,8 @@
 // # What ends when
 //
 // A session ends an hour after its last request, with its leases and its reservations. A file under construction
-// expires two hours after its last change, and from then on only the collector changes it. All these times are the
-// group's.
+// expires two hours after its last change, and from then on only the collector changes it. A mount's checkpoint
+// expires only when the collector has archived it (checkpoint.go). All these times are the group's.
 //
 // The last span of a file is CLEAN, DIRTY (it has blocks, and no proof yet that they are written) or CONDEMNED (its
 // blocks are being erased). A CONDEMNED span can only be removed. The mark H of an erase certificate is the lowest

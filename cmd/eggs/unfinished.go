@@ -19,7 +19,8 @@ import (
 const unfinishedHelp = `
 
 --unfinished handles files that never got their name because the writer's mount or machine
-crashed, or 'eggs put' was killed. The data received until then is kept for two hours. With
+crashed, or 'eggs put' was killed. The data received until then is kept for two hours. That
+of a mount then becomes an unfinished version, which 'eggs undelete PATH' restores. With
 a directory or no argument it lists them; with the PATH of a file it restores the latest
 one. Files that are still being written are listed too. A write to a file with hard links is
 listed only without an argument, by the anchor that 'eggs stat' shows; any of its names restores it.`
