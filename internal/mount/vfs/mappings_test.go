@@ -7,7 +7,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/mount/procfs"
 )
 
 // lateKernel sends a byte of writeback only when the mount waits for it.
@@ -128,6 +130,31 @@ func TestRenameReportsLostMapping(t *testing.T) {
 			}
 			m.fails("rename", m.Rename(m.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0), eggs.Timeout)
 			m.published("g", "good")
+		})
+	}
+}
+
+// mappedAtClose are programs that close a file before they unmap it, as Python does.
+type mappedAtClose struct{ blind }
+
+func (mappedAtClose) Inspect(procfs.Close) procfs.CloseInfo {
+	return procfs.CloseInfo{By: procfs.ByWriter, Held: procfs.Another, OnlyMapped: true}
+}
+
+// The next command finds the file although the RELEASE is still on its way. It does not wait for an unknown mapping.
+func TestLookupAwaitsUnmappedFile(t *testing.T) {
+	for delay, size := range map[time.Duration]int64{releaseTime / 2: 5, time.Minute: 3} {
+		runInCluster(t, client.Options{}, filesTag(false), func(m *testFS) {
+			m.config.Processes = mappedAtClose{}
+			m = m.second()
+			m.putElsewhere("f", "old")
+			h := m.open("f", unix.O_RDWR|unix.O_TRUNC)
+			m.ok(h.Write(Caller{}, []byte("newer"), 0, 0, true))
+			m.ok(h.Flush(Caller{}, 0))
+			defer time.AfterFunc(delay, h.Release).Stop()
+			if got := m.lookupInRoot(Caller{}, "f").Size; got != size {
+				m.t.Errorf("RELEASE after %v: the lookup finds %d bytes, want %d", delay, got, size)
+			}
 		})
 	}
 }

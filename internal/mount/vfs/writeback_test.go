@@ -17,6 +17,7 @@ import (
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/writeback"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/wire"
 )
 
 var jobHours = flag.Int("job-hours", 2, "for how long the job of TestLongJob runs on the fake clock")
@@ -210,5 +211,34 @@ func TestTruncationHasActor(t *testing.T) {
 		m.putElsewhere("f", "x")
 		m.overwriteAs(numberedUser(7), "f")
 		m.endedBy(eggs.Root, "f", 7)
+	})
+}
+
+// What the shards have stored before protocol 24 keeps its meaning: the file goes on, and its versions are ordinary.
+func TestWritebackAcrossProtocolSwitch(t *testing.T) {
+	old := memcluster.Config{Protocol: wire.WritebackVersion - 1}
+	runOnNodes(t, old, client.Options{}, filesTag(true), func(m *testFS) {
+		m.putElsewhere("job", "0")
+		m.putElsewhere("copy", "old")
+		job, replacement := m.open("job", unix.O_RDWR), m.open("copy", unix.O_WRONLY|unix.O_TRUNC)
+		m.writeAt(replacement, 0, "..")
+		for i := range 6 {
+			if i == 3 {
+				m.world.Protocol = wire.WritebackVersion
+			}
+			m.writeAt(job, 0, fmt.Sprint(i+1))
+			m.writeAt(replacement, 0, fmt.Sprint(i+1))
+			time.Sleep(time.Minute)
+			m.Poll()
+		}
+		time.Sleep(2 * eggs.ThinAfter)
+		m.collect()
+		for i, want := range []bool{true, true, true, true, false, false} {
+			if m.hasVersion("job", fmt.Sprint(i)) != want {
+				m.t.Errorf("version %d is retained: %t", i, !want)
+			}
+		}
+		m.closeFile(replacement)
+		m.has("copy", "6.")
 	})
 }
