@@ -66,3 +66,12 @@ func TestUserOfWritebackAndLock(t *testing.T) {
 		t.Errorf("the cluster has %v", held)
 	}
 }
+
+func TestRefusedWriteIsReported(t *testing.T) {
+	r := newTestMount(t)
+	r.sh("echo one > f; echo two | tee -a f || true")
+	got := r.m.fs.requests.meter.Report().GetRefused()
+	if len(got) != 1 || got[0].Program != "tee" || got[0].Count != 1 || got[0].Dir != uint64(r.m.fs.config.Root) {
+		t.Errorf("the report has %v, want one refusal of tee", got)
+	}
+}

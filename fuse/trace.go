@@ -10,7 +10,6 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/mount/vfs"
-	"eggsfs/wire"
 )
 
 // traced logs every request to the cluster, for --debug. It does not log reads and writes of content, but publishes.
@@ -138,7 +137,7 @@ func (m tracedMethods) OpenNoAtime(ctx context.Context, id eggs.InodeID) (r io.C
 	return m.Methods.OpenNoAtime(ctx, id)
 }
 
-func (m tracedMethods) ChangeXattr(ctx context.Context, id eggs.InodeID, change *wire.SetXattr) (err error) {
+func (m tracedMethods) ChangeXattr(ctx context.Context, id eggs.InodeID, change *private.SetXattr) (err error) {
 	op := "setxattr"
 	if change.Remove {
 		op = "removexattr"

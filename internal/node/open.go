@@ -82,7 +82,7 @@ func (n *Node) openGroups() error {
 		return err
 	}
 	if first && id.First {
-		n.log.Info("the files of a new cluster are write-once", "to_allow_changes", "eggs policy set / files=changeable")
+		n.log.Info("a new cluster's files are write-once", "to_allow_changes", "eggs policy set / files=changeable")
 		if err := host.BootstrapAll([]eggs.NodeID{n.id}); err != nil {
 			return err
 		}

@@ -22,6 +22,8 @@ const (
 // noteRefusedWrites counts all that a mount has reported, or fails, and then the mount reports it again.
 func (n *Node) noteRefusedWrites(ctx context.Context, reported []*wire.RefusedWrites) error {
 	var rows []*wire.RefusedWrites
+	confinedTo := authz.VolumeOf(ctx)
+	ctx = authz.Unconfined(ctx)
 	for _, r := range reported {
 		dir := eggs.InodeID(r.Dir)
 		if !dir.IsDir() {
@@ -36,7 +38,7 @@ func (n *Node) noteRefusedWrites(ctx context.Context, reported []*wire.RefusedWr
 		if errkind.IgnoreNotExist(err) != nil {
 			return err
 		}
-		if err == nil && cmp.Or(authz.VolumeOf(ctx), volume) == volume && len(r.Path) <= maxRefusedPath {
+		if err == nil && cmp.Or(confinedTo, volume) == volume && len(r.Path) <= maxRefusedPath {
 			rows = append(rows, r)
 		}
 	}

@@ -40,7 +40,7 @@ func (e *diagnosis) refusedWrites() {
 			count(counts[k], "write"), program, display.Quote(k.dir), display.ShellWord(k.dir)))
 	}
 	if rest > 0 {
-		e.Notes = append(e.Notes, fmt.Sprintf("mounts have refused %s to write-once files; their logs name the directories",
+		e.Notes = append(e.Notes, fmt.Sprintf("mounts have refused %s to write-once files: see their logs",
 			count(rest, "more write")))
 	}
 }

@@ -47,3 +47,9 @@ type SetAttr struct {
 type Replace struct {
 	KeepHeadroom bool // the new blocks yield space to writers: see wire.PutBlock
 }
+
+// Arguments that a mount passes to the client, which builds the messages.
+type (
+	IfCurrent = wire.IfCurrent
+	SetXattr  = wire.SetXattr
+)

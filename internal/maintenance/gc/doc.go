@@ -20,7 +20,7 @@
 //	a thin version              when the version before it is thin and was replaced in the same minute, and it was
 //	                            replaced at least 10 minutes ago (eggs.ThinTo and ThinAfter). When the
 //	                            policy keeps nothing, any thin version goes after these 10 minutes
-//	an interim version          like a thin one, unless it had the name at midnight (UTC). A mount's writeback has made
+//	an interim version          like a thin one, unless it had the name at midnight (UTC). Writeback has made
 //	                            it, and the same writer has replaced it. It never counts for KeepVersions
 //	the name of a removed       when the directory is there no more, and the above holds
 //	directory

@@ -42,7 +42,8 @@ func (t *Refusals) Add(rows ...*wire.RefusedWrites) {
 	for _, r := range rows {
 		program := actor.Actor{Program: r.Program}.Wire().GetProgram()
 		sum := &wire.RefusedWrites{Dir: r.Dir, Program: program, Count: r.Count, Path: r.Path}
-		if i := slices.IndexFunc(t.rows, func(x refusalRow) bool { return x.Dir == r.Dir && x.Program == program }); i >= 0 {
+		same := func(x refusalRow) bool { return x.Dir == r.Dir && x.Program == program }
+		if i := slices.IndexFunc(t.rows, same); i >= 0 {
 			sum.Count += t.rows[i].Count
 			t.rows = slices.Delete(t.rows, i, i+1)
 		}

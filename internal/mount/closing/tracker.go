@@ -147,7 +147,8 @@ func (t *Tracker[H]) Flushed(id H, c procfs.Close, changeable bool, waited time.
 		}
 	}
 	if !changeable {
-		t.onlyMapped.Store(info.OnlyMapped && !slices.ContainsFunc(t.handles, func(h *handle[H]) bool { return !h.flushed }))
+		othersOpen := slices.ContainsFunc(t.handles, func(h *handle[H]) bool { return !h.flushed })
+		t.onlyMapped.Store(info.OnlyMapped && !othersOpen)
 		return t.writeOnceEvent(info), info.By == procfs.ByCrashed
 	}
 	isRedirection := info.Held == procfs.Itself && c.Empty // a shell has truncated it, and closes a duplicate

@@ -10,7 +10,6 @@ import (
 	"eggsfs/internal/errkind"
 	"eggsfs/internal/model/acl"
 	"eggsfs/internal/model/setid"
-	"eggsfs/wire"
 )
 
 // sealPause is the pause before a change of a sealed version is repeated. A seal lasts for four commits.
@@ -20,7 +19,7 @@ var errReplaced = eggs.E("fuse.setattr", eggs.Stale, "the file has been replaced
 
 // attrChange changes attributes of one version.
 type attrChange struct {
-	apply func(version eggs.InodeID, condition *wire.IfCurrent) error
+	apply func(version eggs.InodeID, condition *private.IfCurrent) error
 	// byOwner: the kernel has allowed it because of the file's owner. Otherwise all permissions may have counted.
 	byOwner bool
 	// onlyTimes: it describes content, and so does not follow the overwrite of a write-once file without hard links.
@@ -46,7 +45,7 @@ func (fs *FS) changePublished(node, id eggs.InodeID, change attrChange) error {
 func (fs *FS) changeCurrent(node, id eggs.InodeID, change attrChange) (eggs.InodeID, error) {
 	var former eggs.InodeID
 	for start := time.Now(); time.Since(start) < maxLinkWait; {
-		err := change.apply(id, &wire.IfCurrent{FormerSuccessor: uint64(former)})
+		err := change.apply(id, &private.IfCurrent{FormerSuccessor: uint64(former)})
 		if eggs.KindOf(err) != eggs.Conflict {
 			return id, err
 		}
@@ -123,7 +122,7 @@ func (fs *FS) currentVersion(ctx context.Context, at dentry, id eggs.InodeID, kn
 
 // setPublishedAttr changes attributes of a node, and returns those of its version id unless that is gone.
 func (fs *FS) setPublishedAttr(node, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error) {
-	apply := func(version eggs.InodeID, condition *wire.IfCurrent) error {
+	apply := func(version eggs.InodeID, condition *private.IfCurrent) error {
 		s := s
 		if version != id && s.Mode != nil { // these bits were meant for other content
 			s.Mode = new(setid.Clear(*s.Mode))
@@ -144,14 +143,14 @@ func (fs *FS) setPublishedXattr(node, id eggs.InodeID, name string, value []byte
 	if err := fs.checkChangeableXattr(node, id, name, value); err != nil {
 		return err
 	}
-	return fs.changePublishedXattr(node, id, &wire.SetXattr{
+	return fs.changePublishedXattr(node, id, &private.SetXattr{
 		Name: name, Value: value, Create: create, Replace: replace,
 		Remove: acl.IsName(name) && len(value) == 0, // which works on any cluster
 	})
 }
 
-func (fs *FS) changePublishedXattr(node, id eggs.InodeID, change *wire.SetXattr) error {
-	apply := func(version eggs.InodeID, condition *wire.IfCurrent) error {
+func (fs *FS) changePublishedXattr(node, id eggs.InodeID, change *private.SetXattr) error {
+	apply := func(version eggs.InodeID, condition *private.IfCurrent) error {
 		change.IfCurrent = condition
 		return private.Of(fs.client).ChangeXattr(fs.ctx, version, change)
 	}

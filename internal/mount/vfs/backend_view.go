@@ -12,7 +12,6 @@ import (
 	"eggsfs/internal/client/readqueue"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/share"
-	"eggsfs/wire"
 )
 
 // ReadOnly returns the Backend of a view that refuses all changes, such as a past time.
@@ -115,6 +114,6 @@ func (n noTransfers) OpenNoAtime(ctx context.Context, id eggs.InodeID) (io.Close
 	return n.view.Open(ctx, id)
 }
 
-func (noTransfers) ChangeXattr(_ context.Context, id eggs.InodeID, change *wire.SetXattr) error {
+func (noTransfers) ChangeXattr(_ context.Context, id eggs.InodeID, change *private.SetXattr) error {
 	return errInView("SetXattr", id, change.Name)
 }

@@ -108,8 +108,14 @@ func (fs *FS) pollTasks() (tasks []pollTask) {
 func (f *file) poll() {
 	f.fs.unsettled.settleFile(f)
 	if c := f.changeable.Load(); c != nil {
-		_ = c.update(f.fs.ctx) // the next poll tries again
-		defer c.retainBase(f.fs.ctx)
+		c.poll()
+	} else {
+		f.writeBack()
 	}
+}
+
+func (f *changeable) poll() {
+	_ = f.update(f.fs.ctx) // the next poll tries again
 	f.writeBack()
+	f.retainBase(f.fs.ctx)
 }

@@ -5,8 +5,8 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/client/private"
 	"eggsfs/internal/model/acl"
-	"eggsfs/wire"
 )
 
 // SetXattr sets an extended attribute. create and replace are the flags of setxattr(2). See also SetACL.
@@ -178,4 +178,4 @@ func (f *file) removeXattr(name string) error {
 	return nil
 }
 
-func removalOf(name string) *wire.SetXattr { return &wire.SetXattr{Name: name, Remove: true} }
+func removalOf(name string) *private.SetXattr { return &private.SetXattr{Name: name, Remove: true} }
