@@ -203,18 +203,17 @@ func (o *overlay) discard(from, to int64) error {
 }
 
 func (o *overlay) truncate(size int64) error {
+	if o.file != nil {
+		st, err := o.file.Stat()
+		if err == nil && st.Size() > size {
+			err = o.file.Truncate(size)
+		}
+		if err != nil {
+			return o.failure(err)
+		}
+	}
 	o.ahead.invalidate(size, math.MaxInt64)
 	o.baseLen = min(o.baseLen, size)
-	if o.file == nil {
-		return nil
-	}
-	st, err := o.file.Stat()
-	if err == nil && st.Size() > size {
-		err = o.file.Truncate(size)
-	}
-	if err != nil {
-		return o.failure(err)
-	}
 	o.unset(blocksIn(size), int64(len(o.bits))<<6)
 	return nil
 }

@@ -283,9 +283,7 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) (e
 	if err := f.loadIfSmall(off); err != nil {
 		return err
 	}
-	if err := f.offloadIfFull(off); err != nil {
-		return f.failWrite(err)
-	}
+	f.offloadIfFull(off)
 	if err := f.writeBody(p, off); err != nil {
 		return f.failWrite(err)
 	}
@@ -431,6 +429,9 @@ func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	}
 	if s.Atime != nil { // a queued read of the replaced file would pass on to this one
 		f.fs.reads.queue.Forget(f.base.ID)
+	}
+	if s.Mode != nil || s.UID != nil || s.GID != nil {
+		f.outdateCheckpoint()
 	}
 	f.claim.AttrSet()
 	f.setOwnAttr(s)

@@ -33,6 +33,9 @@ func (f *file) writeBack() {
 	f.io.Lock()
 	defer f.io.Unlock()
 	defer f.writeback.Polled()
+	if f.synced && f.state.unpublished() && (f.writer == nil || f.writerFor != f.info().at) {
+		f.outdateCheckpoint()
+	}
 	due := f.dueWriteback()
 	if due == writeback.Wait || due != writeback.PublishLog && !f.reachesCluster() {
 		return
@@ -46,12 +49,34 @@ func (f *file) writeBack() {
 		if f.isCostly() {
 			defer f.writeback.Pause(time.Now())
 		}
-		if c.keepStream() == nil {
-			_ = c.commitInterim() // it logs a failure
+		if c.keepStream() != nil || isOutage(c.commitInterim()) || f.dueWriteback() == writeback.Wait {
+			return
 		}
-	} else if f.writeback.IsOld() && (f.body.Size() == 0 || f.offload(f.body.Streaming()) == nil) {
+	}
+	if f.writeback.IsOld() && f.offloadOld() == nil && due == writeback.Checkpoint {
 		f.writeback.Done()
 	}
+}
+
+// offloadOld is the checkpoint of a poll. A stream does not survive a failed upload, which a slow one might never have
+// met. So another writer takes that risk. io is held.
+func (f *file) offloadOld() error {
+	if f.synced || f.body.Size() == 0 {
+		return nil
+	}
+	stream := f.body.Streaming()
+	if stream && f.writeback.IsSlow() && f.fs.client.SharesSpans() {
+		if err := f.body.ToOverlay(); err != nil {
+			return err
+		}
+	}
+	return f.offload(stream)
+}
+
+// outdateCheckpoint follows a change of the name or the permissions, with which a checkpoint is restored. io is held.
+func (f *file) outdateCheckpoint() {
+	f.synced = false
+	f.writeback.Changed()
 }
 
 // reachesCluster finds out about an outage while the file's writers go on. A stream would not survive a failed request
@@ -94,14 +119,14 @@ func (f *file) offload(asStream bool) error {
 	return nil
 }
 
-// offloadIfFull precedes a write at off. A large append becomes a stream at once, and needs no local space. io is held.
-func (f *file) offloadIfFull(off int64) error {
+// offloadIfFull precedes a write at off. io is held.
+func (f *file) offloadIfFull(off int64) {
 	appends := f.body.HasBase() && off >= f.body.Size() && f.changes.Growth() > f.fs.config.Limits.FileMemory
-	if appends || f.writeback.IsFull() && f.hasCheapVersions() {
-		f.synced = false
-		return f.offload(appends)
+	if f.writeback.IsFull(appends) && (appends || f.hasCheapVersions()) {
+		if f.synced = false; f.offload(appends) != nil {
+			f.writeback.Failed()
+		}
 	}
-	return nil
 }
 
 // withLocalSpace repeats a change for as long as it lacks local space, and frees some in between. So a writer that is

@@ -17,10 +17,11 @@ import (
 	"eggsfs/internal/mount/spool"
 	"eggsfs/internal/mount/writeback"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
 	"eggsfs/wire"
 )
 
-var jobHours = flag.Int("job-hours", 2, "for how long the job of TestLongJob runs on the fake clock")
+var jobHours = flag.Int("job-hours", 4, "for how long the job of TestLongJob runs on the fake clock")
 
 func (m *testFS) pollWhenOld() {
 	time.Sleep(writeback.MaxAge)
@@ -165,6 +166,7 @@ func TestAppendCostsItsSize(t *testing.T) {
 // A job adds a record and updates its header each second. Neither the cost of a step nor what is retained grows out of
 // proportion, and the version from before the job stays.
 func TestLongJob(t *testing.T) {
+	needs.Time(t)
 	const record = 1000
 	p := memcluster.Policy(0, 2)
 	p.Files = filesTag(true).Files
@@ -240,5 +242,37 @@ func TestWritebackAcrossProtocolSwitch(t *testing.T) {
 		}
 		m.closeFile(replacement)
 		m.has("copy", "6.")
+	})
+}
+
+// A job that computes while the disks are full must not lose its stream to the checkpoint that fails meanwhile.
+func TestIdleStreamSurvivesFailedCheckpoint(t *testing.T) {
+	runInCluster(t, client.Options{}, filesTag(false), func(m *testFS) {
+		h := m.open("f", unix.O_WRONLY|unix.O_TRUNC)
+		m.writeNumbered(h, 0, 2<<20, 1)
+		m.Poll()
+		for _, err := range []error{eggs.NoSpace, nil} {
+			for _, d := range m.world.Disks() {
+				d.Fail(err)
+			}
+			m.pollWhenOld()
+		}
+		m.writeNumbered(h, 2<<20, 3<<20, 1)
+		m.closeFile(h)
+		m.hasNumbered("f", 3<<20)
+	})
+}
+
+func TestCheckpointFollowsRename(t *testing.T) {
+	runInCluster(t, client.Options{}, filesTag(false), func(m *testFS) {
+		m.writeAt(m.open("f", unix.O_WRONLY|unix.O_TRUNC), 0, "data")
+		m.pollWhenOld()
+		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "f", eggs.Root, "g", 0))
+		m.Poll()
+		m.pollWhenOld()
+		m.partition(true)
+		m.world.Advance(3 * time.Hour)
+		m.collect()
+		m.has("g", "", "data")
 	})
 }

@@ -115,7 +115,7 @@ func (p *Policy) AtPoll(f File) Action {
 	switch {
 	case p.pauses(), f.Resent && !f.Streaming:
 		return Wait
-	case f.Changeable && !f.Resent && f.Grows && p.recent <= LogBytes && (f.Appends || p.SinceBegin() >= LogInterval):
+	case f.Changeable && !f.Resent && f.Grows && p.IsSlow() && (f.Appends || p.SinceBegin() >= LogInterval):
 		return PublishLog
 	case !p.IsOld():
 		return Wait
@@ -128,11 +128,19 @@ func (p *Policy) AtPoll(f File) Action {
 // IsOld reports whether changes have been local for MaxAge. If they cannot be published now, they are checkpointed.
 func (p *Policy) IsOld() bool { return !p.oldest.IsZero() && time.Since(p.oldest) >= MaxAge }
 
+// IsSlow reports whether the file has got no more than a log since the last poll.
+func (p *Policy) IsSlow() bool { return p.recent <= LogBytes }
+
 // Polled starts the next interval in which a log's growth is measured.
 func (p *Policy) Polled() { p.recent = 0 }
 
-// IsFull reports whether the next write has to wait for a checkpoint.
-func (p *Policy) IsFull() bool { return p.local.Load() >= maxLocal && !p.pauses() }
+// IsFull reports whether the next write has to wait for a checkpoint. A large append does, to become a stream.
+func (p *Policy) IsFull(largeAppend bool) bool {
+	return (largeAppend || p.local.Load() >= maxLocal) && !p.pauses()
+}
+
+// Failed follows such a checkpoint if it has failed. The writes then go on for as long as there is local space.
+func (p *Policy) Failed() { p.notBefore = time.Now().Add(MaxAge) }
 
 func (p *Policy) pauses() bool { return time.Now().Before(p.notBefore) }
 

@@ -69,8 +69,8 @@ func TestCostlyWritebackPauses(t *testing.T) {
 		p.Changed()
 		p.SetLocal(maxLocal)
 		time.Sleep(89 * time.Second)
-		equal(t, "during the pause", [2]any{p.AtPoll(File{}), p.IsFull()}, [2]any{Wait, false})
+		equal(t, "during the pause", [2]any{p.AtPoll(File{}), p.IsFull(false)}, [2]any{Wait, false})
 		time.Sleep(time.Second)
-		equal(t, "after it", [2]any{p.AtPoll(File{}), p.IsFull()}, [2]any{Checkpoint, true})
+		equal(t, "after it", [2]any{p.AtPoll(File{}), p.IsFull(false)}, [2]any{Checkpoint, true})
 	})
 }
