@@ -44,6 +44,8 @@ func (h *history) collect(ctx context.Context) error {
 	// The shard may have the result of the last scan. A collection of a tree needs the names of removed directories.
 	maySkip := h.early && h.g.only == nil && !h.names.descend
 	var dir *wire.Attr
+	below := descent{h: h}
+	defer below.end()
 	for after := before(name); ; maySkip = false {
 		limit := uint32(page)
 		if maySkip {
@@ -70,8 +72,14 @@ func (h *history) collect(ctx context.Context) error {
 		if maySkip && unchanged && time.Duration(eggs.Time(got.Due)-h.now) > revisitEvery {
 			return h.leave(ctx, min(eggs.Time(got.Due), dailyVisit(h.dir, h.now)), eggs.Time(got.Due))
 		}
+		below.begin(ctx, got.GetEdges())
 		if err := h.edges(ctx, edgesOf(name, got.GetEdges())); err != nil {
 			return err
+		}
+		if again, err := below.repeats(ctx); err != nil {
+			return err
+		} else if again {
+			continue
 		}
 		after = got.GetNext()
 		if got.GetEnd() || len(got.GetEdges()) == 0 || name != "" && after >= eggs.NameHash(name) {

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 )
 
 // formerName is a former name of a directory. The time is part of it, and so is the target: two names that were
@@ -29,7 +30,8 @@ type expiredName struct {
 // directory goes, the directory that has its name is visited again, and so on up. In this way a whole removed tree
 // goes in one collection, in which each directory is visited about twice.
 type names struct {
-	descend bool // visit removed directories, too; otherwise the rounds of their shards do
+	descend bool         // visit removed directories, too; otherwise the rounds of their shards do
+	above   eggs.InodeID // the directory whose descent has these names, and reads its page again by itself
 
 	mu        sync.Mutex
 	expired   map[formerName]bool         // the expired names, and whether each may go
@@ -41,8 +43,8 @@ type names struct {
 	revisit   map[eggs.InodeID]bool       // directories in which more may go now
 }
 
-func newNames() names {
-	return names{
+func newNames() *names {
+	return &names{
 		expired: map[formerName]bool{}, kept: map[formerName]bool{}, removedAs: map[eggs.InodeID]formerName{},
 		staying: map[eggs.InodeID]int{}, revisit: map[eggs.InodeID]bool{},
 	}
@@ -53,18 +55,32 @@ func (n *names) mayGo(x expiredName) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	goes, known := n.expired[x.formerName]
-	if !known && len(n.expired) < maxTracked {
+	if !known && (n.descend || len(n.expired) < maxTracked) {
 		n.expired[x.formerName] = false
 		n.unchecked = append(n.unchecked, x)
 	}
 	return goes
 }
 
+// isFull reports whether further names of a tree need a descent.
+func (n *names) isFull() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.descend && len(n.expired)+len(n.kept) >= capacity.Of(maxTracked)
+}
+
+// hasNew reports whether there are names whose targets were not looked up yet.
+func (n *names) hasNew() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.unchecked)+len(n.unvisited) > 0
+}
+
 // keep notes a name that its policy keeps. The directory that was removed under it may still keep less.
 func (n *names) keep(p formerName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.descend && !n.kept[p] && len(n.kept) < maxTracked {
+	if n.descend && !n.kept[p] {
 		n.kept[p] = true
 		n.unvisited = append(n.unvisited, p)
 	}
@@ -142,7 +158,7 @@ func (n *names) takeRevisits(takes func(eggs.ShardID) bool) []eggs.InodeID {
 	var all, ready []eggs.InodeID
 	for dir := range n.revisit {
 		switch {
-		case !takes(dir.Shard()):
+		case !takes(dir.Shard()) || dir == n.above:
 			delete(n.revisit, dir)
 		case n.staying[dir] == 0:
 			ready = append(ready, dir)

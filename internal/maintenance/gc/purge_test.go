@@ -2,12 +2,14 @@ package gc_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
@@ -73,4 +75,22 @@ func TestCollectNowReportsWhatIsLeft(t *testing.T) {
 	if r.Left != 1 || !errors.Is(err, eggs.Unavailable) || !strings.Contains(err.Error(), disk.ID.String()) {
 		t.Errorf("%+v, %v", r, err)
 	}
+}
+
+// A purge of more removed directories than the collector tracks reported success, and collected nothing.
+func TestPurgeBeyondTrackedNames(t *testing.T) {
+	defer capacity.Minimize()()
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(1000*time.Hour, 7))
+	top := memcluster.Mkdir(t, c, eggs.Root, "runs")
+	for i := range 70 { // more than the rounds of a purge
+		raw := memcluster.Mkdir(t, c, memcluster.Mkdir(t, c, top, fmt.Sprint("sample", i)), "raw")
+		memcluster.Put(t, c, raw, "f", 20_000)
+	}
+	remove(t, c, eggs.Root, "runs")
+	r, err := newCollector(c).CollectNow(bg, eggs.Root, "runs")
+	require.NoError(t, err)
+	if r.Directories != 141 || w.Blocks() != 0 {
+		t.Errorf("the purge reports %s, and leaves %d blocks", r, w.Blocks())
+	}
+	t.Run("scopes", TestCollectNow)
 }

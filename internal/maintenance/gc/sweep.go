@@ -22,7 +22,7 @@ type sweep struct {
 	files func(ctx context.Context, ids []eggs.InodeID) error
 	// removedLink gets the owning edges of hard links that go; nil: the rounds of their shards find the anchors.
 	removedLink func(dir eggs.InodeID, e *wire.SnapshotEdge)
-	names       names
+	names       *names
 	snapshots   atomic.Pointer[retention.Checker] // see checker
 
 	mu          sync.Mutex

@@ -62,14 +62,14 @@ func (g *Collector) collectTree(ctx context.Context, files *tally, collect func(
 	return sum.report(), err
 }
 
-func (t *tree) collectUncovered(ctx context.Context) error {
+func (s *sweep) collectUncovered(ctx context.Context) error {
 	for {
-		dirs, err := t.uncovered(ctx)
+		dirs, err := s.uncovered(ctx)
 		if err != nil || len(dirs) == 0 {
 			return err
 		}
 		for _, d := range dirs {
-			if err := t.visit(ctx, d, true); err != nil && !refused(err) {
+			if err := s.visit(ctx, d, true); err != nil && !refused(err) {
 				return err
 			}
 		}
