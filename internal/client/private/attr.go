@@ -1,16 +1,25 @@
 package private
 
 import (
+	"eggsfs/eggs"
 	"eggsfs/internal/model/inherit"
 )
 
 // Attr is the private part of client.Attr, which embeds it. Like Handle, it must export nothing.
-type Attr struct{ h inherit.History }
+type Attr struct {
+	h      inherit.History
+	anchor eggs.InodeID
+}
 
 // NewAttr returns the Attr with a history.
-func NewAttr(h inherit.History) Attr { return Attr{h} }
+func NewAttr(h inherit.History) Attr { return Attr{h: h} }
 
 func (a *Attr) history() *inherit.History { return &a.h }
 
 // History points to the history in a *client.Attr.
 func History(a interface{ history() *inherit.History }) *inherit.History { return a.history() }
+
+func (a *Attr) hiddenAnchor() *eggs.InodeID { return &a.anchor }
+
+// HiddenAnchor points to the anchor that the view of a snapshot has removed from a *client.Attr.
+func HiddenAnchor(a interface{ hiddenAnchor() *eggs.InodeID }) *eggs.InodeID { return a.hiddenAnchor() }
