@@ -49,7 +49,7 @@
 # run no node, and only answer /healthz: keeps a container up during a restore
 #standby: false
 
-# memory by which the node sizes its cache and its heap (default: that of the machine or cgroup)
+# memory by which the node sizes its cache and its heap (default: 3/4 of that of the machine or cgroup)
 #memory-target: 8 GiB
 
 # TLS for blocks: auto (all but loopback), on, off

@@ -80,7 +80,7 @@ func addFlags(f *pflag.FlagSet) {
 	add("bool", "standby", "false", "run no node, and only answer /healthz: keeps a container up during a restore")
 	f.Lookup("standby").NoOptDefVal = "true"
 	add("string", "memory-target", "",
-		"memory by which the node sizes its cache and its heap (default: that of the machine or cgroup)")
+		"memory by which the node sizes its cache and its heap (default: 3/4 of that of the machine or cgroup)")
 	add("string", "block-tls", "", "TLS for blocks: auto (all but loopback), on, off (default auto)")
 	add("string", "reserve", "1 GiB", "free space reserved on each disk for the Raft log and metadata")
 	add("duration", "gc-interval", "1m", "interval between garbage collection runs")

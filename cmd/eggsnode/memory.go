@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"eggsfs/internal/node"
 )
 
 // gcPercent trades memory for time. Most of a node's memory is outside of Go's heap, in the state store. With Go's
@@ -17,6 +19,9 @@ const gcPercent = 300
 func tuneMemory(target uint64) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
+	}
+	if target == 0 {
+		target = node.DefaultMemoryTarget()
 	}
 	if target == 0 || os.Getenv("GOMEMLIMIT") != "" {
 		return

@@ -4,6 +4,7 @@ import (
 	"eggsfs/internal/node/config"
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/node/restore"
+	"eggsfs/internal/raft/statestore"
 )
 
 // This file has what programs use besides a running node. They import no package below this one.
@@ -62,3 +63,7 @@ func Export(cfg Config, file string) (*restore.Exported, error) { return restore
 
 // SetAside moves the metadata of a stopped node into a subdirectory; see [datadir.SetAside].
 func SetAside(data, name string) ([]string, error) { return datadir.SetAside(data, name) }
+
+// DefaultMemoryTarget returns bytes, or 0 if the memory of the machine or cgroup is unknown. It leaves a quarter for
+// the program's text, the kernel's buffers and the heap's overshoot.
+func DefaultMemoryTarget() uint64 { return uint64(statestore.MachineMemory()) / 4 * 3 }

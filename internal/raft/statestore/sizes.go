@@ -52,13 +52,16 @@ func (r resources) compactions() int { return min(max(r.cores/coresPerCompaction
 // machineResources returns this process's resources. GOMEMLIMIT and GOMAXPROCS lower them; the runtime derives the
 // latter from the cgroup.
 func machineResources() resources {
-	r := resources{memory: min(memoryLimit(os.DirFS("/")), debug.SetMemoryLimit(-1)), cores: runtime.GOMAXPROCS(0)}
+	r := resources{memory: min(MachineMemory(), debug.SetMemoryLimit(-1)), cores: runtime.GOMAXPROCS(0)}
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
 		r.files = files.Cur
 	}
 	return r
 }
+
+// MachineMemory returns the bytes of memory of the machine or cgroup, or 0.
+func MachineMemory() int64 { return memoryLimit(os.DirFS("/")) }
 
 // memoryLimit returns the machine's memory, or the lowest limit of this process's cgroup and its ancestors if that is
 // less. It returns 0 if it can't tell.
