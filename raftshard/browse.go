@@ -22,7 +22,8 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 		out.OthersWrite = g.client != v.GetClient()
 		return !out.OthersWrite
 	})
-	if small := d.Entries <= smallDir; small || v.GetName() == "" {
+	// Without a lease the client cannot keep the other names.
+	if small := g != nil && d.Entries <= smallDir; small || v.GetName() == "" {
 		list := &wire.ReadDir{Dir: v.GetDir(), After: v.GetAfter(), Limit: v.GetLimit(), Attrs: true}
 		if small {
 			list.Limit = smallDir

@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gate"
 	"eggsfs/internal/model/auth"
+	"eggsfs/internal/model/lease"
 	"eggsfs/internal/model/safety"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/wire"
@@ -175,6 +176,8 @@ func (noBlocks) Retired(eggs.DiskID) bool { return false }
 func (s *Shard) onLead(ctx context.Context) {
 	s.writeFirstEntry(ctx)
 	if _, none := s.holders.(noHolders); !none {
+		// The table starts the wait for write-behind clients that have exited. Otherwise the first request would.
+		defer time.AfterFunc(lease.MaxFlush, func() { _, _ = s.leaseTable(ctx) }).Stop()
 		s.countSeconds(ctx)
 	}
 }

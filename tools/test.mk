@@ -144,4 +144,5 @@ race: needs ## run the tests, or those of PKG, under the race detector (minutes)
 
 golden: ## rewrite the golden files of the script tests, docs/reference.md and the example configuration files; review the diff
 	$(GO) test ./eggs ./wire ./raftshard ./cdc ./internal/testing/arch ./internal/metrics/alerts ./cmd/eggsnode -run 'Golden|Script|Help' -update
+	$(GO) test ./internal/testing/mounts -run Budget -update
 	$(GO) test -C $(S3) . -run Golden -update

@@ -323,6 +323,8 @@ func (t *Table) recall(except uint64, ids []uint64, read int64, now time.Time) (
 		}
 		if !r.over(now) {
 			waits = append(waits, r)
+		} else if read == 0 && !slices.ContainsFunc(ids, func(id uint64) bool { return eggs.InodeID(id).IsDir() }) {
+			continue // its leases have expired, and it gets the recall when it renews them
 		}
 		t.send(h.id, r.Recall)
 	}

@@ -118,6 +118,8 @@ func TestSharing(t *testing.T) {
 
 // scenario is one run of a workload: rounds of a few concurrent processes, most with a fault.
 type scenario struct {
+	keys memcluster.KeyCount
+
 	protocol protocol
 	t        *testing.T
 	net      *memnet.Network
@@ -169,7 +171,7 @@ func newScenario(t *testing.T, seed uint64, p protocol, history io.Writer) *scen
 		t: t, rng: rand.New(rand.NewPCG(seed, 0)), net: memnet.New(seed), history: log.New(history, "", 0),
 		begun: time.Now(), protocol: p,
 	}
-	s.cluster = memcluster.New(t, memcluster.Config{Network: s.net.Host(clusterHost), Protocol: uint32(p)})
+	s.cluster = memcluster.New(t, memcluster.Config{Network: s.net.Host(clusterHost), Protocol: uint32(p), Keys: &s.keys})
 	s.observer = s.cluster.Client()
 	s.makeDir(writeOnceDir)
 	s.makeDir(otherDir)

@@ -1,0 +1,64 @@
+package mounts
+
+import (
+	"flag"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"eggsfs/internal/testing/require"
+)
+
+var update = flag.Bool("update", false, "rewrite the tables of TestBudget")
+
+// costs are those of one operation, in the order of costColumns. The last ones may be left out.
+type costs []float64
+
+var costColumns = [...]string{"ms", "entries", "recalls", "queries", "keys"}
+
+// costMargin is the least tolerance, for counts that a single background request changes by much.
+const costMargin = 0.25
+
+// costTable is a golden file with a row for each operation.
+type costTable struct {
+	t    *testing.T
+	path string
+	want string
+	got  strings.Builder
+}
+
+func openCostTable(t *testing.T, name string) *costTable {
+	c := &costTable{t: t, path: filepath.Join("testdata", "budget", name+".txt")}
+	want, _ := os.ReadFile(c.path) // check reports each missing row
+	c.want = string(want)
+	fmt.Fprintf(&c.got, "%48s", "")
+	for _, column := range costColumns {
+		fmt.Fprintf(&c.got, "%9s", column)
+	}
+	return c
+}
+
+// check fails if a cost has changed in either direction by more than a fraction.
+func (c *costTable) check(operation string, tolerance float64, got costs) {
+	label := fmt.Sprintf("\n%-48s", operation)
+	c.got.WriteString(label)
+	_, rest, _ := strings.Cut(c.want, label)
+	row := strings.NewReader(rest)
+	for i, cost := range got {
+		fmt.Fprintf(&c.got, "%9.2f", cost)
+		var want float64
+		_, err := fmt.Fscan(row, &want)
+		if !*update && (err != nil || math.Abs(cost-want) > max(tolerance*want, costMargin)) {
+			c.t.Errorf("%s: %.2f %s, but %s has %.2f; see make golden", operation, cost, costColumns[i], c.path, want)
+		}
+	}
+}
+
+func (c *costTable) close() {
+	if *update {
+		require.NoError(c.t, os.WriteFile(c.path, []byte(c.got.String()+"\n"), 0o644))
+	}
+}
