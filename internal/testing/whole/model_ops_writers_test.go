@@ -282,21 +282,24 @@ func (m *model) closeAndUnmount(w *writingMount) {
 // noKernel caches nothing, and has only writerProcess.
 type noKernel struct{}
 
-func (noKernel) InvalidatePages(eggs.InodeID)               {}
-func (noKernel) InvalidateRange(eggs.InodeID, int64, int64) {}
-func (noKernel) InvalidateTimes(eggs.InodeID)               {}
-func (noKernel) InvalidateName(eggs.InodeID, string)        {}
-func (noKernel) StorePage(eggs.InodeID, int64, []byte)      {}
-func (noKernel) ProcessOf(thread uint32) uint32             { return thread }
-func (noKernel) ParentOf(uint32) uint32                     { return 0 }
-func (noKernel) SameProcess(a, b uint32) bool               { return a == b }
-func (noKernel) Related(pid uint32, to []uint32) bool       { return slices.Contains(to, pid) }
-func (noKernel) Gone(uint32) bool                           { return false }
-func (noKernel) OverridesAppend(uint32) bool                { return false }
-func (noKernel) Groups(_, _ uint32) ([]uint32, bool)        { return nil, true }
-func (noKernel) Forks() uint64                              { return 0 }
-func (noKernel) Mapped([]uint32, uint64) bool               { return false }
-func (noKernel) Inspect(procfs.Close) procfs.CloseInfo      { return procfs.CloseInfo{By: procfs.ByWriter} }
+func (noKernel) InvalidatePages(eggs.InodeID)                {}
+func (noKernel) InvalidateRange(eggs.InodeID, int64, int64)  {}
+func (noKernel) InvalidateTimes(eggs.InodeID)                {}
+func (noKernel) InvalidateName(eggs.InodeID, string)         {}
+func (noKernel) StorePage(eggs.InodeID, int64, []byte)       {}
+func (noKernel) ProcessOf(thread uint32) uint32              { return thread }
+func (noKernel) ParentOf(uint32) uint32                      { return 0 }
+func (noKernel) SameProcess(a, b uint32) bool                { return a == b }
+func (noKernel) Related(pid uint32, to []uint32) bool        { return slices.Contains(to, pid) }
+func (noKernel) Gone(uint32) bool                            { return false }
+func (noKernel) OverridesAppend(uint32) bool                 { return false }
+func (noKernel) Groups(_, _ uint32) ([]uint32, bool)         { return nil, true }
+func (noKernel) Forks() uint64                               { return 0 }
+func (noKernel) Mapped([]uint32, uint64) bool                { return false }
+func (noKernel) Inspect(procfs.Close) procfs.CloseInfo       { return procfs.CloseInfo{By: procfs.ByWriter} }
+func (noKernel) HasBound(uint32, string) (bound, known bool) { return false, false }
+func (noKernel) MayOpenToWrite(uint32) bool                  { return false }
+func (noKernel) MappedInodes(uint32) (map[uint64]bool, bool) { return map[uint64]bool{}, true }
 
 // TestSharedWriteSeed: `make check` has mounts that write one file.
 func TestSharedWriteSeed(t *testing.T) {
