@@ -22,8 +22,8 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 		out.OthersWrite = g.client != v.GetClient()
 		return !out.OthersWrite
 	})
-	// Without a lease the client cannot keep the other names.
-	if small := g != nil && d.Entries <= smallDir; small || v.GetName() == "" {
+	refused := g == nil && v.GetHolder() != 0 // without its lease the client cannot keep the other names
+	if small := !refused && d.Entries <= smallDir; small || v.GetName() == "" {
 		list := &wire.ReadDir{Dir: v.GetDir(), After: v.GetAfter(), Limit: v.GetLimit(), Attrs: true}
 		if small {
 			list.Limit = smallDir

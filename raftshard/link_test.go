@@ -31,6 +31,10 @@ func TestLinksShareAFile(t *testing.T) {
 			t.Errorf("%s does not show the new mode", name)
 		}
 	}
+	unleased := &wire.ShardQuery_Browse{Browse: &wire.Browse{Dir: x.dir, Name: "a", Holder: 1}}
+	if got := x.query(&wire.ShardQuery{Query: unleased}).GetBrowse(); !got.Only || len(got.Entries) != 1 {
+		t.Errorf("a lookup whose lease is refused returns %v, want one name", got)
+	}
 	browsed := x.query(&wire.ShardQuery{Query: &wire.ShardQuery_Browse{
 		Browse: &wire.Browse{Dir: x.dir, Name: "a", Spans: true},
 	}}).GetBrowse().GetEntries()

@@ -10974,7 +10974,7 @@ func (x *Entries) GetByName() bool {
 }
 
 // Browse looks up a name in a directory, or lists it from the hash after, and requests a lease on the directory. A
-// small directory is always listed in full.
+// small directory is listed in full, unless a requested lease is refused.
 type Browse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`

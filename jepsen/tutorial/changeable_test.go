@@ -82,7 +82,8 @@ func TestResumedCluster(t *testing.T) {
 // commands add one to such a cluster later.
 func TestClusterWithoutTheFlag(t *testing.T) {
 	s := newSession(t)
-	s.startDev(plainDev, "1 node ready…\n\n  files …\n  status …\n  status page …\n\nCtrl-C…\n")
+	s.startDev(plainDev, "1 node ready…\nby default, files are write-once; … policy set / files=changeable\n"+
+		"\n  files …\n  status …\n  status page …\n\nCtrl-C…\n")
 	s.expect("ls -A run/mnt", "")
 	s.startDev(changeableDev, missing)
 	s.followAdvice()

@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
-	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -182,17 +181,4 @@ func (b budget) afterElection() {
 	b.run("stat per shard, write-behind mount has left", 1, len(dirs), func(p *process, _, i int) {
 		doStat(p, dirs[i]+"/f")
 	})
-}
-
-// A client without a lease cannot keep the other names of a small directory, so it does not get them.
-func TestLookupWithoutLeaseReturnsOneName(t *testing.T) {
-	c := memcluster.New(t, memcluster.Config{}).Client()
-	memcluster.Put(t, c, eggs.Root, "a", 1)
-	memcluster.Put(t, c, eggs.Root, "b", 1)
-	browse := &wire.ShardQuery_Browse{Browse: &wire.Browse{Dir: uint64(eggs.Root), Name: "b"}}
-	answer, err := c.Query(t.Context(), &wire.ShardQuery{Shard: uint32(eggs.Root.Shard()), Query: browse})
-	require.NoError(t, err)
-	if got := answer.GetBrowse(); !got.Only || len(got.Entries) != 1 || got.Entries[0].Name != "b" {
-		t.Errorf("the answer is %v", got)
-	}
 }
