@@ -113,6 +113,7 @@ type SetAttr struct {
 	Mode, UID, GID     *uint32
 	Mtime, Atime       *eggs.Time
 	MtimeNow, AtimeNow bool
+	//lint:ignore U1000 private.Options reaches it
 	privateSetAttr
 }
 
@@ -167,6 +168,7 @@ type CreateOptions struct {
 	// Deprecated: mounts ignore it. Use Client.Link.
 	HardLink eggs.HardLink
 
+	//lint:ignore U1000 private.Options reaches it
 	privateCreate
 }
 

@@ -28,6 +28,7 @@ type BlockSpan struct {
 	Provisional bool     // its parity may be the default of a small cluster
 
 	span *blockio.Span
+	//lint:ignore U1000 private.Options reaches it
 	privateReplace
 }
 

@@ -25,7 +25,7 @@ func TestRefusalsAreBoundedAndExpire(t *testing.T) {
 		node.Add(RefusedIn(body)...)
 		time.Sleep(RefusalLife - 1)
 		node.Count(999, long)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		if rows := node.Rows(); len(rows) != 1 || rows[0].Count != 3 {
 			t.Errorf("rows %v, want one with the count 3", rows)
 		}
