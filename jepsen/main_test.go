@@ -97,6 +97,12 @@ func sh(t *testing.T, format string, a ...any) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
+	return shContext(ctx, t, format, a...)
+}
+
+// shContext is sh without a time limit of its own.
+func shContext(ctx context.Context, t *testing.T, format string, a ...any) string {
+	t.Helper()
 	script := fmt.Sprintf(format, a...)
 	out, err := exec.CommandContext(ctx, "bash", "-ec", script).CombinedOutput()
 	if err != nil {

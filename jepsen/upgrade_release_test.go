@@ -187,7 +187,8 @@ func buildRelease(t *testing.T, commit string) (source, bin string) {
 	bin, err := filepath.Abs("../bin/releases/" + commit)
 	require.NoError(t, err)
 	source = t.TempDir()
-	sh(t, `git -C .. archive %s | tar x -C %s
+	// A first build beside other tests exceeds the time limit of sh.
+	shContext(t.Context(), t, `git -C .. archive %s | tar x -C %s
 		[ ! -d %[3]s ] || exit 0
 		cd %[2]s; go build -ldflags=-s -o %[3]s.new/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
 		[ ! -d cmd/eggss3 ] || go build -C cmd/eggss3 -ldflags=-s -o %[3]s.new/ .
