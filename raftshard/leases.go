@@ -100,7 +100,12 @@ func (s *Shard) beginChange(t *leaseTable, r *wire.ShardRequest) *leaseChange {
 	outside := func(t lease.Touch) bool { return c.scope.excludes(t.Inode) }
 	c.changed = slices.DeleteFunc(c.changed, outside)
 	c.touched = append(slices.Clip(c.changed), slices.DeleteFunc(claimedDirs(r.Verbs), outside)...)
-	c.Change = t.Change(holder, lease.Inodes(c.touched))
+	noteCreated(t, r)
+	if ids := lease.Inodes(c.touched); s.mayChangeUnsent(r, ids) {
+		c.Change = t.Change(holder, ids)
+	} else {
+		c.Change = t.ChangeSent(holder, ids)
+	}
 	c.Answered = r.Answered
 	if holder != 0 {
 		if generation, unanswered, ok := t.Renew(holder); ok && len(unanswered) == 0 {
@@ -171,6 +176,7 @@ func (c *leaseChange) fillReply(reply *wire.ShardReply) {
 			break
 		}
 	}
+	c.BeginReply()
 	covered := map[uint64]bool{} // asked before the state is read
 	for _, id := range lease.Inodes(c.changed) {
 		covered[id] = c.Covers(id)

@@ -125,3 +125,29 @@ func hasObjectLocks(r statestore.Reader, dir eggs.InodeID) bool {
 	d, _ := load[DirectoryRecord](r, key1(tableDirectory, dir))
 	return d.GetObjectLocks()
 }
+
+// noteCreated records the files that a holder links. With write-behind it has cached them, whatever the reply covers.
+func noteCreated(t *leaseTable, r *wire.ShardRequest) {
+	for _, v := range r.Verbs {
+		if id := max(v.GetConstruct().GetId(), v.GetLinkFile().GetFile()); id != 0 && r.Holder != 0 {
+			t.NoteCreated(r.Holder, id)
+		}
+	}
+}
+
+// mayChangeUnsent reports whether another holder may have acknowledged the link of one of the inodes, but not sent it.
+func (s *Shard) mayChangeUnsent(r *wire.ShardRequest, inodes []uint64) bool {
+	if r.Answered || len(*s.machine.behind.Load()) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(inodes, func(id uint64) bool {
+		byWriter := func(v *wire.Verb) bool { return v.GetSetAttr().GetId() == id && len(v.GetSetAttr().Cookie) > 0 }
+		if eggs.InodeID(id).IsDir() || slices.ContainsFunc(r.Verbs, byWriter) {
+			return false
+		}
+		view := s.group.Local()
+		defer view.Close()
+		_, linked := view.Get(key1(tableFile, id))
+		return !linked
+	})
+}

@@ -14,6 +14,7 @@ type Change struct {
 	holder uint64
 	ids    []uint64
 	waits  []*recall
+	seen   uint64 // fileChanges.count before the state for the reply is read
 
 	// Answered marks a write-behind change, which the client has already acknowledged. It takes precedence over other
 	// clients' reads and changes.
@@ -22,12 +23,20 @@ type Change struct {
 
 // Change begins a change of inodes by a holder, or by a client without leases (0), and recalls the leases of others.
 // The caller must Wait before it proposes the change.
-func (t *Table) Change(holder uint64, ids []uint64) *Change { return t.change(holder, ids, 0) }
+func (t *Table) Change(holder uint64, ids []uint64) *Change { return t.change(holder, ids, 0, true) }
 
-// ChangeReadTimes begins a change that only advances the access times of files, and tells all holders the new time.
-func (t *Table) ChangeReadTimes(files []uint64, read int64) *Change { return t.change(0, files, read) }
+// ChangeSent is Change for a caller that knows that no other holder has yet to send the link of one of the files. It
+// recalls a file only from those that have got it.
+func (t *Table) ChangeSent(holder uint64, ids []uint64) *Change {
+	return t.change(holder, ids, 0, false)
+}
 
-func (t *Table) change(holder uint64, ids []uint64, read int64) *Change {
+// ChangeReadTimes begins a change that only advances the access times of files, and tells their holders the new time.
+func (t *Table) ChangeReadTimes(files []uint64, read int64) *Change {
+	return t.change(0, files, read, false)
+}
+
+func (t *Table) change(holder uint64, ids []uint64, read int64, unsent bool) *Change {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -40,9 +49,11 @@ func (t *Table) change(holder uint64, ids []uint64, read int64) *Change {
 		x.changing++
 		if !eggs.InodeID(id).IsDir() {
 			t.files[id]++
+			t.events.add(id)
+			x.unsent = unsent
 		}
 	}
-	c := &Change{t: t, holder: holder, ids: ids}
+	c := &Change{t: t, holder: holder, ids: ids, seen: t.events.count}
 	if len(t.holders) == 0 {
 		return c
 	}
@@ -157,6 +168,13 @@ func sleepUntil(ctx context.Context, done <-chan struct{}, end time.Time) error 
 	return nil
 }
 
+// BeginReply is called before the state for the reply is read. Otherwise Covers assumes that of the change's start.
+func (c *Change) BeginReply() {
+	c.t.mu.Lock()
+	defer c.t.mu.Unlock()
+	c.seen = c.t.events.count
+}
+
 // Covers reports whether the changing holder may cache what is read of an inode from now on: it has a lease, and no
 // other change of the inode is in progress.
 func (c *Change) Covers(id uint64) bool {
@@ -169,6 +187,10 @@ func (c *Change) Covers(id uint64) bool {
 	if eggs.InodeID(id).IsDir() {
 		x := c.t.inodes[id]
 		return x != nil && slices.Contains(x.holders, h)
+	}
+	h.files.add(id)
+	if c.t.events.since(c.seen, id) { // that change may have spared the holder, and be newer than the caller's view
+		return false
 	}
 	own := 0
 	if slices.Contains(c.ids, id) {
@@ -185,6 +207,7 @@ func (c *Change) End() {
 	for _, id := range c.ids {
 		c.t.inodes[id].changing--
 		if !eggs.InodeID(id).IsDir() {
+			c.t.events.add(id)
 			if c.t.files[id]--; c.t.files[id] == 0 {
 				delete(c.t.files, id)
 			}

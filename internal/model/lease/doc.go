@@ -12,6 +12,8 @@
 //   - Each change first recalls the other holders' leases on what it touches, and waits for their acknowledgements. The
 //     client keeps its own lease. So before it sends a change it invalidates the affected names, and they stay invalid
 //     until it has processed the reply.
+//   - A file is recalled only from the holders that may have got it (fileSet). Until its link has arrived, that is
+//     every holder of an exclusive lease.
 //   - The recall for a recorded read has the new access time. The holder updates the attributes and keeps them.
 //   - A holder trusts its leases for Trust from when it sent the last request that renewed them. The leader waits for
 //     an acknowledgement until Lapse after it received that request. Then the change proceeds, and the holder's leases

@@ -371,7 +371,7 @@ func (c *modelClient) change(dir uint64, name string, attributes bool) {
 			return
 		}
 		table, term := m.leader()
-		change := table.Change(holder, Inodes([]Touch{t}))
+		change := table.ChangeSent(holder, Inodes([]Touch{t}))
 		defer change.End()
 		generation, unanswered, leased := table.Renew(holder)
 		_ = change.Wait(context.Background())
@@ -389,6 +389,9 @@ func (c *modelClient) change(dir uint64, name string, attributes bool) {
 			m.reg(Touch{Inode: dir}).version = m.last
 		}
 		var out *Outcome[attr]
+		if change.BeginReply(); !attributes {
+			table.NoteCreated(holder, modelFile(r.version))
+		}
 		if leased && len(unanswered) == 0 && change.Covers(t.Inode) {
 			out = &Outcome[attr]{Epoch: Epoch{0, term, generation}, Dir: dir, Attrs: map[uint64]*attr{}}
 			out.Exclusive = !attributes && table.Exclusively(holder, dir)

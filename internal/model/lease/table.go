@@ -43,6 +43,7 @@ type Table struct {
 	holders map[uint64]*holder
 	inodes  map[uint64]*inode
 	files   map[uint64]int // the files among inodes that are being changed, and by how many changes
+	events  fileChanges
 	reading map[reader]int // the number of reads in progress
 	leases  int
 	changed []changed // recently changed inodes that still have a record, in order
@@ -63,6 +64,7 @@ type holder struct {
 	lastSeen   time.Time // when its leases were last granted or renewed
 	lastRenew  time.Time // when it last asked for a renewal, even if that was refused
 	leases     int
+	files      fileSet            // whose attributes it may have cached
 	pending    map[uint64]*recall // by number
 	exclusive  bool               // it has had an exclusive lease, and may have pending changes
 	gone       bool               // it is forgotten; inodes may still name it
@@ -78,6 +80,7 @@ type inode struct {
 	hot         int       // changes since window that caused a recall
 	window      time.Time
 	hotUntil    time.Time // it is not leased until then
+	unsent      bool      // of a file, at its latest change: its creator may not have sent its link yet
 	listed      bool      // in Table.changed
 }
 
@@ -129,10 +132,27 @@ func NewTable(ready time.Time, writers []uint64, send func(holder uint64, r Reca
 type Grant struct {
 	Generation uint64
 	changing   []uint64 // files that were being changed when it was granted
+	seen       uint64   // fileChanges.count at that time
+	t          *Table
+	holder     *holder
 }
 
-// Covers reports whether the lease holds for the attributes of a file too.
-func (g *Grant) Covers(file uint64) bool { return !slices.Contains(g.changing, file) }
+// Covers reports whether the lease holds for the attributes of a file too. If so, their changes recall it from now on.
+func (g *Grant) Covers(file uint64) bool {
+	g.t.mu.Lock()
+	defer g.t.mu.Unlock()
+	g.holder.files.add(file)
+	return !slices.Contains(g.changing, file) && !g.t.events.since(g.seen, file)
+}
+
+// NoteCreated records that a holder may have cached a file that it is about to link.
+func (t *Table) NoteCreated(id, file uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if h := t.holders[id]; h != nil {
+		h.files.add(file)
+	}
+}
 
 // Grant leases a directory to a holder. The state for the reply must be read afterwards. It returns false if the
 // directory cannot be leased now.
@@ -166,7 +186,7 @@ func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 			t.evict(dir, now)
 		}
 	}
-	g := Grant{Generation: h.generation}
+	g := Grant{Generation: h.generation, seen: t.events.count, t: t, holder: h}
 	for file := range t.files {
 		g.changing = append(g.changing, file)
 	}
@@ -272,9 +292,10 @@ func (t *Table) recall(except uint64, ids []uint64, read int64, now time.Time) (
 				waits = append(waits, r)
 			}
 		}
-		if !eggs.InodeID(id).IsDir() { // whoever has a lease in this shard may have cached a file's attributes
+		if !eggs.InodeID(id).IsDir() {
 			for _, h := range t.holders {
-				if h.id != except && (h.leases > 0 || len(h.pending) > 0) {
+				mayKnow := h.files.mayHave(id) || x.unsent && h.exclusive
+				if h.id != except && (h.leases > 0 || len(h.pending) > 0) && mayKnow {
 					from[h] = append(from[h], id)
 					exclusives[h] = exclusives[h] || h.exclusive // it may have created the file
 				}

@@ -176,12 +176,12 @@ func TestTwoChangers(t *testing.T) {
 	})
 }
 
-// TestFileOfLeasedDirectory: any holder may have cached a file's attributes, so they are recalled before they change.
+// TestFileOfLeasedDirectory: a holder has cached a file's attributes, so they are recalled before they change.
 // No lease covers them during the change.
 func TestFileOfLeasedDirectory(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
 		dir, file := modelDirs[0], modelFile(someFile)
-		w.grant(holderA, dir, true)
+		w.cache(holderA, dir, file)
 		c := w.Change(holderB, []uint64{file})
 		w.answer(holderA, time.Millisecond)
 		w.waits(c, time.Millisecond)
@@ -194,7 +194,7 @@ func TestFileOfLeasedDirectory(t *testing.T) {
 			t.Fatal("a reply covers attributes that another change is about")
 		}
 		c.End()
-		if !own.Covers(file) {
+		if own.BeginReply(); !own.Covers(file) {
 			t.Fatal("a reply does not cover what it has changed")
 		}
 		own.End()
