@@ -6,7 +6,7 @@ import (
 )
 
 // TestRemovalRequests counts the kernel's requests for rm -r. A file takes a LOOKUP and an UNLINK. Older kernels also
-// ask for the parent's attributes after each change. TestRemovalCost in package vfs counts what they cost the cluster.
+// ask for the parent's attributes after each change. TestBudget in package mounts counts what they cost the cluster.
 func TestRemovalRequests(t *testing.T) {
 	const files, dirs = 20, 3
 	r := newTestMount(t, func(c *Config) { c.Measure, c.DirTimeout = true, time.Hour })

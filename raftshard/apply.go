@@ -31,6 +31,8 @@ type Machine struct {
 	gap    edgeGap
 	epochs *EpochsRecord // read-only
 
+	delegates delegateCache
+
 	version    atomic.Uint32            // the latest of the entries that made the state
 	unreported atomic.Uint64            // state.unreported and state.linkWork, for other goroutines
 	hasEdges   atomic.Bool              // state.edges is not 0
@@ -92,6 +94,7 @@ func NewMachine(shard eggs.ShardID, key *auth.Key) *Machine {
 // Restored resets the caches.
 func (m *Machine) Restored(r statestore.Reader) {
 	m.cached, m.due, m.steps, m.gap = nil, 0, nil, edgeGap{}
+	m.delegates.invalidate()
 	st := readState(r)
 	m.unreported.Store(st.unreported + st.linkWork)
 	m.hasEdges.Store(st.edges > 0)
@@ -130,6 +133,7 @@ func (m *Machine) Apply(tx statestore.Tx, e statestore.Entry) any {
 	if entry.Request == nil {
 		entry.Request = &wire.ShardRequest{}
 	}
+	m.delegates.changed = false
 	a := &apply{m: m, tx: tx, entry: &entry, req: entry.Request}
 	if len(entry.Request.Steps) > 0 {
 		return a.runSteps()

@@ -91,6 +91,7 @@ func (g registrar) register(v *wire.Register) (*wire.Result, error) {
 		}
 		if held {
 			tx.Delete(key1(tableDelegate, r.dir))
+			g.a.m.delegates.invalidate()
 		}
 	case held:
 		out.Delegated = true
@@ -175,6 +176,7 @@ func (g registrar) store(r *registration) error {
 
 func (g registrar) put(r *registration) {
 	g.a.tx.Set(key2(tableRegistration, r.dir, r.client), encode(r.rec))
+	g.a.m.delegates.invalidate()
 }
 
 // mayDelegate reports whether no other client has anything in the directory that a delegate would have to know.
@@ -196,6 +198,7 @@ func (g registrar) mayDelegate(r *registration) bool {
 
 func (g registrar) delegate(r *registration) {
 	g.a.tx.Set(key1(tableDelegate, r.dir), binary.BigEndian.AppendUint64(nil, r.client))
+	g.a.m.delegates.invalidate()
 }
 
 // delegateNew gives the request's client the delegation of a directory that is being created, if it can. The mkdir does
@@ -338,6 +341,7 @@ func (g registrar) end(r *registration) {
 		g.a.tx.Delete(key1(tableDelegate, r.dir))
 	}
 	g.a.tx.Delete(key2(tableRegistration, r.dir, r.client))
+	g.a.m.delegates.invalidate()
 	g.a.tx.Delete(key2(tableRegisteredBy, r.client, r.dir))
 }
 

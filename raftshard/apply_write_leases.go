@@ -232,17 +232,20 @@ func (s lessor) checkLink(p *dirEntry, v *wire.LinkFile) (*writeLease, error) {
 	case v.Lease.GetNumber() == 0:
 		return nil, nil
 	}
-	l := loadWriteLease(tx, p.dir, client, v.Lease.Number)
+	var l *writeLease
+	d := s.a.m.delegates.get(tx, p.dir)
+	isDelegate := d.client == client && client != 0
+	if !isDelegate || d.hasLeases {
+		l = loadWriteLease(tx, p.dir, client, v.Lease.Number)
+	}
 	if l != nil && v.IfAbsent && l.Version != 0 && !l.Unleased && l.Kind == writelease.WriteOnce && !v.Lease.Deferred {
 		return nil, p.fail(eggs.Conflict, "another client has published the file, and it has lost this name since")
 	}
 	if v.Lease.Deferred || l != nil && !l.Superseded {
 		return l, nil
 	}
-	if l == nil && delegateOf(tx, p.dir) == client {
-		if r := loadRegistration(tx, p.dir, client); r != nil && r.rec.Number == v.Lease.Registration {
-			return nil, nil
-		}
+	if l == nil && isDelegate && d.number == v.Lease.Registration {
+		return nil, nil
 	}
 	return nil, p.fail(eggs.Conflict, "the write lease has ended")
 }
@@ -278,12 +281,8 @@ func (s lessor) linked(p *dirEntry, v *wire.LinkFile, own *writeLease, replaced,
 
 // mayHaveLeases saves most links a scan.
 func (s lessor) mayHaveLeases(dir eggs.InodeID) bool {
-	delegate := delegateOf(s.a.tx, dir)
-	if delegate == 0 {
-		return true
-	}
-	r := loadRegistration(s.a.tx, dir, delegate)
-	return r != nil && r.rec.Leases > 0
+	d := s.a.m.delegates.get(s.a.tx, dir)
+	return d.client == 0 || d.hasLeases
 }
 
 // rebase makes a lease one on a new version. by may be nil.

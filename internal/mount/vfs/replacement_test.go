@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"fmt"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -53,4 +54,16 @@ func TestReplacementReleasesDirectory(t *testing.T) {
 			})
 		})
 	}
+}
+
+// makeDir makes a directory of empty files.
+func (m *testFS) makeDir(parent eggs.InodeID, name string, files int) eggs.InodeID {
+	m.t.Helper()
+	dir, err := m.Mkdir(Caller{PID: 1}, parent, name, 0o755)
+	m.ok(err)
+	for i := range files {
+		_, err := m.Mknod(Caller{PID: 1}, dir.ID, fmt.Sprint("f", i), 0o644, eggs.Special{})
+		m.ok(err)
+	}
+	return dir.ID
 }

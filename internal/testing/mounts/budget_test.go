@@ -40,7 +40,7 @@ func (b budget) mount(n int, writeBehind bool) {
 }
 
 // run has each of the first mounts do n steps. Without a name it checks nothing.
-func (b budget) run(name string, mounts, n int, f step) {
+func (b budget) run(name string, mounts, n int, f step) (all costs) {
 	before, begun, waited := b.counts(), time.Now(), time.Duration(0)
 	b.mu.Lock()
 	for k, m := range b.machines[:mounts] {
@@ -59,13 +59,14 @@ func (b budget) run(name string, mounts, n int, f step) {
 	for i := range each {
 		each[i] = (each[i] - before[i]) / float64(mounts*n)
 	}
-	if len(b.machines) > 1 || b.elected { // queries and keys then differ from run to run
+	if all = each; len(b.machines) > 1 || b.elected { // queries and keys then differ from run to run
 		each, tolerance = each[:3], 0.1
 	}
 	if name != "" {
 		b.table.check(name, tolerance, each)
 	}
 	time.Sleep(3 * time.Second)
+	return all
 }
 
 // dirPerShard returns directories in n different shards.
@@ -104,23 +105,33 @@ func doTask(p *process, dir string) {
 	}
 }
 
+// checkBudget compares the operations of f with one table.
+func checkBudget(t *testing.T, name string, f func(budget)) error {
+	table := openCostTable(name)
+	runBudget(t, table, f)
+	return table.close()
+}
+
+func runBudget(t *testing.T, table *costTable, f func(budget)) {
+	bubble.Run(t, func(t *testing.T) {
+		s := newScenario(t, 1, withLeases, io.Discard)
+		s.cluster.SlowCommits(time.Millisecond)
+		f(budget{scenario: s, table: table})
+		require.NoError(t, s.end())
+	})
+}
+
 // TestBudget compares costs with testdata/budget. A commit that raises one says why.
 func TestBudget(t *testing.T) {
 	needs.Time(t)
 	part := func(name string, f func(budget)) {
-		t.Run(name, func(t *testing.T) {
-			bubble.Run(t, func(t *testing.T) {
-				table := openCostTable(t, name)
-				s := newScenario(t, 1, withLeases, io.Discard)
-				s.cluster.SlowCommits(time.Millisecond)
-				f(budget{scenario: s, table: table})
-				table.close()
-				require.NoError(t, s.end())
-			})
-		})
+		t.Run(name, func(t *testing.T) { require.NoError(t, checkBudget(t, name, f)) })
 	}
 	part("alone", func(b budget) { b.alone(false) })
 	part("write-behind", func(b budget) { b.alone(true) })
+	part("tar", budget.tar)
+	part("jobs", func(b budget) { b.jobs(false) })
+	part("jobs-write-behind", func(b budget) { b.jobs(true) })
 	part("together", budget.together)
 	part("aged", budget.aged)
 	part("failover", budget.afterElection)
@@ -134,18 +145,21 @@ func (b budget) alone(writeBehind bool) {
 	b.run("unlink", 1, 200, on("/once/I", doRemove))
 	b.run("mkdir, parent's shard", 1, 16, on("/once/dI", doMkdir))
 	b.run("rmdir, parent's shard", 1, 16, on("/once/dI", doRemove))
+	b.removeTrees("parent's shard")
 	b.dirPerShard(2)
 	b.run("mkdir, another shard", 1, 64, on("/once/dI", doMkdir))
 	b.run("rmdir, another shard", 1, 64, on("/once/dI", doRemove))
+	b.removeTrees("another shard")
 }
 
 func (b budget) together() {
 	b.mount(8, false)
 	b.run("", 8, 1, on("/once/K", doMkdir))
 	b.run("8 mounts create, own directories", 8, 50, on("/once/K/I", doCreate))
-	b.run("", 8, 15, on("/elsewhere/aK-I", doCreate))
+	b.limitKeys("a create in a small directory", 130, 15, on("/elsewhere/aK-I", doCreate)) // usually about 90
 	b.run("8 mounts create, one large directory", 8, 50, on("/elsewhere/K-I", doCreate))
 	b.run("8 mounts: mkdir and 10 files, own parents", 8, 12, on("/once/K/tI", doTask))
+	b.limitKeys("a mkdir and 10 files under one parent", 275, 12, on("/once/tK-I", doTask))
 }
 
 func (b budget) aged() {

@@ -1,15 +1,13 @@
 package mounts
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
 	"strings"
-	"testing"
-
-	"eggsfs/internal/testing/require"
 )
 
 var update = flag.Bool("update", false, "rewrite the tables of TestBudget")
@@ -24,14 +22,14 @@ const costMargin = 0.25
 
 // costTable is a golden file with a row for each operation.
 type costTable struct {
-	t    *testing.T
+	errs []error
 	path string
 	want string
 	got  strings.Builder
 }
 
-func openCostTable(t *testing.T, name string) *costTable {
-	c := &costTable{t: t, path: filepath.Join("testdata", "budget", name+".txt")}
+func openCostTable(name string) *costTable {
+	c := &costTable{path: filepath.Join("testdata", "budget", name+".txt")}
 	want, _ := os.ReadFile(c.path) // check reports each missing row
 	c.want = string(want)
 	fmt.Fprintf(&c.got, "%48s", "")
@@ -52,13 +50,15 @@ func (c *costTable) check(operation string, tolerance float64, got costs) {
 		var want float64
 		_, err := fmt.Fscan(row, &want)
 		if !*update && (err != nil || math.Abs(cost-want) > max(tolerance*want, costMargin)) {
-			c.t.Errorf("%s: %.2f %s, but %s has %.2f; see make golden", operation, cost, costColumns[i], c.path, want)
+			c.errs = append(c.errs, fmt.Errorf("%s: %.2f %s, but %s has %.2f; see make golden",
+				operation, cost, costColumns[i], c.path, want))
 		}
 	}
 }
 
-func (c *costTable) close() {
+func (c *costTable) close() error {
 	if *update {
-		require.NoError(c.t, os.WriteFile(c.path, []byte(c.got.String()+"\n"), 0o644))
+		return os.WriteFile(c.path, []byte(c.got.String()+"\n"), 0o644)
 	}
+	return errors.Join(c.errs...)
 }

@@ -63,7 +63,6 @@
 //	mixed      all of these at once
 //
 // In all of them, a call fails unexpectedly only on a mount that was killed or silent long enough to be evicted, no
-// call waits much longer than for an eviction, and idle and dead mounts leave no registration. TestCommitsOfTar checks
-// that registrations and exclusive names cost no commit for each file, and TestRequestsOfLeases that write leases cost
-// no request.
+// call waits much longer than for an eviction, and idle and dead mounts leave no registration. TestBudget checks what
+// each operation costs, with one mount and with many.
 package mounts

@@ -57,7 +57,9 @@ func TestMutantsOfSharing(t *testing.T) {
 					p = withLeases
 				}
 				if n++; b.Workload == "tar" {
-					found = checkCommitsOfTar(t, writeOnceDir)
+					if err := checkBudget(t, "tar", budget.tar); err != nil {
+						found = fmt.Errorf("%s: %w", cheapNames, err)
+					}
 				} else {
 					_, found = runScenario(t, s, p, workloads[b.Workload])
 				}

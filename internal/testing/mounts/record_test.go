@@ -57,3 +57,10 @@ func saveRecord(t *testing.T, name, history string) {
 	require.NoError(t, os.MkdirAll(*recordDir, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(*recordDir, name), []byte(text), 0o644))
 }
+
+// requests counts what mounts have sent.
+type requests struct{ commits, queries int }
+
+func (r requests) minus(x requests) requests {
+	return requests{r.commits - x.commits, r.queries - x.queries}
+}
