@@ -62,9 +62,10 @@ func (a *applier) newFacts() *wire.Facts {
 	a.facts = &wire.Facts{
 		Cluster: old.Cluster, Replicas: old.Replicas, RetireAfterNs: old.RetireAfterNs, Version: a.state.Facts,
 		Protocol: old.Protocol, Policies: old.Policies, NoRebalance: old.NoRebalance, ReadsSince: old.ReadsSince,
-		Nodes:  slices.Clone(old.Nodes),
-		Disks:  slices.Clone(old.Disks),
-		Groups: slices.Clone(old.Groups),
+		Removals: old.Removals,
+		Nodes:    slices.Clone(old.Nodes),
+		Disks:    slices.Clone(old.Disks),
+		Groups:   slices.Clone(old.Groups),
 	}
 	return a.facts
 }
@@ -373,6 +374,7 @@ func (a *applier) putCluster(op *wire.PutCluster) *wire.Error {
 func setCluster(f *wire.Facts, c *wire.PutCluster) {
 	f.Cluster, f.Replicas, f.RetireAfterNs, f.Policies = c.Id, c.Replicas, c.RetireAfterNs, c.Policies
 	f.NoRebalance = c.Rebalance == wire.PutCluster_OFF
+	f.Removals = c.Removals
 }
 
 // order returns the id by which the facts' lists are sorted.

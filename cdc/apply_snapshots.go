@@ -173,7 +173,36 @@ func (a *applier) removeSnapshot(r *wire.CdcRequest, op *wire.RemoveSnapshot) *w
 	if op.Routine || s.Expires != 0 && eggs.Time(s.Expires) <= a.now+expiresSoon || a.m.Facts().Cluster == 0 {
 		return nil
 	}
-	return a.putCluster(&wire.PutCluster{Policies: int64(a.now)}) // collectors revisit all that they have postponed
+	if s.Volume == 0 || a.version < wire.ManyFilesVersion {
+		return a.putCluster(&wire.PutCluster{Policies: int64(a.now)}) // collectors revisit all that they have postponed
+	}
+	a.announceRemoval(s.Volume)
+	return nil
+}
+
+const (
+	// maxRemovals bounds the volumes with announced removals, to about 1 KB of the facts.
+	maxRemovals = 64
+	// removalSeenAfter is many rounds of a collector. One that has missed an announcement has its daily visit.
+	removalSeenAfter = eggs.Time(time.Hour)
+)
+
+// announceRemoval has the collectors revisit the directories of a volume.
+func (a *applier) announceRemoval(volume uint64) {
+	c := &wire.PutCluster{}
+	load(a.tx, keyCluster, c)
+	c.Removals = slices.DeleteFunc(c.Removals, func(r *wire.SnapshotRemoval) bool { return r.Volume == volume })
+	c.Removals = append(c.Removals, &wire.SnapshotRemoval{Volume: volume, Time: int64(a.now)})
+	switch {
+	case len(c.Removals) <= maxRemovals:
+	case a.now-eggs.Time(c.Removals[0].Time) > removalSeenAfter:
+		c.Removals = c.Removals[1:]
+	default:
+		c.Policies, c.Removals = int64(a.now), nil
+	}
+	if f, ok := a.set(keyCluster, c); ok {
+		setCluster(f, c)
+	}
 }
 
 // expiresSoon is the remaining life below which the removal of a snapshot is not announced to the collectors. They

@@ -36,7 +36,7 @@ func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID,
 		if err != nil {
 			return nil, failIn("Copy", dir, name, err)
 		}
-		maxWritten = min(maxWritten, int64(f.p.Inline.MaxSize))
+		maxWritten = min(maxWritten, int64(c.inlineLimit(f.p, dir.Shard())))
 		find = func(r share.Range) ([]share.Extent, bool, error) {
 			return share.Find(ctx, c.Query, &job.From, []share.Range{r}, nil)
 		}

@@ -152,7 +152,7 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 	moved := eggs.InodeID(reply.Id)
 	mayBeLink := source.Anchor != 0 || moved != source.Target
 	if d.c.renamesTouch() && !touchedByRename(eggs.InodeID(r.ToDir), moved, mayBeLink) {
-		err = d.c.touchRenamed(ctx, moved)
+		err = d.c.touchRenamed(ctx, moved, r.ToDir)
 	}
 	return false, err
 }

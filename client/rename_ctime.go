@@ -18,7 +18,7 @@ func (c *Client) commitRename(ctx context.Context, v *wire.Rename) error {
 		return err
 	}
 	for _, id := range reply.Results[0].GetRenamed().GetUntouched() {
-		if err := c.touchRenamed(ctx, eggs.InodeID(id)); err != nil {
+		if err := c.touchRenamed(ctx, eggs.InodeID(id), v.Dir); err != nil {
 			return err
 		}
 	}
@@ -30,11 +30,11 @@ func touchedByRename(dir, file eggs.InodeID, isLink bool) bool {
 	return file.Shard() == dir.Shard() && !isLink
 }
 
-// touchRenamed sets the ctime of a file that has been renamed. An error is of Kind Indeterminate, since the caller must
-// not take it for a refusal of the rename.
-func (c *Client) touchRenamed(ctx context.Context, id eggs.InodeID) error {
+// touchRenamed sets the ctime and the directory of a file that has been renamed. An error is of Kind Indeterminate,
+// since the caller must not take it for a refusal of the rename.
+func (c *Client) touchRenamed(ctx context.Context, id eggs.InodeID, dir uint64) error {
 	err := c.onVersion(ctx, id, func(id eggs.InodeID) error {
-		return c.apply(ctx, id, setAttrVerb(&wire.SetAttr{Id: uint64(id), Set: verbs.SetCtime}))
+		return c.apply(ctx, id, setAttrVerb(&wire.SetAttr{Id: uint64(id), Set: verbs.SetCtime, MovedTo: dir}))
 	})
 	if err == nil {
 		return nil

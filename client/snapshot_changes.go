@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"math"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -52,7 +53,7 @@ func (i SnapshotInterval) Changes(ctx context.Context, volume eggs.InodeID, f fu
 		return fail("Changes", volume, "", err)
 	}
 	if i.older.snapshot.Epoch != i.newer.snapshot.Epoch {
-		if err := i.askShards(ctx, volume, f); err != nil {
+		if err := i.askShards(ctx, i.older.snapshot.Epoch, i.newer.snapshot.Epoch, volume, f); err != nil {
 			return fail("Changes", volume, "", err)
 		}
 	}
@@ -65,9 +66,22 @@ func (i SnapshotInterval) Changes(ctx context.Context, volume eggs.InodeID, f fu
 	return nil
 }
 
-func (i SnapshotInterval) askShards(ctx context.Context, volume eggs.InodeID, f func(*wire.InodeChanges) error) error {
+// LaterChanges is Changes for the time from the end of the interval until now. It may omit changes that are made
+// meanwhile. Kind Version before protocol 25.
+func (i SnapshotInterval) LaterChanges(
+	ctx context.Context, volume eggs.InodeID, f func(*wire.InodeChanges) error,
+) error {
+	err := i.Client().checkProtocol(ctx, wire.ManyFilesVersion, "uses protocol %d, and lists of recent changes need %d")
+	if err == nil {
+		err = i.askShards(ctx, i.newer.snapshot.Epoch, math.MaxUint64, volume, f)
+	}
+	return fail("LaterChanges", volume, "", err)
+}
+
+func (i SnapshotInterval) askShards(
+	ctx context.Context, from, to uint64, volume eggs.InodeID, f func(*wire.InodeChanges) error,
+) error {
 	var mu sync.Mutex
-	from, to := i.older.snapshot.Epoch, i.newer.snapshot.Epoch
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(changesParallel)
 	for shard := range uint32(eggs.Shards) {

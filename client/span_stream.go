@@ -36,6 +36,7 @@ func (w *writer) initContent(f effective) {
 	if n := len(f.p.Span); n > 0 {
 		spanMax = int(max(min(f.p.Span[n-1].MaxSize, maxWriteSpan), eggs.PageSize))
 	}
+	f.p.Inline.MaxSize = w.c.inlineLimit(f.p, w.shard)
 	w.content = fileContent{policy: f.p, byDefault: f.defaultSpans}
 	w.spans = spanStream{fileContent: &w.content, w: w, spanMax: spanMax, limit: spanMax}
 }

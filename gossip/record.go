@@ -96,7 +96,8 @@ func (m *meta) encode() []byte {
 	b = appendUint(b, 9, boolInt(m.info.Short))
 	b = appendUint(b, 10, uint64(m.info.Start))
 	b = appendUint(b, 11, uint64(m.info.Epoch))
-	return appendUint(b, 12, boolInt(m.info.Full))
+	b = appendUint(b, 12, boolInt(m.info.Full))
+	return appendUint(b, 13, boolInt(m.info.Low))
 }
 
 func decodeMeta(b []byte) (meta, error) {
@@ -127,6 +128,8 @@ func decodeMeta(b []byte) (meta, error) {
 			m.info.Epoch = int64(v)
 		case 12:
 			m.info.Full = v != 0
+		case 13:
+			m.info.Low = v != 0
 		}
 		return nil
 	})

@@ -18,6 +18,7 @@ type NodeInfo struct {
 	Roles   uint32    // bits: 1 meta, 2 block, 4 upkeep
 	Version string    // of its software
 	Short   bool      // of space for log and state, in its data directory
+	Low     bool      // that space is below the warning level, and no disk shares it
 	Full    bool      // a replica did not fit into its data directory lately
 	Start   int64     // identifies its process; 0 for binaries before protocol 7
 	Epoch   int64     // of its data directory, see package node

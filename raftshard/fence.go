@@ -163,6 +163,9 @@ func (a *apply) createName(p *dirEntry, made *EdgeRecord, v *wire.CreateEdge) (*
 	}
 	replaced := a.linkName(p, made, old)
 	a.touchRenamed(made, 0) // the client knows which files this leaves out
+	if made.Anchor == 0 {
+		a.recordMove(target, uint64(p.dir))
+	}
 	a.updateSubtree(p.dir, p.rec, v.Target, v.Usage)
 	return edgeSeen(made, replaced), nil
 }

@@ -387,6 +387,7 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 	if id == 0 {
 		id = a.constructed
 	}
+	a.recordMove(id, v.MovedTo)
 	if v.KeepAs != "" && !id.IsDir() {
 		a.keep(a.transient.get(a.tx, id), v.KeepAs)
 	}

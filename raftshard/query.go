@@ -31,9 +31,10 @@ const queryOp = "raftshard.Query"
 type query struct {
 	s           *Shard
 	r           statestore.Reader
-	now         eggs.Time // the next entry's time is not before
-	volume      uint64    // the only one whose inodes exist for it; 0: all do
-	maybeUnsent bool      // a file that was asked for by its id is not here, not finished, or has just changed
+	reader      queryReader // r, if the query has a caller
+	now         eggs.Time   // the next entry's time is not before
+	volume      uint64      // the only one whose inodes exist for it; 0: all do
+	maybeUnsent bool        // a file that was asked for by its id is not here, not finished, or has just changed
 	answer      *wire.ShardAnswer
 
 	past       *epochView    // what a query of an epoch reads; otherwise nil
@@ -113,13 +114,16 @@ func (s *Shard) ask(ctx context.Context, q *wire.ShardQuery) (a *query, again bo
 }
 
 // answer reads the state and answers from that.
-func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted) (*query, error) {
+func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted) (_ *query, err error) {
 	view, err := s.group.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer view.Close()
-	a := &query{s: s, r: view, now: s.clock(), volume: q.Confinement.GetVolume(), answer: &wire.ShardAnswer{}}
+	a := &query{s: s, now: s.clock(), volume: q.Confinement.GetVolume(), answer: &wire.ShardAnswer{}}
+	a.reader = queryReader{ctx: ctx, view: view}
+	a.r = &a.reader
+	defer a.reader.end(s.keysRead, &err)
 	if v, ok := view.Get([]byte{tableState}); ok {
 		var st state
 		st.decode(v)
@@ -192,6 +196,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listNarrow(x.ListNarrow)
 	case *wire.ShardQuery_CountSafety:
 		return a.countSafety(x.CountSafety)
+	case *wire.ShardQuery_ListLost:
+		return a.listLost(x.ListLost)
 	case *wire.ShardQuery_ListUnsafe:
 		return a.listUnsafe(x.ListUnsafe)
 	case *wire.ShardQuery_ListColocated:
@@ -429,51 +435,6 @@ func (a *query) listTransient(v *wire.ListTransient) error {
 	}
 	a.answer.Answer = &wire.ShardAnswer_ListTransient{ListTransient: out}
 	return nil
-}
-
-// listDirs lists directories, or those with work for the collector.
-func (a *query) listDirs(v *wire.ListDirs) error {
-	out := &wire.Dirs{}
-	switch {
-	case v.GetLeftBefore() != 0:
-		out = a.leftDirs(v)
-	case v.GetDue():
-		out.Ids, out.End = a.ids(tableDirDue, nil, v.GetAfter(), listLimit(v.GetLimit()))
-	default:
-		out.Ids, out.End = a.ids(tableDirectory, nil, v.GetAfter(), listLimit(v.GetLimit()))
-	}
-	for _, id := range out.Ids {
-		if !v.GetDue() {
-			break
-		}
-		if id, d, err := a.dir(id); err == nil && removed(id, d) && d.Snapshots == 0 && d.Locked == 0 {
-			at := dirAttr(a.r, id, d)
-			out.Empty = append(out.Empty, &wire.Attr{
-				Id: at.Id, Ctime: at.Ctime, LastOwner: at.LastOwner, Released: at.Released, Policies: at.Policies,
-				Presences: a.epochs().directoryPresences(a.r, id, d),
-			})
-		}
-	}
-	a.answer.Answer = &wire.ShardAnswer_ListDirs{ListDirs: out}
-	return nil
-}
-
-// leftDirs lists directories in which the collector had nothing to do before a time that has come. Those of one time
-// are in one answer.
-func (a *query) leftDirs(v *wire.ListDirs) *wire.Dirs {
-	out := &wire.Dirs{End: true, Next: v.GetAfter()}
-	limit, before := listLimit(v.GetLimit()), max(v.GetLeftBefore(), int64(a.now)) // as in listTransient
-	a.r.Scan(key1(tableDirLeft, v.GetAfter()+1), key1(tableDirLeft, before), false,
-		func(k, _ []byte) bool {
-			left := u64(k[1:])
-			if len(out.Ids) >= limit && left != out.Next {
-				out.End = false
-				return false
-			}
-			out.Ids, out.Next = append(out.Ids, u64(k[9:])), left
-			return true
-		})
-	return out
 }
 
 // filesOnDisk lists files with blocks on a disk, and how many each.

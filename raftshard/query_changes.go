@@ -7,6 +7,7 @@ import (
 	"crypto/cipher"
 	"crypto/sha256"
 	"fmt"
+	"math"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -23,7 +24,7 @@ const changesPerPage = 1000
 func (a *query) listChanges(v *wire.ListChanges) error {
 	epochs := a.epochs()
 	for _, epoch := range []uint64{v.GetFrom(), v.GetTo()} {
-		if _, pinned := epochs.start(epoch); !pinned {
+		if _, pinned := epochs.start(epoch); !pinned && epoch != math.MaxUint64 {
 			return fail(eggs.Stale, 0, "", fmt.Sprintf("no snapshot pins epoch %d", epoch))
 		}
 	}
@@ -38,7 +39,7 @@ func (a *query) listChanges(v *wire.ListChanges) error {
 			cursors.Decrypt(end[1:], v.Cursor)
 		}
 		if epoch := u64(end[1:]); epoch < v.From || epoch >= v.To {
-			return fail(eggs.Invalid, 0, "", "the cursor is not one of this list, or the cluster key has been replaced")
+			return fail(eggs.Invalid, 0, "", foreignCursor)
 		}
 	}
 	var keys [][]byte
@@ -61,6 +62,8 @@ func (a *query) listChanges(v *wire.ListChanges) error {
 	a.answer.Answer = &wire.ShardAnswer_ListChanges{ListChanges: list.out}
 	return nil
 }
+
+const foreignCursor = "the cursor is not one of this list, or the cluster key has been replaced"
 
 // cursorCipher encrypts the epoch and the inode at which a page ends, since that inode may be another volume's. The
 // secret is the cookie of a directory, which no client ever gets.
@@ -108,6 +111,7 @@ func (l changeList) addFile(id eggs.InodeID) {
 	case cmp.Or(was.Anchor, is.GetAnchor()) != 0: // also at its first link, whose anchor did not exist at from
 		l.out.Anchors = append(l.out.Anchors, cmp.Or(was.Anchor, is.GetAnchor()))
 	default:
-		l.out.Files, l.out.FirstDirs = append(l.out.Files, uint64(id)), append(l.out.FirstDirs, present.FirstDir)
+		l.out.Files = append(l.out.Files, uint64(id))
+		l.out.FirstDirs = append(l.out.FirstDirs, cmp.Or(is, present).FirstDir)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/model/verbs"
 	"eggsfs/wire"
 )
 
@@ -147,6 +148,24 @@ func (w *randomShard) checkChanges() {
 					w.t.Fatalf("from epoch %d to %d this change is not listed:\n%v\n%v", from, to, a, b)
 				}
 			}
+		}
+	}
+}
+
+// TestMovedFileRecordsDirectory: replicas of protocol 24 must store the same bytes.
+func TestMovedFileRecordsDirectory(t *testing.T) {
+	other := uint64(eggs.MakeInodeID(eggs.KindDirectory, 77))
+	for version, want := range map[uint32]uint64{wire.ManyFilesVersion - 1: uint64(eggs.Root), wire.ManyFilesVersion: other} {
+		b := newBench(t)
+		apply := func(v *wire.Verb) *wire.ShardReply {
+			return b.g.apply(encode(&wire.ShardEntry{Version: version, Request: b.request(v)})).(*wire.ShardReply)
+		}
+		id := apply(symlinkVerb(uint64(eggs.Root), "a")).Results[0].GetSymlinkMade().Id
+		apply(&wire.Verb{Verb: &wire.Verb_SetAttr{SetAttr: &wire.SetAttr{Id: id, Set: verbs.SetCtime, MovedTo: other}}})
+		view := b.g.mem.View()
+		f, _ := load[FileRecord](view, key1(tableFile, id))
+		if view.Close(); f.FirstDir != want {
+			t.Errorf("at protocol %d the directory is %x", version, f.FirstDir)
 		}
 	}
 }

@@ -38,3 +38,14 @@ func (a *apply) renamed(reported int64, moved ...*EdgeRecord) *wire.Result {
 	}
 	return &wire.Result{Result: &wire.Result_Renamed{Renamed: &wire.Renamed{Untouched: untouched}}}
 }
+
+// recordMove updates the directory that a file of this shard records. It is only a hint, which its readers verify.
+func (a *apply) recordMove(id eggs.InodeID, dir uint64) {
+	if a.entry.Version < wire.ManyFilesVersion || !eggs.InodeID(dir).IsDir() || id.IsDir() || id.Shard() != a.m.shard {
+		return
+	}
+	if f := a.files.get(a.tx, id); f != nil {
+		f.FirstDir = dir
+		a.files.touch(a.tx, id)
+	}
+}

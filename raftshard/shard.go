@@ -69,6 +69,8 @@ type Config struct {
 
 	// Evicted is called for each registration that this leader ends because its client does not respond. May be nil.
 	Evicted func(client uint64, p *wire.Process)
+	// KeysRead is called with the context of each query, and the number of keys that it has read. May be nil.
+	KeysRead func(ctx context.Context, keys int)
 
 	Holders Holders // nil: no directory is leased, and no client is recalled or evicted
 
@@ -105,6 +107,7 @@ type Shard struct {
 	clock    func() eggs.Time
 	logger   *slog.Logger
 	evicted  func(client uint64, p *wire.Process)
+	keysRead func(context.Context, int)
 	version  func() uint32
 	topology func() safety.Topology
 	writable func(eggs.DiskID) bool
@@ -128,8 +131,8 @@ func New(c Config) *Shard {
 	s := &Shard{
 		id: c.Shard, group: c.Group, machine: c.Machine, key: c.Key, blocks: c.Blocks,
 		clock: c.Clock, logger: c.Logger, holders: c.Holders, topology: c.Topology, writable: c.Writable,
-		evicted: c.Evicted,
-		peers:   c.Peers, notingReads: make(chan struct{}, 1),
+		evicted: c.Evicted, keysRead: c.KeysRead,
+		peers: c.Peers, notingReads: make(chan struct{}, 1),
 	}
 	if s.peers == nil {
 		s.peers = noPeers

@@ -1786,6 +1786,7 @@ type PutCluster struct {
 	Policies      int64                  `protobuf:"varint,4,opt,name=policies,proto3" json:"policies,omitempty"`                                       // when a policy was last set, by the setter's clock: retained snapshots may be due
 	Lineage       *Lineage               `protobuf:"bytes,5,opt,name=lineage,proto3" json:"lineage,omitempty"`                                          // only in the record, where a restore writes it; ignored in a request
 	Rebalance     PutCluster_Rebalance   `protobuf:"varint,6,opt,name=rebalance,proto3,enum=eggs.wire.PutCluster_Rebalance" json:"rebalance,omitempty"` // whether blocks move from full disks to empty ones; the default is on. Since version 10
+	Removals      []*SnapshotRemoval     `protobuf:"bytes,7,rep,name=removals,proto3" json:"removals,omitempty"`                                        // only in the record: the latest ones, oldest first. Since version 25
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1862,6 +1863,66 @@ func (x *PutCluster) GetRebalance() PutCluster_Rebalance {
 	return PutCluster_UNSET
 }
 
+func (x *PutCluster) GetRemovals() []*SnapshotRemoval {
+	if x != nil {
+		return x.Removals
+	}
+	return nil
+}
+
+// SnapshotRemoval says when a snapshot in a volume was last removed, so that its old versions may be due.
+type SnapshotRemoval struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        uint64                 `protobuf:"fixed64,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Time          int64                  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotRemoval) Reset() {
+	*x = SnapshotRemoval{}
+	mi := &file_wire_cdc_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotRemoval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotRemoval) ProtoMessage() {}
+
+func (x *SnapshotRemoval) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotRemoval.ProtoReflect.Descriptor instead.
+func (*SnapshotRemoval) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *SnapshotRemoval) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *SnapshotRemoval) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 // Lineage describes the clusters from which a restored cluster descends. It is immutable.
 type Lineage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1875,7 +1936,7 @@ type Lineage struct {
 
 func (x *Lineage) Reset() {
 	*x = Lineage{}
-	mi := &file_wire_cdc_proto_msgTypes[15]
+	mi := &file_wire_cdc_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1887,7 +1948,7 @@ func (x *Lineage) String() string {
 func (*Lineage) ProtoMessage() {}
 
 func (x *Lineage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[15]
+	mi := &file_wire_cdc_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1900,7 +1961,7 @@ func (x *Lineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
 func (*Lineage) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{15}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Lineage) GetAncestors() []uint64 {
@@ -1943,7 +2004,7 @@ type PutKey struct {
 
 func (x *PutKey) Reset() {
 	*x = PutKey{}
-	mi := &file_wire_cdc_proto_msgTypes[16]
+	mi := &file_wire_cdc_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2016,7 @@ func (x *PutKey) String() string {
 func (*PutKey) ProtoMessage() {}
 
 func (x *PutKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[16]
+	mi := &file_wire_cdc_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1968,7 +2029,7 @@ func (x *PutKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutKey.ProtoReflect.Descriptor instead.
 func (*PutKey) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{16}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PutKey) GetKey() *KeyFact {
@@ -2000,7 +2061,7 @@ type KeyFact struct {
 
 func (x *KeyFact) Reset() {
 	*x = KeyFact{}
-	mi := &file_wire_cdc_proto_msgTypes[17]
+	mi := &file_wire_cdc_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2073,7 @@ func (x *KeyFact) String() string {
 func (*KeyFact) ProtoMessage() {}
 
 func (x *KeyFact) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[17]
+	mi := &file_wire_cdc_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2086,7 @@ func (x *KeyFact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyFact.ProtoReflect.Descriptor instead.
 func (*KeyFact) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{17}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *KeyFact) GetId() uint64 {
@@ -2097,7 +2158,7 @@ type CdcQuery struct {
 
 func (x *CdcQuery) Reset() {
 	*x = CdcQuery{}
-	mi := &file_wire_cdc_proto_msgTypes[18]
+	mi := &file_wire_cdc_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2170,7 @@ func (x *CdcQuery) String() string {
 func (*CdcQuery) ProtoMessage() {}
 
 func (x *CdcQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[18]
+	mi := &file_wire_cdc_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2183,7 @@ func (x *CdcQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcQuery.ProtoReflect.Descriptor instead.
 func (*CdcQuery) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{18}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CdcQuery) GetQuery() isCdcQuery_Query {
@@ -2272,7 +2333,7 @@ type ListVolumes struct {
 
 func (x *ListVolumes) Reset() {
 	*x = ListVolumes{}
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2345,7 @@ func (x *ListVolumes) String() string {
 func (*ListVolumes) ProtoMessage() {}
 
 func (x *ListVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2297,7 +2358,7 @@ func (x *ListVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumes.ProtoReflect.Descriptor instead.
 func (*ListVolumes) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
 }
 
 type CdcAnswer struct {
@@ -2318,7 +2379,7 @@ type CdcAnswer struct {
 
 func (x *CdcAnswer) Reset() {
 	*x = CdcAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2330,7 +2391,7 @@ func (x *CdcAnswer) String() string {
 func (*CdcAnswer) ProtoMessage() {}
 
 func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2343,7 +2404,7 @@ func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcAnswer.ProtoReflect.Descriptor instead.
 func (*CdcAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CdcAnswer) GetError() *Error {
@@ -2426,7 +2487,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2438,7 +2499,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2451,7 +2512,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListKeys) GetIds() []uint64 {
@@ -2472,7 +2533,7 @@ type GetFacts struct {
 
 func (x *GetFacts) Reset() {
 	*x = GetFacts{}
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2484,7 +2545,7 @@ func (x *GetFacts) String() string {
 func (*GetFacts) ProtoMessage() {}
 
 func (x *GetFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2497,7 +2558,7 @@ func (x *GetFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFacts.ProtoReflect.Descriptor instead.
 func (*GetFacts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetFacts) GetDeltas() bool {
@@ -2529,7 +2590,7 @@ type FactsDelta struct {
 
 func (x *FactsDelta) Reset() {
 	*x = FactsDelta{}
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2602,7 @@ func (x *FactsDelta) String() string {
 func (*FactsDelta) ProtoMessage() {}
 
 func (x *FactsDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2615,7 @@ func (x *FactsDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FactsDelta.ProtoReflect.Descriptor instead.
 func (*FactsDelta) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FactsDelta) GetDigest() []byte {
@@ -2605,13 +2666,14 @@ type Facts struct {
 	Policies      int64                  `protobuf:"varint,9,opt,name=policies,proto3" json:"policies,omitempty"`
 	NoRebalance   bool                   `protobuf:"varint,10,opt,name=no_rebalance,json=noRebalance,proto3" json:"no_rebalance,omitempty"` // since version 10
 	ReadsSince    int64                  `protobuf:"varint,11,opt,name=reads_since,json=readsSince,proto3" json:"reads_since,omitempty"`    // when the cluster reached version 22, or was restored: it has recorded reads since
+	Removals      []*SnapshotRemoval     `protobuf:"bytes,12,rep,name=removals,proto3" json:"removals,omitempty"`                           // since version 25
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2685,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2698,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Facts) GetCluster() uint64 {
@@ -2716,6 +2778,13 @@ func (x *Facts) GetReadsSince() int64 {
 	return 0
 }
 
+func (x *Facts) GetRemovals() []*SnapshotRemoval {
+	if x != nil {
+		return x.Removals
+	}
+	return nil
+}
+
 type GetParent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -2725,7 +2794,7 @@ type GetParent struct {
 
 func (x *GetParent) Reset() {
 	*x = GetParent{}
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +2806,7 @@ func (x *GetParent) String() string {
 func (*GetParent) ProtoMessage() {}
 
 func (x *GetParent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +2819,7 @@ func (x *GetParent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetParent.ProtoReflect.Descriptor instead.
 func (*GetParent) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetParent) GetDir() uint64 {
@@ -2768,7 +2837,7 @@ type CdcStat struct {
 
 func (x *CdcStat) Reset() {
 	*x = CdcStat{}
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2780,7 +2849,7 @@ func (x *CdcStat) String() string {
 func (*CdcStat) ProtoMessage() {}
 
 func (x *CdcStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2793,7 +2862,7 @@ func (x *CdcStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStat.ProtoReflect.Descriptor instead.
 func (*CdcStat) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
 }
 
 type CdcStatAnswer struct {
@@ -2810,7 +2879,7 @@ type CdcStatAnswer struct {
 
 func (x *CdcStatAnswer) Reset() {
 	*x = CdcStatAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2822,7 +2891,7 @@ func (x *CdcStatAnswer) String() string {
 func (*CdcStatAnswer) ProtoMessage() {}
 
 func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2835,7 +2904,7 @@ func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStatAnswer.ProtoReflect.Descriptor instead.
 func (*CdcStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CdcStatAnswer) GetRunning() uint64 {
@@ -2903,7 +2972,7 @@ type CdcEntry struct {
 
 func (x *CdcEntry) Reset() {
 	*x = CdcEntry{}
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +2984,7 @@ func (x *CdcEntry) String() string {
 func (*CdcEntry) ProtoMessage() {}
 
 func (x *CdcEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +2997,7 @@ func (x *CdcEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcEntry.ProtoReflect.Descriptor instead.
 func (*CdcEntry) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CdcEntry) GetClock() int64 {
@@ -3025,7 +3094,7 @@ type CdcDone struct {
 
 func (x *CdcDone) Reset() {
 	*x = CdcDone{}
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +3106,7 @@ func (x *CdcDone) String() string {
 func (*CdcDone) ProtoMessage() {}
 
 func (x *CdcDone) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +3119,7 @@ func (x *CdcDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcDone.ProtoReflect.Descriptor instead.
 func (*CdcDone) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CdcDone) GetTransaction() uint64 {
@@ -3083,7 +3152,7 @@ type CdcTransaction struct {
 
 func (x *CdcTransaction) Reset() {
 	*x = CdcTransaction{}
-	mi := &file_wire_cdc_proto_msgTypes[30]
+	mi := &file_wire_cdc_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3095,7 +3164,7 @@ func (x *CdcTransaction) String() string {
 func (*CdcTransaction) ProtoMessage() {}
 
 func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[30]
+	mi := &file_wire_cdc_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3108,7 +3177,7 @@ func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcTransaction.ProtoReflect.Descriptor instead.
 func (*CdcTransaction) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CdcTransaction) GetRequest() *CdcRequest {
@@ -3178,7 +3247,7 @@ type CdcState struct {
 
 func (x *CdcState) Reset() {
 	*x = CdcState{}
-	mi := &file_wire_cdc_proto_msgTypes[31]
+	mi := &file_wire_cdc_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3190,7 +3259,7 @@ func (x *CdcState) String() string {
 func (*CdcState) ProtoMessage() {}
 
 func (x *CdcState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[31]
+	mi := &file_wire_cdc_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3203,7 +3272,7 @@ func (x *CdcState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcState.ProtoReflect.Descriptor instead.
 func (*CdcState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{31}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CdcState) GetVersion() uint32 {
@@ -3289,7 +3358,7 @@ type SnapshotState struct {
 
 func (x *SnapshotState) Reset() {
 	*x = SnapshotState{}
-	mi := &file_wire_cdc_proto_msgTypes[32]
+	mi := &file_wire_cdc_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3370,7 @@ func (x *SnapshotState) String() string {
 func (*SnapshotState) ProtoMessage() {}
 
 func (x *SnapshotState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[32]
+	mi := &file_wire_cdc_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3383,7 @@ func (x *SnapshotState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotState.ProtoReflect.Descriptor instead.
 func (*SnapshotState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{32}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SnapshotState) GetEpoch() uint64 {
@@ -3520,7 +3589,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\blearners\x18\x03 \x03(\x06R\blearners\x12\x18\n" +
 	"\aleaving\x18\x04 \x03(\x06R\aleaving\x12\x16\n" +
 	"\x06leader\x18\x05 \x01(\x06R\x06leader\x12\x18\n" +
-	"\aversion\x18\x06 \x01(\x04R\aversion\"\x92\x02\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\"\xca\x02\n" +
 	"\n" +
 	"PutCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
@@ -3528,11 +3597,15 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x0fretire_after_ns\x18\x03 \x01(\x03R\rretireAfterNs\x12\x1a\n" +
 	"\bpolicies\x18\x04 \x01(\x03R\bpolicies\x12,\n" +
 	"\alineage\x18\x05 \x01(\v2\x12.eggs.wire.LineageR\alineage\x12=\n" +
-	"\trebalance\x18\x06 \x01(\x0e2\x1f.eggs.wire.PutCluster.RebalanceR\trebalance\"'\n" +
+	"\trebalance\x18\x06 \x01(\x0e2\x1f.eggs.wire.PutCluster.RebalanceR\trebalance\x126\n" +
+	"\bremovals\x18\a \x03(\v2\x1a.eggs.wire.SnapshotRemovalR\bremovals\"'\n" +
 	"\tRebalance\x12\t\n" +
 	"\x05UNSET\x10\x00\x12\x06\n" +
 	"\x02ON\x10\x01\x12\a\n" +
-	"\x03OFF\x10\x02\"q\n" +
+	"\x03OFF\x10\x02\"=\n" +
+	"\x0fSnapshotRemoval\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"q\n" +
 	"\aLineage\x12\x1c\n" +
 	"\tancestors\x18\x01 \x03(\x06R\tancestors\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x14\n" +
@@ -3589,7 +3662,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
 	"disk_edits\x18\x04 \x03(\rR\tdiskEdits\x12\x1f\n" +
 	"\vgroup_edits\x18\x05 \x03(\rR\n" +
-	"groupEdits\"\x81\x03\n" +
+	"groupEdits\"\xb9\x03\n" +
 	"\x05Facts\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12\x18\n" +
@@ -3603,7 +3676,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\fno_rebalance\x18\n" +
 	" \x01(\bR\vnoRebalance\x12\x1f\n" +
 	"\vreads_since\x18\v \x01(\x03R\n" +
-	"readsSince\"\x1d\n" +
+	"readsSince\x126\n" +
+	"\bremovals\x18\f \x03(\v2\x1a.eggs.wire.SnapshotRemovalR\bremovals\"\x1d\n" +
 	"\tGetParent\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\t\n" +
 	"\aCdcStat\"\xbf\x01\n" +
@@ -3673,7 +3747,7 @@ func file_wire_cdc_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_cdc_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_wire_cdc_proto_goTypes = []any{
 	(PutCluster_Rebalance)(0),  // 0: eggs.wire.PutCluster.Rebalance
 	(*CdcRequest)(nil),         // 1: eggs.wire.CdcRequest
@@ -3691,128 +3765,131 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*DiskFact)(nil),           // 13: eggs.wire.DiskFact
 	(*PutReplicas)(nil),        // 14: eggs.wire.PutReplicas
 	(*PutCluster)(nil),         // 15: eggs.wire.PutCluster
-	(*Lineage)(nil),            // 16: eggs.wire.Lineage
-	(*PutKey)(nil),             // 17: eggs.wire.PutKey
-	(*KeyFact)(nil),            // 18: eggs.wire.KeyFact
-	(*CdcQuery)(nil),           // 19: eggs.wire.CdcQuery
-	(*ListVolumes)(nil),        // 20: eggs.wire.ListVolumes
-	(*CdcAnswer)(nil),          // 21: eggs.wire.CdcAnswer
-	(*ListKeys)(nil),           // 22: eggs.wire.ListKeys
-	(*GetFacts)(nil),           // 23: eggs.wire.GetFacts
-	(*FactsDelta)(nil),         // 24: eggs.wire.FactsDelta
-	(*Facts)(nil),              // 25: eggs.wire.Facts
-	(*GetParent)(nil),          // 26: eggs.wire.GetParent
-	(*CdcStat)(nil),            // 27: eggs.wire.CdcStat
-	(*CdcStatAnswer)(nil),      // 28: eggs.wire.CdcStatAnswer
-	(*CdcEntry)(nil),           // 29: eggs.wire.CdcEntry
-	(*CdcDone)(nil),            // 30: eggs.wire.CdcDone
-	(*CdcTransaction)(nil),     // 31: eggs.wire.CdcTransaction
-	(*CdcState)(nil),           // 32: eggs.wire.CdcState
-	(*SnapshotState)(nil),      // 33: eggs.wire.SnapshotState
-	(*OpenSession)(nil),        // 34: eggs.wire.OpenSession
-	(*DeleteVersion)(nil),      // 35: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 36: eggs.wire.SetObjectLock
-	(*LinkFile)(nil),           // 37: eggs.wire.LinkFile
-	(*AnchorFile)(nil),         // 38: eggs.wire.AnchorFile
-	(*AddLink)(nil),            // 39: eggs.wire.AddLink
-	(*MakeSnapshot)(nil),       // 40: eggs.wire.MakeSnapshot
-	(*RemoveSnapshot)(nil),     // 41: eggs.wire.RemoveSnapshot
-	(*HoldSnapshot)(nil),       // 42: eggs.wire.HoldSnapshot
-	(*SnapshotSchedule)(nil),   // 43: eggs.wire.SnapshotSchedule
-	(*PutMirror)(nil),          // 44: eggs.wire.PutMirror
-	(*RegistrationId)(nil),     // 45: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 46: eggs.wire.Confinement
-	(*Actor)(nil),              // 47: eggs.wire.Actor
-	(*Error)(nil),              // 48: eggs.wire.Error
-	(*Stub)(nil),               // 49: eggs.wire.Stub
-	(*EndedLink)(nil),          // 50: eggs.wire.EndedLink
-	(*NamedSnapshot)(nil),      // 51: eggs.wire.NamedSnapshot
-	(*Mirror)(nil),             // 52: eggs.wire.Mirror
-	(*Link)(nil),               // 53: eggs.wire.Link
-	(*Delegate)(nil),           // 54: eggs.wire.Delegate
-	(*Policies)(nil),           // 55: eggs.wire.Policies
-	(*NamedValue)(nil),         // 56: eggs.wire.NamedValue
-	(*ObjectLock)(nil),         // 57: eggs.wire.ObjectLock
-	(*Clearance)(nil),          // 58: eggs.wire.Clearance
-	(*CheckShard)(nil),         // 59: eggs.wire.CheckShard
-	(*ListNamedSnapshots)(nil), // 60: eggs.wire.ListNamedSnapshots
-	(*ListMirrors)(nil),        // 61: eggs.wire.ListMirrors
-	(*Faults)(nil),             // 62: eggs.wire.Faults
-	(*SnapshotCatalog)(nil),    // 63: eggs.wire.SnapshotCatalog
+	(*SnapshotRemoval)(nil),    // 16: eggs.wire.SnapshotRemoval
+	(*Lineage)(nil),            // 17: eggs.wire.Lineage
+	(*PutKey)(nil),             // 18: eggs.wire.PutKey
+	(*KeyFact)(nil),            // 19: eggs.wire.KeyFact
+	(*CdcQuery)(nil),           // 20: eggs.wire.CdcQuery
+	(*ListVolumes)(nil),        // 21: eggs.wire.ListVolumes
+	(*CdcAnswer)(nil),          // 22: eggs.wire.CdcAnswer
+	(*ListKeys)(nil),           // 23: eggs.wire.ListKeys
+	(*GetFacts)(nil),           // 24: eggs.wire.GetFacts
+	(*FactsDelta)(nil),         // 25: eggs.wire.FactsDelta
+	(*Facts)(nil),              // 26: eggs.wire.Facts
+	(*GetParent)(nil),          // 27: eggs.wire.GetParent
+	(*CdcStat)(nil),            // 28: eggs.wire.CdcStat
+	(*CdcStatAnswer)(nil),      // 29: eggs.wire.CdcStatAnswer
+	(*CdcEntry)(nil),           // 30: eggs.wire.CdcEntry
+	(*CdcDone)(nil),            // 31: eggs.wire.CdcDone
+	(*CdcTransaction)(nil),     // 32: eggs.wire.CdcTransaction
+	(*CdcState)(nil),           // 33: eggs.wire.CdcState
+	(*SnapshotState)(nil),      // 34: eggs.wire.SnapshotState
+	(*OpenSession)(nil),        // 35: eggs.wire.OpenSession
+	(*DeleteVersion)(nil),      // 36: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 37: eggs.wire.SetObjectLock
+	(*LinkFile)(nil),           // 38: eggs.wire.LinkFile
+	(*AnchorFile)(nil),         // 39: eggs.wire.AnchorFile
+	(*AddLink)(nil),            // 40: eggs.wire.AddLink
+	(*MakeSnapshot)(nil),       // 41: eggs.wire.MakeSnapshot
+	(*RemoveSnapshot)(nil),     // 42: eggs.wire.RemoveSnapshot
+	(*HoldSnapshot)(nil),       // 43: eggs.wire.HoldSnapshot
+	(*SnapshotSchedule)(nil),   // 44: eggs.wire.SnapshotSchedule
+	(*PutMirror)(nil),          // 45: eggs.wire.PutMirror
+	(*RegistrationId)(nil),     // 46: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 47: eggs.wire.Confinement
+	(*Actor)(nil),              // 48: eggs.wire.Actor
+	(*Error)(nil),              // 49: eggs.wire.Error
+	(*Stub)(nil),               // 50: eggs.wire.Stub
+	(*EndedLink)(nil),          // 51: eggs.wire.EndedLink
+	(*NamedSnapshot)(nil),      // 52: eggs.wire.NamedSnapshot
+	(*Mirror)(nil),             // 53: eggs.wire.Mirror
+	(*Link)(nil),               // 54: eggs.wire.Link
+	(*Delegate)(nil),           // 55: eggs.wire.Delegate
+	(*Policies)(nil),           // 56: eggs.wire.Policies
+	(*NamedValue)(nil),         // 57: eggs.wire.NamedValue
+	(*ObjectLock)(nil),         // 58: eggs.wire.ObjectLock
+	(*Clearance)(nil),          // 59: eggs.wire.Clearance
+	(*CheckShard)(nil),         // 60: eggs.wire.CheckShard
+	(*ListNamedSnapshots)(nil), // 61: eggs.wire.ListNamedSnapshots
+	(*ListMirrors)(nil),        // 62: eggs.wire.ListMirrors
+	(*Faults)(nil),             // 63: eggs.wire.Faults
+	(*SnapshotCatalog)(nil),    // 64: eggs.wire.SnapshotCatalog
 }
 var file_wire_cdc_proto_depIdxs = []int32{
-	34, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
+	35, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
 	3,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
 	4,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
 	5,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
 	8,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
 	6,  // 5: eggs.wire.CdcRequest.rename_directory:type_name -> eggs.wire.RenameDirectory
 	7,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
-	35, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
-	36, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	37, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
-	38, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
-	39, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
+	36, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
+	37, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	38, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
+	39, // 10: eggs.wire.CdcRequest.anchor_file:type_name -> eggs.wire.AnchorFile
+	40, // 11: eggs.wire.CdcRequest.add_link:type_name -> eggs.wire.AddLink
 	9,  // 12: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
 	12, // 13: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
 	14, // 14: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
 	11, // 15: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
 	15, // 16: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
-	17, // 17: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	40, // 18: eggs.wire.CdcRequest.make_snapshot:type_name -> eggs.wire.MakeSnapshot
-	41, // 19: eggs.wire.CdcRequest.remove_snapshot:type_name -> eggs.wire.RemoveSnapshot
-	42, // 20: eggs.wire.CdcRequest.hold_snapshot:type_name -> eggs.wire.HoldSnapshot
-	43, // 21: eggs.wire.CdcRequest.schedule_snapshots:type_name -> eggs.wire.SnapshotSchedule
-	44, // 22: eggs.wire.CdcRequest.put_mirror:type_name -> eggs.wire.PutMirror
-	45, // 23: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	46, // 24: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
-	47, // 25: eggs.wire.CdcRequest.actor:type_name -> eggs.wire.Actor
-	48, // 26: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	49, // 27: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
-	50, // 28: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
-	51, // 29: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
-	52, // 30: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
-	53, // 31: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
-	54, // 32: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	55, // 33: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
-	56, // 34: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
-	57, // 35: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	58, // 36: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
+	18, // 17: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
+	41, // 18: eggs.wire.CdcRequest.make_snapshot:type_name -> eggs.wire.MakeSnapshot
+	42, // 19: eggs.wire.CdcRequest.remove_snapshot:type_name -> eggs.wire.RemoveSnapshot
+	43, // 20: eggs.wire.CdcRequest.hold_snapshot:type_name -> eggs.wire.HoldSnapshot
+	44, // 21: eggs.wire.CdcRequest.schedule_snapshots:type_name -> eggs.wire.SnapshotSchedule
+	45, // 22: eggs.wire.CdcRequest.put_mirror:type_name -> eggs.wire.PutMirror
+	46, // 23: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	47, // 24: eggs.wire.CdcRequest.confinement:type_name -> eggs.wire.Confinement
+	48, // 25: eggs.wire.CdcRequest.actor:type_name -> eggs.wire.Actor
+	49, // 26: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	50, // 27: eggs.wire.CdcReply.stub:type_name -> eggs.wire.Stub
+	51, // 28: eggs.wire.CdcReply.ended_links:type_name -> eggs.wire.EndedLink
+	52, // 29: eggs.wire.CdcReply.snapshot:type_name -> eggs.wire.NamedSnapshot
+	53, // 30: eggs.wire.CdcReply.mirror:type_name -> eggs.wire.Mirror
+	54, // 31: eggs.wire.CdcReply.new_places:type_name -> eggs.wire.Link
+	55, // 32: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	56, // 33: eggs.wire.Mkdir.new_volume:type_name -> eggs.wire.Policies
+	57, // 34: eggs.wire.Mkdir.xattrs:type_name -> eggs.wire.NamedValue
+	58, // 35: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	59, // 36: eggs.wire.HardUnlink.clearance:type_name -> eggs.wire.Clearance
 	10, // 37: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
 	13, // 38: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 39: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	17, // 39: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
 	0,  // 40: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	18, // 41: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	23, // 42: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	26, // 43: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	27, // 44: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	59, // 45: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	22, // 46: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	20, // 47: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
-	60, // 48: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
-	61, // 49: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
-	46, // 50: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
-	48, // 51: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	25, // 52: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	28, // 53: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	62, // 54: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	18, // 55: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	24, // 56: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	63, // 57: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
-	52, // 58: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
-	10, // 59: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 60: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 61: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	1,  // 62: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	30, // 63: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 64: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 65: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	33, // 66: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	16, // 41: eggs.wire.PutCluster.removals:type_name -> eggs.wire.SnapshotRemoval
+	19, // 42: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	24, // 43: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	27, // 44: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	28, // 45: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	60, // 46: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	23, // 47: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	21, // 48: eggs.wire.CdcQuery.list_volumes:type_name -> eggs.wire.ListVolumes
+	61, // 49: eggs.wire.CdcQuery.list_named_snapshots:type_name -> eggs.wire.ListNamedSnapshots
+	62, // 50: eggs.wire.CdcQuery.list_mirrors:type_name -> eggs.wire.ListMirrors
+	47, // 51: eggs.wire.CdcQuery.confinement:type_name -> eggs.wire.Confinement
+	49, // 52: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	26, // 53: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	29, // 54: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	63, // 55: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	19, // 56: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	25, // 57: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	64, // 58: eggs.wire.CdcAnswer.catalog:type_name -> eggs.wire.SnapshotCatalog
+	53, // 59: eggs.wire.CdcAnswer.mirrors:type_name -> eggs.wire.Mirror
+	10, // 60: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 61: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 62: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	16, // 63: eggs.wire.Facts.removals:type_name -> eggs.wire.SnapshotRemoval
+	1,  // 64: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	31, // 65: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 66: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 67: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	34, // 68: eggs.wire.CdcState.snapshots:type_name -> eggs.wire.SnapshotState
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -3850,7 +3927,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_ScheduleSnapshots)(nil),
 		(*CdcRequest_PutMirror)(nil),
 	}
-	file_wire_cdc_proto_msgTypes[18].OneofWrappers = []any{
+	file_wire_cdc_proto_msgTypes[19].OneofWrappers = []any{
 		(*CdcQuery_GetFacts)(nil),
 		(*CdcQuery_GetParent)(nil),
 		(*CdcQuery_CdcStat)(nil),
@@ -3866,7 +3943,7 @@ func file_wire_cdc_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cdc_proto_rawDesc), len(file_wire_cdc_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -200,6 +200,7 @@ type Mirror struct {
 	BaseTime      int64  `protobuf:"varint,18,opt,name=base_time,json=baseTime,proto3" json:"base_time,omitempty"`    // of the source's snapshot base
 	BaseEpoch     uint64 `protobuf:"varint,19,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"` // of the replica's snapshot base
 	Resync        bool   `protobuf:"varint,20,opt,name=resync,proto3" json:"resync,omitempty"`                        // round compares the source with the replica's tree, not with base
+	FullWalk      string `protobuf:"bytes,21,opt,name=full_walk,json=fullWalk,proto3" json:"full_walk,omitempty"`     // why the last finished round had to list the whole source; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -372,6 +373,13 @@ func (x *Mirror) GetResync() bool {
 		return x.Resync
 	}
 	return false
+}
+
+func (x *Mirror) GetFullWalk() string {
+	if x != nil {
+		return x.FullWalk
+	}
+	return ""
 }
 
 // PutMirror changes the mirror of a volume, and returns it. Like a transaction, it invalidates an epoch that is open.
@@ -556,7 +564,7 @@ func (x *GuardVolume) GetToken() uint64 {
 type ListChanges struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
-	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`          // since version 25, the highest number stands for the present
 	Volume        uint64                 `protobuf:"fixed64,3,opt,name=volume,proto3" json:"volume,omitempty"` // only those of this volume; 0: all
 	Cursor        []byte                 `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`   // of the previous page
 	unknownFields protoimpl.UnknownFields
@@ -625,10 +633,12 @@ type InodeChanges struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Dirs  []uint64               `protobuf:"fixed64,1,rep,packed,name=dirs,proto3" json:"dirs,omitempty"` // whose entries or attributes have changed
 	// Files and symlinks whose attributes have changed, other than access and change times.
-	Files         []uint64 `protobuf:"fixed64,2,rep,packed,name=files,proto3" json:"files,omitempty"`
-	FirstDirs     []uint64 `protobuf:"fixed64,3,rep,packed,name=first_dirs,json=firstDirs,proto3" json:"first_dirs,omitempty"` // for each of files: the directory in which it got its first name; 0: unknown
-	Anchors       []uint64 `protobuf:"fixed64,4,rep,packed,name=anchors,proto3" json:"anchors,omitempty"`                      // of files with hard links that have another version, attributes or link count
-	Cursor        []byte   `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`                                 // empty: this is the last page
+	Files []uint64 `protobuf:"fixed64,2,rep,packed,name=files,proto3" json:"files,omitempty"`
+	// For each of files: a directory in which it has had its name; 0: unknown. That is the latest one, unless a client or
+	// a cluster before version 25 has moved it.
+	FirstDirs     []uint64 `protobuf:"fixed64,3,rep,packed,name=first_dirs,json=firstDirs,proto3" json:"first_dirs,omitempty"`
+	Anchors       []uint64 `protobuf:"fixed64,4,rep,packed,name=anchors,proto3" json:"anchors,omitempty"` // of files with hard links that have another version, attributes or link count
+	Cursor        []byte   `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`            // empty: this is the last page
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -702,7 +712,7 @@ var File_wire_mirror_proto protoreflect.FileDescriptor
 
 const file_wire_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/mirror.proto\x12\teggs.wire\"\xfb\x04\n" +
+	"\x11wire/mirror.proto\x12\teggs.wire\"\x98\x05\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.eggs.wire.Mirror.StateR\x05state\x12\x14\n" +
@@ -729,7 +739,8 @@ const file_wire_mirror_proto_rawDesc = "" +
 	"\tbase_time\x18\x12 \x01(\x03R\bbaseTime\x12\x1d\n" +
 	"\n" +
 	"base_epoch\x18\x13 \x01(\x04R\tbaseEpoch\x12\x16\n" +
-	"\x06resync\x18\x14 \x01(\bR\x06resync\"3\n" +
+	"\x06resync\x18\x14 \x01(\bR\x06resync\x12\x1b\n" +
+	"\tfull_walk\x18\x15 \x01(\tR\bfullWalk\"3\n" +
 	"\x05State\x12\f\n" +
 	"\bSTARTING\x10\x00\x12\r\n" +
 	"\tFOLLOWING\x10\x01\x12\r\n" +

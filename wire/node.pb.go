@@ -73,7 +73,7 @@ func (x RebalanceStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RebalanceStatus_State.Descriptor instead.
 func (RebalanceStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type ChangeMembers_Change int32
@@ -125,7 +125,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{29, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -308,8 +308,9 @@ type Routes struct {
 	DefaultSpans  *SpanPolicy `protobuf:"bytes,10,opt,name=default_spans,json=defaultSpans,proto3" json:"default_spans,omitempty"` // the default policy, fitted to the disks of each failure domain; since version 7
 	Protocol      uint32      `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"`                            // the cluster's version; since version 8
 	// Only in the frames of a subscription with deltas; see package internal/model/delta. Since version 10.
-	Layout        []byte       `protobuf:"bytes,12,opt,name=layout,proto3" json:"layout,omitempty"` // digest of nodes and disks, without alive and free
-	Delta         *RoutesDelta `protobuf:"bytes,13,opt,name=delta,proto3" json:"delta,omitempty"`   // nodes, disks, leaders and terms have only the entries that it refers to
+	Layout        []byte       `protobuf:"bytes,12,opt,name=layout,proto3" json:"layout,omitempty"`                     // digest of nodes and disks, without alive and free
+	Delta         *RoutesDelta `protobuf:"bytes,13,opt,name=delta,proto3" json:"delta,omitempty"`                       // nodes, disks, leaders and terms have only the entries that it refers to
+	LowSpace      []byte       `protobuf:"bytes,14,opt,name=low_space,json=lowSpace,proto3" json:"low_space,omitempty"` // the shards of which most voters are low on space in their data directories; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +432,13 @@ func (x *Routes) GetLayout() []byte {
 func (x *Routes) GetDelta() *RoutesDelta {
 	if x != nil {
 		return x.Delta
+	}
+	return nil
+}
+
+func (x *Routes) GetLowSpace() []byte {
+	if x != nil {
+		return x.LowSpace
 	}
 	return nil
 }
@@ -816,6 +824,7 @@ type NodeStatus struct {
 	Warnings      []*Problem       `protobuf:"bytes,40,rep,name=warnings,proto3" json:"warnings,omitempty"`                           // they call for action, and do not affect the health; optional
 	Check         *CheckRecord     `protobuf:"bytes,41,opt,name=check,proto3" json:"check,omitempty"`                                 // the newest that it was given; optional
 	Refused       []*RefusedWrites `protobuf:"bytes,42,rep,name=refused,proto3" json:"refused,omitempty"`                             // as its clients have reported them; optional
+	Left          []*LeftOnDisk    `protobuf:"bytes,43,rep,name=left,proto3" json:"left,omitempty"`                                   // on each disk that blocks leave; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1109,6 +1118,82 @@ func (x *NodeStatus) GetRefused() []*RefusedWrites {
 	return nil
 }
 
+func (x *NodeStatus) GetLeft() []*LeftOnDisk {
+	if x != nil {
+		return x.Left
+	}
+	return nil
+}
+
+// LeftOnDisk is what a node's repair scheduler has yet to move off a disk.
+type LeftOnDisk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Files         uint64                 `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
+	Blocks        uint64                 `protobuf:"varint,3,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	Shards        uint32                 `protobuf:"varint,4,opt,name=shards,proto3" json:"shards,omitempty"` // how many it has counted, of those that it leads
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeftOnDisk) Reset() {
+	*x = LeftOnDisk{}
+	mi := &file_wire_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeftOnDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeftOnDisk) ProtoMessage() {}
+
+func (x *LeftOnDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeftOnDisk.ProtoReflect.Descriptor instead.
+func (*LeftOnDisk) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *LeftOnDisk) GetDisk() uint64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *LeftOnDisk) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *LeftOnDisk) GetBlocks() uint64 {
+	if x != nil {
+		return x.Blocks
+	}
+	return 0
+}
+
+func (x *LeftOnDisk) GetShards() uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return 0
+}
+
 // CheckRecord is what runs of fsck have found, and no later one has seen repaired. Every node stores a copy, and the one
 // with the highest sequence counts. Since version 23.
 type CheckRecord struct {
@@ -1124,7 +1209,7 @@ type CheckRecord struct {
 
 func (x *CheckRecord) Reset() {
 	*x = CheckRecord{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1221,7 @@ func (x *CheckRecord) String() string {
 func (*CheckRecord) ProtoMessage() {}
 
 func (x *CheckRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1234,7 @@ func (x *CheckRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRecord.ProtoReflect.Descriptor instead.
 func (*CheckRecord) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckRecord) GetSequence() uint64 {
@@ -1202,7 +1287,7 @@ type MirrorSummary struct {
 
 func (x *MirrorSummary) Reset() {
 	*x = MirrorSummary{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1214,7 +1299,7 @@ func (x *MirrorSummary) String() string {
 func (*MirrorSummary) ProtoMessage() {}
 
 func (x *MirrorSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1227,7 +1312,7 @@ func (x *MirrorSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSummary.ProtoReflect.Descriptor instead.
 func (*MirrorSummary) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MirrorSummary) GetTime() int64 {
@@ -1287,7 +1372,7 @@ type MirrorStatus struct {
 
 func (x *MirrorStatus) Reset() {
 	*x = MirrorStatus{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1384,7 @@ func (x *MirrorStatus) String() string {
 func (*MirrorStatus) ProtoMessage() {}
 
 func (x *MirrorStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1397,7 @@ func (x *MirrorStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorStatus.ProtoReflect.Descriptor instead.
 func (*MirrorStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MirrorStatus) GetVolume() uint64 {
@@ -1378,7 +1463,7 @@ type SnapshotSummary struct {
 
 func (x *SnapshotSummary) Reset() {
 	*x = SnapshotSummary{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1475,7 @@ func (x *SnapshotSummary) String() string {
 func (*SnapshotSummary) ProtoMessage() {}
 
 func (x *SnapshotSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1488,7 @@ func (x *SnapshotSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotSummary.ProtoReflect.Descriptor instead.
 func (*SnapshotSummary) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SnapshotSummary) GetTime() int64 {
@@ -1503,7 +1588,7 @@ type OldClients struct {
 
 func (x *OldClients) Reset() {
 	*x = OldClients{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1515,7 +1600,7 @@ func (x *OldClients) String() string {
 func (*OldClients) ProtoMessage() {}
 
 func (x *OldClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1528,7 +1613,7 @@ func (x *OldClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldClients.ProtoReflect.Descriptor instead.
 func (*OldClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OldClients) GetMounts() uint32 {
@@ -1566,7 +1651,7 @@ type RebalanceStatus struct {
 
 func (x *RebalanceStatus) Reset() {
 	*x = RebalanceStatus{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1578,7 +1663,7 @@ func (x *RebalanceStatus) String() string {
 func (*RebalanceStatus) ProtoMessage() {}
 
 func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1591,7 +1676,7 @@ func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceStatus.ProtoReflect.Descriptor instead.
 func (*RebalanceStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RebalanceStatus) GetState() RebalanceStatus_State {
@@ -1643,7 +1728,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1655,7 +1740,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1668,7 +1753,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BackupStatus) GetDir() string {
@@ -1723,7 +1808,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1820,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1833,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -1824,7 +1909,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1921,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1934,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Work) GetTime() int64 {
@@ -1919,7 +2004,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2016,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2029,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -1978,7 +2063,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2075,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2088,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -2102,7 +2187,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2199,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2212,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -2296,7 +2381,7 @@ type ScrubStatus struct {
 
 func (x *ScrubStatus) Reset() {
 	*x = ScrubStatus{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2393,7 @@ func (x *ScrubStatus) String() string {
 func (*ScrubStatus) ProtoMessage() {}
 
 func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2406,7 @@ func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubStatus.ProtoReflect.Descriptor instead.
 func (*ScrubStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ScrubStatus) GetOldestNs() int64 {
@@ -2360,7 +2445,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2457,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2470,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -2444,7 +2529,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2541,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2554,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -2528,7 +2613,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2625,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2638,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Event) GetTime() int64 {
@@ -2601,7 +2686,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +2698,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +2711,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Notice) GetText() string {
@@ -2650,7 +2735,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2747,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +2760,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Problem) GetWhat() string {
@@ -2726,7 +2811,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2823,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2836,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -2784,7 +2869,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +2881,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +2894,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -2831,7 +2916,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2843,7 +2928,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2856,7 +2941,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -2889,7 +2974,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2901,7 +2986,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2914,7 +2999,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -2935,7 +3020,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2947,7 +3032,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2960,7 +3045,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -2988,7 +3073,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3000,7 +3085,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3013,7 +3098,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -3058,7 +3143,7 @@ type ReplaceBlocks struct {
 
 func (x *ReplaceBlocks) Reset() {
 	*x = ReplaceBlocks{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3070,7 +3155,7 @@ func (x *ReplaceBlocks) String() string {
 func (*ReplaceBlocks) ProtoMessage() {}
 
 func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3083,7 +3168,7 @@ func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocks.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReplaceBlocks) GetFile() uint64 {
@@ -3160,7 +3245,7 @@ type ReplaceBlocksReply struct {
 
 func (x *ReplaceBlocksReply) Reset() {
 	*x = ReplaceBlocksReply{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3257,7 @@ func (x *ReplaceBlocksReply) String() string {
 func (*ReplaceBlocksReply) ProtoMessage() {}
 
 func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3270,7 @@ func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocksReply.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocksReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReplaceBlocksReply) GetError() *Error {
@@ -3220,7 +3305,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3317,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3330,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -3264,7 +3349,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3361,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3374,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -3309,7 +3394,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3321,7 +3406,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3334,7 +3419,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -3355,7 +3440,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3367,7 +3452,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3380,7 +3465,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -3414,7 +3499,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3511,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3524,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{38}
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListClients) GetLoad() bool {
@@ -3459,7 +3544,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3471,7 +3556,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3484,7 +3569,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{39}
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -3522,7 +3607,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3619,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3632,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{40}
+	return file_wire_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -3647,7 +3732,7 @@ type LoadReport struct {
 
 func (x *LoadReport) Reset() {
 	*x = LoadReport{}
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3659,7 +3744,7 @@ func (x *LoadReport) String() string {
 func (*LoadReport) ProtoMessage() {}
 
 func (x *LoadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[41]
+	mi := &file_wire_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3672,7 +3757,7 @@ func (x *LoadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReport.ProtoReflect.Descriptor instead.
 func (*LoadReport) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{41}
+	return file_wire_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LoadReport) GetIntervalNs() int64 {
@@ -3716,7 +3801,7 @@ type RefusedWrites struct {
 
 func (x *RefusedWrites) Reset() {
 	*x = RefusedWrites{}
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3728,7 +3813,7 @@ func (x *RefusedWrites) String() string {
 func (*RefusedWrites) ProtoMessage() {}
 
 func (x *RefusedWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[42]
+	mi := &file_wire_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3741,7 +3826,7 @@ func (x *RefusedWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedWrites.ProtoReflect.Descriptor instead.
 func (*RefusedWrites) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{42}
+	return file_wire_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RefusedWrites) GetDir() uint64 {
@@ -3786,7 +3871,7 @@ type LoadRow struct {
 
 func (x *LoadRow) Reset() {
 	*x = LoadRow{}
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +3883,7 @@ func (x *LoadRow) String() string {
 func (*LoadRow) ProtoMessage() {}
 
 func (x *LoadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[43]
+	mi := &file_wire_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +3896,7 @@ func (x *LoadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRow.ProtoReflect.Descriptor instead.
 func (*LoadRow) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{43}
+	return file_wire_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LoadRow) GetActor() *Actor {
@@ -3864,7 +3949,7 @@ type LoadReportReply struct {
 
 func (x *LoadReportReply) Reset() {
 	*x = LoadReportReply{}
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3876,7 +3961,7 @@ func (x *LoadReportReply) String() string {
 func (*LoadReportReply) ProtoMessage() {}
 
 func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[44]
+	mi := &file_wire_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3889,7 +3974,7 @@ func (x *LoadReportReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReportReply.ProtoReflect.Descriptor instead.
 func (*LoadReportReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{44}
+	return file_wire_node_proto_rawDescGZIP(), []int{45}
 }
 
 type Ping struct {
@@ -3900,7 +3985,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3912,7 +3997,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[45]
+	mi := &file_wire_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3925,7 +4010,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{45}
+	return file_wire_node_proto_rawDescGZIP(), []int{46}
 }
 
 type Pong struct {
@@ -3938,7 +4023,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3950,7 +4035,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[46]
+	mi := &file_wire_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3963,7 +4048,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{46}
+	return file_wire_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -3991,7 +4076,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4003,7 +4088,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[47]
+	mi := &file_wire_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4016,7 +4101,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{47}
+	return file_wire_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -4044,7 +4129,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4056,7 +4141,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[48]
+	mi := &file_wire_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4069,7 +4154,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{48}
+	return file_wire_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -4126,7 +4211,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[49]
+	mi := &file_wire_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4138,7 +4223,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[49]
+	mi := &file_wire_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4151,7 +4236,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{49}
+	return file_wire_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -4187,7 +4272,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[50]
+	mi := &file_wire_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4199,7 +4284,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[50]
+	mi := &file_wire_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4212,7 +4297,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{50}
+	return file_wire_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -4240,7 +4325,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[51]
+	mi := &file_wire_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4252,7 +4337,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[51]
+	mi := &file_wire_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4265,7 +4350,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{51}
+	return file_wire_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -4308,7 +4393,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05actor\x18\t \x01(\v2\x10.eggs.wire.ActorR\x05actor\"=\n" +
 	"\vWatchRoutes\x12\x16\n" +
 	"\x06deltas\x18\x01 \x01(\bR\x06deltas\x12\x16\n" +
-	"\x06layout\x18\x02 \x01(\fR\x06layout\"\xbe\x03\n" +
+	"\x06layout\x18\x02 \x01(\fR\x06layout\"\xdb\x03\n" +
 	"\x06Routes\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12*\n" +
@@ -4323,7 +4408,8 @@ const file_wire_node_proto_rawDesc = "" +
 	" \x01(\v2\x15.eggs.wire.SpanPolicyR\fdefaultSpans\x12\x1a\n" +
 	"\bprotocol\x18\v \x01(\rR\bprotocol\x12\x16\n" +
 	"\x06layout\x18\f \x01(\fR\x06layout\x12,\n" +
-	"\x05delta\x18\r \x01(\v2\x16.eggs.wire.RoutesDeltaR\x05delta\"\xc0\x01\n" +
+	"\x05delta\x18\r \x01(\v2\x16.eggs.wire.RoutesDeltaR\x05delta\x12\x1b\n" +
+	"\tlow_space\x18\x0e \x01(\fR\blowSpace\"\xc0\x01\n" +
 	"\vRoutesDelta\x12\x12\n" +
 	"\x04base\x18\x01 \x01(\x04R\x04base\x12\x1f\n" +
 	"\vbase_layout\x18\x02 \x01(\fR\n" +
@@ -4355,7 +4441,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
 	"\amembers\x18\x03 \x01(\fR\amembers\x12!\n" +
-	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xa7\v\n" +
+	"\fadmin_events\x18\x04 \x01(\bR\vadminEvents\"\xd2\v\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -4398,7 +4484,14 @@ const file_wire_node_proto_rawDesc = "" +
 	"\fdata_stalled\x18% \x01(\bR\vdataStalled\x12.\n" +
 	"\bwarnings\x18( \x03(\v2\x12.eggs.wire.ProblemR\bwarnings\x12,\n" +
 	"\x05check\x18) \x01(\v2\x16.eggs.wire.CheckRecordR\x05check\x122\n" +
-	"\arefused\x18* \x03(\v2\x18.eggs.wire.RefusedWritesR\arefused\"\xaf\x01\n" +
+	"\arefused\x18* \x03(\v2\x18.eggs.wire.RefusedWritesR\arefused\x12)\n" +
+	"\x04left\x18+ \x03(\v2\x15.eggs.wire.LeftOnDiskR\x04left\"f\n" +
+	"\n" +
+	"LeftOnDisk\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
+	"\x05files\x18\x02 \x01(\x04R\x05files\x12\x16\n" +
+	"\x06blocks\x18\x03 \x01(\x04R\x06blocks\x12\x16\n" +
+	"\x06shards\x18\x04 \x01(\rR\x06shards\"\xaf\x01\n" +
 	"\vCheckRecord\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
 	"\bfindings\x18\x02 \x03(\v2\x12.eggs.wire.ProblemR\bfindings\x12\x1c\n" +
@@ -4686,7 +4779,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -4698,131 +4791,133 @@ var file_wire_node_proto_goTypes = []any{
 	(*RouteDisk)(nil),          // 7: eggs.wire.RouteDisk
 	(*GetNodeStatus)(nil),      // 8: eggs.wire.GetNodeStatus
 	(*NodeStatus)(nil),         // 9: eggs.wire.NodeStatus
-	(*CheckRecord)(nil),        // 10: eggs.wire.CheckRecord
-	(*MirrorSummary)(nil),      // 11: eggs.wire.MirrorSummary
-	(*MirrorStatus)(nil),       // 12: eggs.wire.MirrorStatus
-	(*SnapshotSummary)(nil),    // 13: eggs.wire.SnapshotSummary
-	(*OldClients)(nil),         // 14: eggs.wire.OldClients
-	(*RebalanceStatus)(nil),    // 15: eggs.wire.RebalanceStatus
-	(*BackupStatus)(nil),       // 16: eggs.wire.BackupStatus
-	(*Minute)(nil),             // 17: eggs.wire.Minute
-	(*Work)(nil),               // 18: eggs.wire.Work
-	(*Durations)(nil),          // 19: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 20: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 21: eggs.wire.DiskStatus
-	(*ScrubStatus)(nil),        // 22: eggs.wire.ScrubStatus
-	(*DiskWork)(nil),           // 23: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 24: eggs.wire.MemberStatus
-	(*Event)(nil),              // 25: eggs.wire.Event
-	(*Notice)(nil),             // 26: eggs.wire.Notice
-	(*Problem)(nil),            // 27: eggs.wire.Problem
-	(*HostGroup)(nil),          // 28: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 29: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 30: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 31: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 32: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 33: eggs.wire.AddDiskReply
-	(*ReplaceBlocks)(nil),      // 34: eggs.wire.ReplaceBlocks
-	(*ReplaceBlocksReply)(nil), // 35: eggs.wire.ReplaceBlocksReply
-	(*ChangeKey)(nil),          // 36: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 37: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 38: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 39: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 40: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 41: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 42: eggs.wire.ClientConnection
-	(*LoadReport)(nil),         // 43: eggs.wire.LoadReport
-	(*RefusedWrites)(nil),      // 44: eggs.wire.RefusedWrites
-	(*LoadRow)(nil),            // 45: eggs.wire.LoadRow
-	(*LoadReportReply)(nil),    // 46: eggs.wire.LoadReportReply
-	(*Ping)(nil),               // 47: eggs.wire.Ping
-	(*Pong)(nil),               // 48: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 49: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 50: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 51: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 52: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 53: eggs.wire.KeptLease
-	(*Error)(nil),              // 54: eggs.wire.Error
-	(*Process)(nil),            // 55: eggs.wire.Process
-	(*Actor)(nil),              // 56: eggs.wire.Actor
-	(*SpanPolicy)(nil),         // 57: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 58: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 59: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 60: eggs.wire.Facts
-	(*Safety)(nil),             // 61: eggs.wire.Safety
-	(*Lineage)(nil),            // 62: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 63: eggs.wire.FactsDelta
-	(*VolumeList)(nil),         // 64: eggs.wire.VolumeList
-	(*NamedSnapshot)(nil),      // 65: eggs.wire.NamedSnapshot
-	(*SnapshotSchedule)(nil),   // 66: eggs.wire.SnapshotSchedule
-	(*RegistrationState)(nil),  // 67: eggs.wire.RegistrationState
+	(*LeftOnDisk)(nil),         // 10: eggs.wire.LeftOnDisk
+	(*CheckRecord)(nil),        // 11: eggs.wire.CheckRecord
+	(*MirrorSummary)(nil),      // 12: eggs.wire.MirrorSummary
+	(*MirrorStatus)(nil),       // 13: eggs.wire.MirrorStatus
+	(*SnapshotSummary)(nil),    // 14: eggs.wire.SnapshotSummary
+	(*OldClients)(nil),         // 15: eggs.wire.OldClients
+	(*RebalanceStatus)(nil),    // 16: eggs.wire.RebalanceStatus
+	(*BackupStatus)(nil),       // 17: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 18: eggs.wire.Minute
+	(*Work)(nil),               // 19: eggs.wire.Work
+	(*Durations)(nil),          // 20: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 21: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 22: eggs.wire.DiskStatus
+	(*ScrubStatus)(nil),        // 23: eggs.wire.ScrubStatus
+	(*DiskWork)(nil),           // 24: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 25: eggs.wire.MemberStatus
+	(*Event)(nil),              // 26: eggs.wire.Event
+	(*Notice)(nil),             // 27: eggs.wire.Notice
+	(*Problem)(nil),            // 28: eggs.wire.Problem
+	(*HostGroup)(nil),          // 29: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 30: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 31: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 32: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 33: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 34: eggs.wire.AddDiskReply
+	(*ReplaceBlocks)(nil),      // 35: eggs.wire.ReplaceBlocks
+	(*ReplaceBlocksReply)(nil), // 36: eggs.wire.ReplaceBlocksReply
+	(*ChangeKey)(nil),          // 37: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 38: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 39: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 40: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 41: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 42: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 43: eggs.wire.ClientConnection
+	(*LoadReport)(nil),         // 44: eggs.wire.LoadReport
+	(*RefusedWrites)(nil),      // 45: eggs.wire.RefusedWrites
+	(*LoadRow)(nil),            // 46: eggs.wire.LoadRow
+	(*LoadReportReply)(nil),    // 47: eggs.wire.LoadReportReply
+	(*Ping)(nil),               // 48: eggs.wire.Ping
+	(*Pong)(nil),               // 49: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 50: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 51: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 52: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 53: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 54: eggs.wire.KeptLease
+	(*Error)(nil),              // 55: eggs.wire.Error
+	(*Process)(nil),            // 56: eggs.wire.Process
+	(*Actor)(nil),              // 57: eggs.wire.Actor
+	(*SpanPolicy)(nil),         // 58: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 59: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 60: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 61: eggs.wire.Facts
+	(*Safety)(nil),             // 62: eggs.wire.Safety
+	(*Lineage)(nil),            // 63: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 64: eggs.wire.FactsDelta
+	(*VolumeList)(nil),         // 65: eggs.wire.VolumeList
+	(*NamedSnapshot)(nil),      // 66: eggs.wire.NamedSnapshot
+	(*SnapshotSchedule)(nil),   // 67: eggs.wire.SnapshotSchedule
+	(*RegistrationState)(nil),  // 68: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	54, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	55, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
-	56, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
+	55, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	56, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	57, // 2: eggs.wire.Hello.actor:type_name -> eggs.wire.Actor
 	6,  // 3: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 4: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	57, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	58, // 5: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 6: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	58, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
-	20, // 8: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	21, // 9: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	25, // 10: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	27, // 11: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	24, // 12: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	59, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	60, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	17, // 15: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	18, // 16: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	61, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	62, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	16, // 19: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	63, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
-	15, // 21: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
-	14, // 22: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
-	64, // 23: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
-	13, // 24: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
-	11, // 25: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
-	27, // 26: eggs.wire.NodeStatus.warnings:type_name -> eggs.wire.Problem
-	10, // 27: eggs.wire.NodeStatus.check:type_name -> eggs.wire.CheckRecord
-	44, // 28: eggs.wire.NodeStatus.refused:type_name -> eggs.wire.RefusedWrites
-	27, // 29: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
-	12, // 30: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
-	65, // 31: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
-	65, // 32: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
-	66, // 33: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
-	42, // 34: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
-	0,  // 35: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
-	19, // 36: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	19, // 37: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	19, // 38: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	23, // 39: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	22, // 40: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
-	56, // 41: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
-	54, // 42: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 43: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	54, // 44: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	54, // 45: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	21, // 46: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	54, // 47: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	54, // 48: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	54, // 49: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	42, // 50: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	55, // 51: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	43, // 52: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
-	45, // 53: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
-	44, // 54: eggs.wire.LoadReport.refused:type_name -> eggs.wire.RefusedWrites
-	56, // 55: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
-	67, // 56: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	50, // 57: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	53, // 58: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	50, // 59: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	59, // 7: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	21, // 8: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	22, // 9: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	26, // 10: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	28, // 11: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	25, // 12: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	60, // 13: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	61, // 14: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	18, // 15: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	19, // 16: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	62, // 17: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	63, // 18: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	17, // 19: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	64, // 20: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	16, // 21: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
+	15, // 22: eggs.wire.NodeStatus.old_clients:type_name -> eggs.wire.OldClients
+	65, // 23: eggs.wire.NodeStatus.volumes:type_name -> eggs.wire.VolumeList
+	14, // 24: eggs.wire.NodeStatus.snapshots:type_name -> eggs.wire.SnapshotSummary
+	12, // 25: eggs.wire.NodeStatus.mirrors:type_name -> eggs.wire.MirrorSummary
+	28, // 26: eggs.wire.NodeStatus.warnings:type_name -> eggs.wire.Problem
+	11, // 27: eggs.wire.NodeStatus.check:type_name -> eggs.wire.CheckRecord
+	45, // 28: eggs.wire.NodeStatus.refused:type_name -> eggs.wire.RefusedWrites
+	10, // 29: eggs.wire.NodeStatus.left:type_name -> eggs.wire.LeftOnDisk
+	28, // 30: eggs.wire.CheckRecord.findings:type_name -> eggs.wire.Problem
+	13, // 31: eggs.wire.MirrorSummary.mirrors:type_name -> eggs.wire.MirrorStatus
+	66, // 32: eggs.wire.MirrorSummary.oldest_abandoned:type_name -> eggs.wire.NamedSnapshot
+	66, // 33: eggs.wire.SnapshotSummary.newest:type_name -> eggs.wire.NamedSnapshot
+	67, // 34: eggs.wire.SnapshotSummary.failing:type_name -> eggs.wire.SnapshotSchedule
+	43, // 35: eggs.wire.OldClients.listed:type_name -> eggs.wire.ClientConnection
+	0,  // 36: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	20, // 37: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	20, // 38: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	20, // 39: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	24, // 40: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	23, // 41: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	57, // 42: eggs.wire.Event.actor:type_name -> eggs.wire.Actor
+	55, // 43: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 44: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	55, // 45: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	55, // 46: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	22, // 47: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	55, // 48: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	55, // 49: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	55, // 50: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	43, // 51: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	56, // 52: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	44, // 53: eggs.wire.ClientConnection.load:type_name -> eggs.wire.LoadReport
+	46, // 54: eggs.wire.LoadReport.rows:type_name -> eggs.wire.LoadRow
+	45, // 55: eggs.wire.LoadReport.refused:type_name -> eggs.wire.RefusedWrites
+	57, // 56: eggs.wire.LoadRow.actor:type_name -> eggs.wire.Actor
+	68, // 57: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	51, // 58: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	54, // 59: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	51, // 60: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -4840,7 +4935,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   52,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

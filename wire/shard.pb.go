@@ -120,7 +120,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -5708,6 +5708,7 @@ type SetAttr struct {
 	// A file under construction gets this intended name, and outlasts its deadline: the collector then makes it an
 	// unfinished version of the name. set must not be 0. Since version 24.
 	KeepAs        string `protobuf:"bytes,11,opt,name=keep_as,json=keepAs,proto3" json:"keep_as,omitempty"`
+	MovedTo       uint64 `protobuf:"fixed64,12,opt,name=moved_to,json=movedTo,proto3" json:"moved_to,omitempty"` // the directory to which a linked file has been moved. set must not be 0. Since version 25
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5817,6 +5818,13 @@ func (x *SetAttr) GetKeepAs() string {
 		return x.KeepAs
 	}
 	return ""
+}
+
+func (x *SetAttr) GetMovedTo() uint64 {
+	if x != nil {
+		return x.MovedTo
+	}
+	return 0
 }
 
 // NoteReads advances the access times of files, if they are a day old. It changes nothing else, and ignores unknown ids.
@@ -9464,6 +9472,7 @@ type ShardQuery struct {
 	//	*ShardQuery_ListLinks
 	//	*ShardQuery_StatLinks
 	//	*ShardQuery_ListNameless
+	//	*ShardQuery_ListLost
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"`         // the caller, as in ShardRequest; 0: it has no leases
 	Confinement   *Confinement       `protobuf:"bytes,26,opt,name=confinement,proto3" json:"confinement,omitempty"` // since version 15
@@ -9768,6 +9777,15 @@ func (x *ShardQuery) GetListNameless() *ListNameless {
 	return nil
 }
 
+func (x *ShardQuery) GetListLost() *ListLost {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_ListLost); ok {
+			return x.ListLost
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -9905,6 +9923,10 @@ type ShardQuery_ListNameless struct {
 	ListNameless *ListNameless `protobuf:"bytes,33,opt,name=list_nameless,json=listNameless,proto3,oneof"` // since version 22
 }
 
+type ShardQuery_ListLost struct {
+	ListLost *ListLost `protobuf:"bytes,34,opt,name=list_lost,json=listLost,proto3,oneof"` // since version 25
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -9961,6 +9983,8 @@ func (*ShardQuery_StatLinks) isShardQuery_Query() {}
 
 func (*ShardQuery_ListNameless) isShardQuery_Query() {}
 
+func (*ShardQuery_ListLost) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -9993,6 +10017,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_ListLinks
 	//	*ShardAnswer_StatLinks
 	//	*ShardAnswer_ListNameless
+	//	*ShardAnswer_ListLost
 	Answer isShardAnswer_Answer `protobuf_oneof:"answer"`
 	// For a query of an epoch, and a Stat with presences: the highest SnapshotCatalog.removals by which the shard has
 	// freed something. The answer may lack what only snapshots retained that were removed by then. Since version 16.
@@ -10288,6 +10313,15 @@ func (x *ShardAnswer) GetListNameless() *NamelessUses {
 	return nil
 }
 
+func (x *ShardAnswer) GetListLost() *LostFiles {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_ListLost); ok {
+			return x.ListLost
+		}
+	}
+	return nil
+}
+
 func (x *ShardAnswer) GetRemovals() uint64 {
 	if x != nil {
 		return x.Removals
@@ -10407,6 +10441,10 @@ type ShardAnswer_ListNameless struct {
 	ListNameless *NamelessUses `protobuf:"bytes,32,opt,name=list_nameless,json=listNameless,proto3,oneof"`
 }
 
+type ShardAnswer_ListLost struct {
+	ListLost *LostFiles `protobuf:"bytes,34,opt,name=list_lost,json=listLost,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -10460,6 +10498,8 @@ func (*ShardAnswer_ListLinks) isShardAnswer_Answer() {}
 func (*ShardAnswer_StatLinks) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_ListNameless) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_ListLost) isShardAnswer_Answer() {}
 
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
@@ -12224,6 +12264,7 @@ type ListDirs struct {
 	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	Due           bool                   `protobuf:"varint,3,opt,name=due,proto3" json:"due,omitempty"`
 	LeftBefore    int64                  `protobuf:"varint,4,opt,name=left_before,json=leftBefore,proto3" json:"left_before,omitempty"`
+	Volumes       []uint64               `protobuf:"fixed64,5,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // only those of these volumes; empty: all. Since version 25
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12284,6 +12325,13 @@ func (x *ListDirs) GetLeftBefore() int64 {
 		return x.LeftBefore
 	}
 	return 0
+}
+
+func (x *ListDirs) GetVolumes() []uint64 {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
 }
 
 type Dirs struct {
@@ -13798,6 +13846,135 @@ func (x *SafetyPage) GetAssess() bool {
 	return false
 }
 
+// ListLost lists the files that hold lost spans, given the disks that are gone. It examines those that CountSafety does.
+type ListLost struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Gone          []uint64               `protobuf:"fixed64,1,rep,packed,name=gone,proto3" json:"gone,omitempty"`
+	Cursor        []byte                 `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"` // of the previous page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLost) Reset() {
+	*x = ListLost{}
+	mi := &file_wire_shard_proto_msgTypes[155]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLost) ProtoMessage() {}
+
+func (x *ListLost) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[155]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLost.ProtoReflect.Descriptor instead.
+func (*ListLost) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+}
+
+func (x *ListLost) GetGone() []uint64 {
+	if x != nil {
+		return x.Gone
+	}
+	return nil
+}
+
+func (x *ListLost) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
+type LostFiles struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         []uint64               `protobuf:"fixed64,1,rep,packed,name=files,proto3" json:"files,omitempty"`
+	Dirs          []uint64               `protobuf:"fixed64,2,rep,packed,name=dirs,proto3" json:"dirs,omitempty"`       // for each of files: its anchor, or else as InodeChanges.first_dirs
+	Shared        uint64                 `protobuf:"varint,3,opt,name=shared,proto3" json:"shared,omitempty"`           // how many lost files share spans with others. They may be of any volume
+	Unconfirmed   bool                   `protobuf:"varint,4,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // blocks were reported as bad, and are not verified yet
+	Cursor        []byte                 `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`            // empty: this is the last page
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LostFiles) Reset() {
+	*x = LostFiles{}
+	mi := &file_wire_shard_proto_msgTypes[156]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LostFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LostFiles) ProtoMessage() {}
+
+func (x *LostFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[156]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LostFiles.ProtoReflect.Descriptor instead.
+func (*LostFiles) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+}
+
+func (x *LostFiles) GetFiles() []uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *LostFiles) GetDirs() []uint64 {
+	if x != nil {
+		return x.Dirs
+	}
+	return nil
+}
+
+func (x *LostFiles) GetShared() uint64 {
+	if x != nil {
+		return x.Shared
+	}
+	return 0
+}
+
+func (x *LostFiles) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *LostFiles) GetCursor() []byte {
+	if x != nil {
+		return x.Cursor
+	}
+	return nil
+}
+
 // ListUnsafe lists linked files by id: those with damaged blocks, or those that Safety.crowded counts.
 type ListUnsafe struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -13810,7 +13987,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13822,7 +13999,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[155]
+	mi := &file_wire_shard_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13835,7 +14012,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{155}
+	return file_wire_shard_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -13868,7 +14045,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13880,7 +14057,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[156]
+	mi := &file_wire_shard_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13893,7 +14070,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{156}
+	return file_wire_shard_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ShardStat) GetSearch() bool {
@@ -13923,7 +14100,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13935,7 +14112,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[157]
+	mi := &file_wire_shard_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13948,7 +14125,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{157}
+	return file_wire_shard_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -14044,7 +14221,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14056,7 +14233,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[158]
+	mi := &file_wire_shard_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14069,7 +14246,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{158}
+	return file_wire_shard_proto_rawDescGZIP(), []int{160}
 }
 
 type Fault struct {
@@ -14083,7 +14260,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14095,7 +14272,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[159]
+	mi := &file_wire_shard_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14108,7 +14285,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{159}
+	return file_wire_shard_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -14141,7 +14318,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14153,7 +14330,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[160]
+	mi := &file_wire_shard_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14166,7 +14343,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{160}
+	return file_wire_shard_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -14209,7 +14386,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14221,7 +14398,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[161]
+	mi := &file_wire_shard_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14234,7 +14411,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{161}
+	return file_wire_shard_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -14354,7 +14531,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14366,7 +14543,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[162]
+	mi := &file_wire_shard_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14379,7 +14556,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{162}
+	return file_wire_shard_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -14845,7 +15022,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"3\n" +
 	"\x05Scrap\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
-	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\x8b\x02\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"\xa6\x02\n" +
 	"\aSetAttr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -14859,7 +15036,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"if_current\x18\n" +
 	" \x01(\v2\x14.eggs.wire.IfCurrentR\tifCurrent\x12\x17\n" +
-	"\akeep_as\x18\v \x01(\tR\x06keepAs\"5\n" +
+	"\akeep_as\x18\v \x01(\tR\x06keepAs\x12\x19\n" +
+	"\bmoved_to\x18\f \x01(\x06R\amovedTo\"5\n" +
 	"\tNoteReads\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\",\n" +
@@ -15144,7 +15322,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xdd\r\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\x91\x0e\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -15187,11 +15365,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"list_links\x18\x1e \x01(\v2\x14.eggs.wire.ListLinksH\x00R\tlistLinks\x125\n" +
 	"\n" +
 	"stat_links\x18\x1f \x01(\v2\x14.eggs.wire.StatLinksH\x00R\tstatLinks\x12>\n" +
-	"\rlist_nameless\x18! \x01(\v2\x17.eggs.wire.ListNamelessH\x00R\flistNameless\x12\x16\n" +
+	"\rlist_nameless\x18! \x01(\v2\x17.eggs.wire.ListNamelessH\x00R\flistNameless\x122\n" +
+	"\tlist_lost\x18\" \x01(\v2\x13.eggs.wire.ListLostH\x00R\blistLost\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holder\x128\n" +
 	"\vconfinement\x18\x1a \x01(\v2\x16.eggs.wire.ConfinementR\vconfinement\x12\x16\n" +
 	"\x06client\x18  \x01(\x06R\x06clientB\a\n" +
-	"\x05query\"\xd1\f\n" +
+	"\x05query\"\x86\r\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -15231,7 +15410,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"list_links\x18\x1e \x01(\v2\x10.eggs.wire.LinksH\x00R\tlistLinks\x121\n" +
 	"\n" +
 	"stat_links\x18\x1f \x01(\v2\x10.eggs.wire.LinksH\x00R\tstatLinks\x12>\n" +
-	"\rlist_nameless\x18  \x01(\v2\x17.eggs.wire.NamelessUsesH\x00R\flistNameless\x12\x1a\n" +
+	"\rlist_nameless\x18  \x01(\v2\x17.eggs.wire.NamelessUsesH\x00R\flistNameless\x123\n" +
+	"\tlist_lost\x18\" \x01(\v2\x14.eggs.wire.LostFilesH\x00R\blistLost\x12\x1a\n" +
 	"\bremovals\x18\x1c \x01(\x04R\bremovalsB\b\n" +
 	"\x06answer\"T\n" +
 	"\x06Lookup\x12\x10\n" +
@@ -15392,13 +15572,14 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x05 \x01(\v2\x0f.eggs.wire.AttrR\x03dir\x12\x10\n" +
 	"\x03due\x18\x06 \x01(\x03R\x03due\x12\x14\n" +
 	"\x05basis\x18\a \x01(\x06R\x05basis\x12#\n" +
-	"\rremoved_links\x18\b \x01(\x04R\fremovedLinks\"i\n" +
+	"\rremoved_links\x18\b \x01(\x04R\fremovedLinks\"\x83\x01\n" +
 	"\bListDirs\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x10\n" +
 	"\x03due\x18\x03 \x01(\bR\x03due\x12\x1f\n" +
 	"\vleft_before\x18\x04 \x01(\x03R\n" +
-	"leftBefore\"e\n" +
+	"leftBefore\x12\x18\n" +
+	"\avolumes\x18\x05 \x03(\x06R\avolumes\"e\n" +
 	"\x04Dirs\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
@@ -15512,7 +15693,16 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18\x04 \x03(\x06R\n" +
 	"unreadable\x12\x16\n" +
-	"\x06assess\x18\x05 \x01(\bR\x06assess\"\x8e\x01\n" +
+	"\x06assess\x18\x05 \x01(\bR\x06assess\"6\n" +
+	"\bListLost\x12\x12\n" +
+	"\x04gone\x18\x01 \x03(\x06R\x04gone\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"\x87\x01\n" +
+	"\tLostFiles\x12\x14\n" +
+	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x12\n" +
+	"\x04dirs\x18\x02 \x03(\x06R\x04dirs\x12\x16\n" +
+	"\x06shared\x18\x03 \x01(\x04R\x06shared\x12 \n" +
+	"\vunconfirmed\x18\x04 \x01(\bR\vunconfirmed\x12\x16\n" +
+	"\x06cursor\x18\x05 \x01(\fR\x06cursor\"\x8e\x01\n" +
 	"\n" +
 	"ListUnsafe\x121\n" +
 	"\x05class\x18\x01 \x01(\x0e2\x1b.eggs.wire.ListUnsafe.ClassR\x05class\x12\x14\n" +
@@ -15586,7 +15776,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 163)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 165)
 var file_wire_shard_proto_goTypes = []any{
 	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
 	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
@@ -15745,66 +15935,68 @@ var file_wire_shard_proto_goTypes = []any{
 	(*ColocatedSpans)(nil),     // 154: eggs.wire.ColocatedSpans
 	(*CountSafety)(nil),        // 155: eggs.wire.CountSafety
 	(*SafetyPage)(nil),         // 156: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 157: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 158: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 159: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 160: eggs.wire.CheckShard
-	(*Fault)(nil),              // 161: eggs.wire.Fault
-	(*Faults)(nil),             // 162: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 163: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 164: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 165: eggs.wire.RegistrationId
-	(*Confinement)(nil),        // 166: eggs.wire.Confinement
-	(*EpochStep)(nil),          // 167: eggs.wire.EpochStep
-	(*Error)(nil),              // 168: eggs.wire.Error
-	(*Process)(nil),            // 169: eggs.wire.Process
-	(*Attr)(nil),               // 170: eggs.wire.Attr
-	(*Register)(nil),           // 171: eggs.wire.Register
-	(*Unregister)(nil),         // 172: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 173: eggs.wire.SetLocks
-	(*Evict)(nil),              // 174: eggs.wire.Evict
-	(*GuardVolume)(nil),        // 175: eggs.wire.GuardVolume
-	(*Actor)(nil),              // 176: eggs.wire.Actor
-	(*Registered)(nil),         // 177: eggs.wire.Registered
-	(*LocksSet)(nil),           // 178: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 179: eggs.wire.Evicted
-	(*Certificate)(nil),        // 180: eggs.wire.Certificate
-	(*Proof)(nil),              // 181: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 182: eggs.wire.ObjectLock
-	(*LinkLease)(nil),          // 183: eggs.wire.LinkLease
-	(*AttrHistory)(nil),        // 184: eggs.wire.AttrHistory
-	(*Policies)(nil),           // 185: eggs.wire.Policies
-	(*SnapshotPolicy)(nil),     // 186: eggs.wire.SnapshotPolicy
-	(*Clearance)(nil),          // 187: eggs.wire.Clearance
-	(*Location)(nil),           // 188: eggs.wire.Location
-	(*Usage)(nil),              // 189: eggs.wire.Usage
-	(*Delegate)(nil),           // 190: eggs.wire.Delegate
-	(*Presence)(nil),           // 191: eggs.wire.Presence
-	(*TestLock)(nil),           // 192: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 193: eggs.wire.ListRegistrations
-	(*ListChanges)(nil),        // 194: eggs.wire.ListChanges
-	(*Registrations)(nil),      // 195: eggs.wire.Registrations
-	(*VolumeList)(nil),         // 196: eggs.wire.VolumeList
-	(*InodeChanges)(nil),       // 197: eggs.wire.InodeChanges
-	(*SpanClass)(nil),          // 198: eggs.wire.SpanClass
-	(*Span)(nil),               // 199: eggs.wire.Span
-	(*Safety)(nil),             // 200: eggs.wire.Safety
+	(*ListLost)(nil),           // 157: eggs.wire.ListLost
+	(*LostFiles)(nil),          // 158: eggs.wire.LostFiles
+	(*ListUnsafe)(nil),         // 159: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 160: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 161: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 162: eggs.wire.CheckShard
+	(*Fault)(nil),              // 163: eggs.wire.Fault
+	(*Faults)(nil),             // 164: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 165: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 166: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 167: eggs.wire.RegistrationId
+	(*Confinement)(nil),        // 168: eggs.wire.Confinement
+	(*EpochStep)(nil),          // 169: eggs.wire.EpochStep
+	(*Error)(nil),              // 170: eggs.wire.Error
+	(*Process)(nil),            // 171: eggs.wire.Process
+	(*Attr)(nil),               // 172: eggs.wire.Attr
+	(*Register)(nil),           // 173: eggs.wire.Register
+	(*Unregister)(nil),         // 174: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 175: eggs.wire.SetLocks
+	(*Evict)(nil),              // 176: eggs.wire.Evict
+	(*GuardVolume)(nil),        // 177: eggs.wire.GuardVolume
+	(*Actor)(nil),              // 178: eggs.wire.Actor
+	(*Registered)(nil),         // 179: eggs.wire.Registered
+	(*LocksSet)(nil),           // 180: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 181: eggs.wire.Evicted
+	(*Certificate)(nil),        // 182: eggs.wire.Certificate
+	(*Proof)(nil),              // 183: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 184: eggs.wire.ObjectLock
+	(*LinkLease)(nil),          // 185: eggs.wire.LinkLease
+	(*AttrHistory)(nil),        // 186: eggs.wire.AttrHistory
+	(*Policies)(nil),           // 187: eggs.wire.Policies
+	(*SnapshotPolicy)(nil),     // 188: eggs.wire.SnapshotPolicy
+	(*Clearance)(nil),          // 189: eggs.wire.Clearance
+	(*Location)(nil),           // 190: eggs.wire.Location
+	(*Usage)(nil),              // 191: eggs.wire.Usage
+	(*Delegate)(nil),           // 192: eggs.wire.Delegate
+	(*Presence)(nil),           // 193: eggs.wire.Presence
+	(*TestLock)(nil),           // 194: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 195: eggs.wire.ListRegistrations
+	(*ListChanges)(nil),        // 196: eggs.wire.ListChanges
+	(*Registrations)(nil),      // 197: eggs.wire.Registrations
+	(*VolumeList)(nil),         // 198: eggs.wire.VolumeList
+	(*InodeChanges)(nil),       // 199: eggs.wire.InodeChanges
+	(*SpanClass)(nil),          // 200: eggs.wire.SpanClass
+	(*Span)(nil),               // 201: eggs.wire.Span
+	(*Safety)(nil),             // 202: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	165, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	166, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
-	167, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
-	168, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	167, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	168, // 4: eggs.wire.ShardRequest.confinement:type_name -> eggs.wire.Confinement
+	169, // 5: eggs.wire.ShardRequest.epoch:type_name -> eggs.wire.EpochStep
+	170, // 6: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	7,   // 7: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	4,   // 8: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	5,   // 9: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
 	39,  // 10: eggs.wire.ShardReply.ended_links:type_name -> eggs.wire.EndedLink
-	169, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
+	171, // 11: eggs.wire.ShardReply.unflushed:type_name -> eggs.wire.Process
 	43,  // 12: eggs.wire.ShardReply.new_places:type_name -> eggs.wire.Link
-	170, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	172, // 13: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
 	114, // 14: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	9,   // 15: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	11,  // 16: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
@@ -15826,10 +16018,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	19,  // 32: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	24,  // 33: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	25,  // 34: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	171, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	172, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	173, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	174, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	173, // 35: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	174, // 36: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	175, // 37: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	176, // 38: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	20,  // 39: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	22,  // 40: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	23,  // 41: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -15878,7 +16070,7 @@ var file_wire_shard_proto_depIdxs = []int32{
 	89,  // 84: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
 	90,  // 85: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
 	95,  // 86: eggs.wire.Verb.report_stored:type_name -> eggs.wire.ReportStored
-	175, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
+	177, // 87: eggs.wire.Verb.guard_volume:type_name -> eggs.wire.GuardVolume
 	44,  // 88: eggs.wire.Verb.place_link:type_name -> eggs.wire.PlaceLink
 	45,  // 89: eggs.wire.Verb.count_link:type_name -> eggs.wire.CountLink
 	46,  // 90: eggs.wire.Verb.recheck_link:type_name -> eggs.wire.RecheckLink
@@ -15886,7 +16078,7 @@ var file_wire_shard_proto_depIdxs = []int32{
 	59,  // 92: eggs.wire.Verb.note_reads:type_name -> eggs.wire.NoteReads
 	94,  // 93: eggs.wire.Verb.move_charge:type_name -> eggs.wire.MoveCharge
 	78,  // 94: eggs.wire.Verb.settle_erases:type_name -> eggs.wire.SettleErases
-	176, // 95: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
+	178, // 95: eggs.wire.Verb.actor:type_name -> eggs.wire.Actor
 	10,  // 96: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
 	12,  // 97: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
 	14,  // 98: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
@@ -15895,9 +16087,9 @@ var file_wire_shard_proto_depIdxs = []int32{
 	66,  // 101: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
 	64,  // 102: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
 	26,  // 103: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	177, // 104: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	178, // 105: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	179, // 106: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	179, // 104: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	180, // 105: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	181, // 106: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
 	21,  // 107: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
 	76,  // 108: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
 	100, // 109: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
@@ -15907,59 +16099,59 @@ var file_wire_shard_proto_depIdxs = []int32{
 	68,  // 113: eggs.wire.Result.renamed:type_name -> eggs.wire.Renamed
 	28,  // 114: eggs.wire.Result.file_attrs:type_name -> eggs.wire.FileAttrs
 	60,  // 115: eggs.wire.Result.reads_noted:type_name -> eggs.wire.ReadsNoted
-	180, // 116: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	181, // 117: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	180, // 118: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	182, // 116: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	183, // 117: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	182, // 118: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
 	16,  // 119: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	181, // 120: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	182, // 121: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	183, // 122: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
+	183, // 120: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	184, // 121: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	185, // 122: eggs.wire.LinkFile.lease:type_name -> eggs.wire.LinkLease
 	28,  // 123: eggs.wire.LinkFile.base:type_name -> eggs.wire.FileAttrs
 	97,  // 124: eggs.wire.FileAttrs.xattrs:type_name -> eggs.wire.NamedValue
-	184, // 125: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
+	186, // 125: eggs.wire.FileAttrs.history:type_name -> eggs.wire.AttrHistory
 	28,  // 126: eggs.wire.Inheritance.base:type_name -> eggs.wire.FileAttrs
 	28,  // 127: eggs.wire.Inheritance.replaced:type_name -> eggs.wire.FileAttrs
 	29,  // 128: eggs.wire.BeginLink.inherit:type_name -> eggs.wire.Inheritance
 	29,  // 129: eggs.wire.EndLink.inherit:type_name -> eggs.wire.Inheritance
 	28,  // 130: eggs.wire.EndLink.restore:type_name -> eggs.wire.FileAttrs
-	185, // 131: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
+	187, // 131: eggs.wire.AnchorFile.policies:type_name -> eggs.wire.Policies
 	43,  // 132: eggs.wire.PlaceLink.link:type_name -> eggs.wire.Link
 	43,  // 133: eggs.wire.CountLink.link:type_name -> eggs.wire.Link
 	43,  // 134: eggs.wire.RecheckLink.link:type_name -> eggs.wire.Link
 	43,  // 135: eggs.wire.Links.links:type_name -> eggs.wire.Link
 	51,  // 136: eggs.wire.Links.former:type_name -> eggs.wire.FormerPolicy
-	186, // 137: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
-	185, // 138: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
+	188, // 137: eggs.wire.FormerPolicy.snapshot:type_name -> eggs.wire.SnapshotPolicy
+	187, // 138: eggs.wire.MakeStub.policies:type_name -> eggs.wire.Policies
 	36,  // 139: eggs.wire.Retarget.file:type_name -> eggs.wire.AnchorFile
 	38,  // 140: eggs.wire.Retarget.stub:type_name -> eggs.wire.Stub
 	30,  // 141: eggs.wire.SetAttr.if_current:type_name -> eggs.wire.IfCurrent
 	30,  // 142: eggs.wire.SetXattr.if_current:type_name -> eggs.wire.IfCurrent
-	185, // 143: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	182, // 144: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	187, // 143: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	184, // 144: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
 	71,  // 145: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
 	71,  // 146: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	187, // 147: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
+	189, // 147: eggs.wire.DeleteVersion.clearance:type_name -> eggs.wire.Clearance
 	71,  // 148: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	182, // 149: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	182, // 150: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	187, // 151: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
-	180, // 152: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	181, // 153: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	181, // 154: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
-	187, // 155: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
+	184, // 149: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	184, // 150: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	189, // 151: eggs.wire.RemoveSnapshotEdge.clearance:type_name -> eggs.wire.Clearance
+	182, // 152: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	183, // 153: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	183, // 154: eggs.wire.SettleErases.proofs:type_name -> eggs.wire.Proof
+	189, // 155: eggs.wire.RemoveDirectory.clearance:type_name -> eggs.wire.Clearance
 	0,   // 156: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
-	188, // 157: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
-	189, // 158: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	190, // 159: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	185, // 160: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
+	190, // 157: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	191, // 158: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	192, // 159: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	187, // 160: eggs.wire.CreateDirectory.policies:type_name -> eggs.wire.Policies
 	97,  // 161: eggs.wire.CreateDirectory.xattrs:type_name -> eggs.wire.NamedValue
-	189, // 162: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	182, // 163: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	191, // 164: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
-	189, // 165: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	191, // 166: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
-	189, // 167: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	187, // 168: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
+	191, // 162: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	184, // 163: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	193, // 164: eggs.wire.CreateEdge.presences:type_name -> eggs.wire.Presence
+	191, // 165: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	193, // 166: eggs.wire.EdgeSeen.presences:type_name -> eggs.wire.Presence
+	191, // 167: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	189, // 168: eggs.wire.RemoveEdge.clearance:type_name -> eggs.wire.Clearance
 	113, // 169: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
 	115, // 170: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
 	117, // 171: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
@@ -15968,98 +16160,100 @@ var file_wire_shard_proto_depIdxs = []int32{
 	129, // 174: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
 	132, // 175: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
 	134, // 176: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	158, // 177: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	160, // 178: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	160, // 177: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	162, // 178: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
 	138, // 179: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
 	141, // 180: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
 	142, // 181: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
 	151, // 182: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
 	119, // 183: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
 	155, // 184: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	157, // 185: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	192, // 186: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	193, // 187: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	159, // 185: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	194, // 186: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	195, // 187: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
 	153, // 188: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
 	136, // 189: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
 	122, // 190: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
 	148, // 191: eggs.wire.ShardQuery.list_stored:type_name -> eggs.wire.ListStored
 	150, // 192: eggs.wire.ShardQuery.stat_volumes:type_name -> eggs.wire.StatVolumes
-	194, // 193: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
+	196, // 193: eggs.wire.ShardQuery.list_changes:type_name -> eggs.wire.ListChanges
 	48,  // 194: eggs.wire.ShardQuery.list_links:type_name -> eggs.wire.ListLinks
 	49,  // 195: eggs.wire.ShardQuery.stat_links:type_name -> eggs.wire.StatLinks
 	145, // 196: eggs.wire.ShardQuery.list_nameless:type_name -> eggs.wire.ListNameless
-	166, // 197: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
-	168, // 198: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	114, // 199: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	116, // 200: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	118, // 201: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	125, // 202: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	128, // 203: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	131, // 204: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	133, // 205: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	135, // 206: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	159, // 207: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	162, // 208: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	139, // 209: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	144, // 210: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	152, // 211: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	120, // 212: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	156, // 213: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	139, // 214: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	178, // 215: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	195, // 216: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	154, // 217: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	137, // 218: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	124, // 219: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	149, // 220: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
-	196, // 221: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
-	197, // 222: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
-	50,  // 223: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
-	50,  // 224: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
-	146, // 225: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
-	170, // 226: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	125, // 227: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	182, // 228: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	170, // 229: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	114, // 230: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	170, // 231: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	114, // 232: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	5,   // 233: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	198, // 234: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	123, // 235: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	170, // 236: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	199, // 237: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	180, // 238: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	125, // 239: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	127, // 240: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	39,  // 241: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
-	127, // 242: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
-	182, // 243: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	191, // 244: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
-	176, // 245: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
-	130, // 246: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	170, // 247: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	170, // 248: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	140, // 249: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	140, // 250: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	189, // 251: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	143, // 252: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	43,  // 253: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
-	147, // 254: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
-	152, // 255: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	200, // 256: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	1,   // 257: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	88,  // 258: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
-	161, // 259: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	2,   // 260: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	164, // 261: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	165, // 262: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	168, // 263: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	264, // [264:264] is the sub-list for method output_type
-	264, // [264:264] is the sub-list for method input_type
-	264, // [264:264] is the sub-list for extension type_name
-	264, // [264:264] is the sub-list for extension extendee
-	0,   // [0:264] is the sub-list for field type_name
+	157, // 197: eggs.wire.ShardQuery.list_lost:type_name -> eggs.wire.ListLost
+	168, // 198: eggs.wire.ShardQuery.confinement:type_name -> eggs.wire.Confinement
+	170, // 199: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	114, // 200: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	116, // 201: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	118, // 202: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	125, // 203: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	128, // 204: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	131, // 205: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	133, // 206: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	135, // 207: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	161, // 208: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	164, // 209: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	139, // 210: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	144, // 211: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	152, // 212: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	120, // 213: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	156, // 214: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	139, // 215: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	180, // 216: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	197, // 217: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	154, // 218: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	137, // 219: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	124, // 220: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	149, // 221: eggs.wire.ShardAnswer.list_stored:type_name -> eggs.wire.StoredBytes
+	198, // 222: eggs.wire.ShardAnswer.stat_volumes:type_name -> eggs.wire.VolumeList
+	199, // 223: eggs.wire.ShardAnswer.list_changes:type_name -> eggs.wire.InodeChanges
+	50,  // 224: eggs.wire.ShardAnswer.list_links:type_name -> eggs.wire.Links
+	50,  // 225: eggs.wire.ShardAnswer.stat_links:type_name -> eggs.wire.Links
+	146, // 226: eggs.wire.ShardAnswer.list_nameless:type_name -> eggs.wire.NamelessUses
+	158, // 227: eggs.wire.ShardAnswer.list_lost:type_name -> eggs.wire.LostFiles
+	172, // 228: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	125, // 229: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	184, // 230: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	172, // 231: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	114, // 232: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	172, // 233: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	114, // 234: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 235: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	200, // 236: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	123, // 237: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	172, // 238: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	201, // 239: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	182, // 240: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	125, // 241: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	127, // 242: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	39,  // 243: eggs.wire.TransientFiles.ended_links:type_name -> eggs.wire.EndedLink
+	127, // 244: eggs.wire.TransientFiles.abandoned:type_name -> eggs.wire.TransientFile
+	184, // 245: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	193, // 246: eggs.wire.SnapshotEdge.presences:type_name -> eggs.wire.Presence
+	178, // 247: eggs.wire.SnapshotEdge.actor:type_name -> eggs.wire.Actor
+	130, // 248: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	172, // 249: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	172, // 250: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	140, // 251: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	140, // 252: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	191, // 253: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	143, // 254: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	43,  // 255: eggs.wire.ChangedDirs.links:type_name -> eggs.wire.Link
+	147, // 256: eggs.wire.NamelessUses.uses:type_name -> eggs.wire.NamelessUse
+	152, // 257: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	202, // 258: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 259: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	88,  // 260: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	163, // 261: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 262: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	166, // 263: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	167, // 264: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	170, // 265: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	266, // [266:266] is the sub-list for method output_type
+	266, // [266:266] is the sub-list for method input_type
+	266, // [266:266] is the sub-list for extension type_name
+	266, // [266:266] is the sub-list for extension extendee
+	0,   // [0:266] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -16205,6 +16399,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListLinks)(nil),
 		(*ShardQuery_StatLinks)(nil),
 		(*ShardQuery_ListNameless)(nil),
+		(*ShardQuery_ListLost)(nil),
 	}
 	file_wire_shard_proto_msgTypes[110].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
@@ -16234,6 +16429,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_ListLinks)(nil),
 		(*ShardAnswer_StatLinks)(nil),
 		(*ShardAnswer_ListNameless)(nil),
+		(*ShardAnswer_ListLost)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -16241,7 +16437,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   163,
+			NumMessages:   165,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

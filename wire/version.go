@@ -84,6 +84,9 @@ import (
 //	               packages raftshard and gc
 //	24 2027-01-01  writeback (since 6cedf12c). The checkpoint of a dead mount becomes an unfinished version, interim
 //	               versions are thinned to one a day, and a truncation has an actor: see packages raftshard and gc
+//	25 2027-01-01  many files (since COMMIT25). A moved file records its new directory. Shards list the lost files and
+//	               the old versions of a volume. The removal of a snapshot names its volume: see packages raftshard,
+//	               cdc, loss and space
 //
 // A change that raises it adds a line and a constant, and follows these rules:
 //
@@ -97,7 +100,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 24
+const newest = 25
 
 // The first protocol version of each feature. Code compares a version with one of these, never with a number. A package
 // keeps its fallbacks for older clusters in compat.go.
@@ -168,6 +171,8 @@ const (
 	AbsentDiskVersion = 23 // silent disks become absent, and shards defer their erases
 
 	WritebackVersion = 24 // checkpoints outlast their deadline, and versions can be interim
+
+	ManyFilesVersion = 25 // files record their latest directory, and shards list lost files and old versions by volume
 )
 
 // oldest is the oldest supported version, that of the first release.

@@ -142,6 +142,7 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 	}
 	noticePurge(ctx, c, paths)
 	purge := g.NewPurge()
+	defer purge.Close()
 	for _, n := range names {
 		r, failed := purge.Collect(ctx, n.dir, n.name)
 		sum.Add(r)

@@ -32,6 +32,7 @@ type mirrorRow struct {
 	Round    string      `json:"unfinished_round,omitempty"`
 	Failed   []pathField `json:"failed"`
 	Error    string      `json:"error,omitempty"`
+	FullWalk string      `json:"full_walk,omitempty"` // why the last round had to list the whole source
 }
 
 func mirrorRowOf(m *wire.Mirror, p string) mirrorRow {
@@ -41,7 +42,7 @@ func mirrorRowOf(m *wire.Mirror, p string) mirrorRow {
 		Lag: lag.Round(time.Second).Seconds(), MaxLag: time.Duration(m.MaxLagNs).Seconds(),
 		Lagging: lag > time.Duration(m.MaxLagNs), Synced: timeUnlessZero(eggs.Time(m.Synced)),
 		Finished: timeUnlessZero(eggs.Time(m.Finished)), Snapshot: m.Base, Round: m.Round,
-		Failed: replicaPaths(p, m.Failed), Error: m.Error,
+		Failed: replicaPaths(p, m.Failed), Error: m.Error, FullWalk: m.FullWalk,
 	}
 }
 
@@ -150,6 +151,9 @@ func printMirrors(out io.Writer, rows []mirrorRow) error {
 	for _, r := range rows {
 		if r.Error != "" {
 			fmt.Fprintf(out, "%s: the last attempt failed: %s\n", quoted(r.Path), display.Line(r.Error))
+		}
+		if r.FullWalk != "" {
+			fmt.Fprintf(out, "%s: the last round listed all files: %s\n", quoted(r.Path), display.Line(r.FullWalk))
 		}
 		printNotCopied(out, r.Failed)
 	}

@@ -24,9 +24,9 @@ given the nodes, disks and blocks that are missing already:
 It warns if too few disks of a storage class would be left: writes then fail in directories
 whose policy names that class. A warning does not change the exit code.
 
-It changes and reserves nothing, so ask again before each node of a rolling restart. Until all
-nodes are upgraded to protocol 7 and have counted their files, it reads the spans of every
-file on these nodes, which takes longer.
+It changes and reserves nothing, so ask again before each node of a rolling restart. One node of
+a healthy cluster is judged by totals. Otherwise, and with -o json, which counts the degraded
+files, it reads the spans of every file on these nodes: about 20 s for a million.
 
 Exit codes: 0 ok to stop, 1 not ok, 2 usage, 3 no such node, 4 it can't tell, 5 permission.`,
 		Example: "  until eggs node ok-to-stop 10.0.0.2:3447; do sleep 10; done",
@@ -39,7 +39,7 @@ Exit codes: 0 ok to stop, 1 not ok, 2 usage, 3 no such node, 4 it can't tell, 5 
 				}
 				nodes = append(nodes, f.Id)
 			}
-			r, err := m.CheckStop(ctx, nodes)
+			r, err := m.CheckStop(ctx, nodes, o.json())
 			if err != nil {
 				return err
 			}

@@ -11,13 +11,12 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
-	"eggsfs/internal/maintenance/treesync"
-	"eggsfs/internal/spill"
+	"eggsfs/internal/maintenance/space"
 )
 
 // snapshotSizeHelp explains the result of exclusiveSpace.
-const snapshotSizeHelp = `It reads the trees, and sums the files that neither the present tree nor a neighboring
-snapshot has, without parity. That is an upper bound: copies may share blocks with them, and
+const snapshotSizeHelp = `It sums the deleted and replaced files that no other snapshot of the directory
+retains, without parity. That is an upper bound: copies may share blocks with them, and
 policies or other snapshots may retain them.`
 
 // spaceFields is the space that only some snapshots hold, in JSON.
@@ -28,38 +27,9 @@ type spaceFields struct {
 
 func (s *spaceFields) size() string { return humanize.IBytes(uint64(s.Bytes)) }
 
-// exclusiveSpace returns for each of some disjoint sets of snapshots an upper bound of what its removal would free.
+// exclusiveSpace returns for each of some sets of snapshots an upper bound of what its removal would free.
 func exclusiveSpace(ctx context.Context, c *client.Client, sets [][]client.NamedSnapshot) ([]spaceFields, error) {
-	if len(sets) == 0 {
-		return nil, nil
-	}
-	type key struct {
-		root eggs.InodeID
-		name string
-	}
-	treeOf := func(s client.NamedSnapshot) treesync.Tree { return treesync.Tree{View: c.InSnapshot(s), Root: s.Root} }
-	groups, chosen := make([][]treesync.Tree, len(sets)), map[key]bool{}
-	var roots []eggs.InodeID
-	for i, set := range sets {
-		for _, s := range set {
-			groups[i], roots, chosen[key{s.Root, s.Name}] = append(groups[i], treeOf(s)), append(roots, s.Root), true
-		}
-	}
-	var rest []treesync.Tree
-	for _, root := range slices.Compact(slices.Sorted(slices.Values(roots))) {
-		all, err := c.NamedSnapshots(ctx, root)
-		if err != nil {
-			return nil, err
-		}
-		isChosen := func(i int) bool { return i >= 0 && i < len(all) && chosen[key{root, all[i].Name}] }
-		for i, s := range all {
-			if !isChosen(i) && (isChosen(i-1) || isChosen(i+1)) {
-				rest = append(rest, treeOf(s))
-			}
-		}
-		rest = append(rest, treesync.Tree{View: c, Root: root}) // a removed one is empty
-	}
-	spaces, err := treesync.Exclusive(ctx, append(groups, rest), spill.Config{})
+	spaces, err := space.Exclusive(ctx, c, sets)
 	if err != nil {
 		return nil, err
 	}
@@ -100,25 +70,17 @@ func (l *snapshotListing) addSizes(ctx context.Context, c *client.Client, p stri
 		byDir[i] = append(byDir[i], row.snapshot)
 		single = append(single, []client.NamedSnapshot{row.snapshot})
 	}
-	ofSingle, err := exclusiveSpace(ctx, c, single)
-	ofDirs := ofSingle
-	if err == nil && len(byDir) != len(single) {
-		ofDirs, err = exclusiveSpace(ctx, c, byDir)
-	}
-	ofAll := ofDirs
-	if err == nil && len(byDir) != 1 {
-		ofAll, err = exclusiveSpace(ctx, c, [][]client.NamedSnapshot{slices.Concat(byDir...)})
-	}
+	sums, err := exclusiveSpace(ctx, c, append(slices.Concat(single, byDir), slices.Concat(byDir...)))
 	if err != nil {
 		return comparisonError(ctx, p, err)
 	}
-	for i := range ofSingle {
-		l.Snapshots[i].Exclusive = &ofSingle[i]
+	for i := range single {
+		l.Snapshots[i].Exclusive = &sums[i]
 	}
 	for i := range dirs {
-		dirs[i].spaceFields = ofDirs[i]
+		dirs[i].spaceFields = sums[len(single)+i]
 	}
-	l.Total = &totalSpace{ofAll[0], dirs}
+	l.Total = &totalSpace{sums[len(sums)-1], dirs}
 	return nil
 }
 

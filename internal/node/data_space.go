@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/gossip"
 	"eggsfs/internal/spill"
+	"eggsfs/wire"
 )
 
 // noDataSpace is the operation of the error that data directories are full. Disks for blocks have others.
@@ -46,6 +48,22 @@ func countShort(voters []uint64, short map[uint64]bool) (count int) {
 		return 0
 	}
 	return count
+}
+
+// lowShards returns the shards that have no majority without the voters that are low on space.
+func lowShards(view *gossip.View, facts *wire.Facts) (shards []byte) {
+	low := map[uint64]bool{}
+	for i := range view.Nodes {
+		if nv := &view.Nodes[i]; nv.Low {
+			low[uint64(nv.ID)] = true
+		}
+	}
+	for _, g := range facts.GetGroups() {
+		if g.Group < eggs.Shards && countShort(g.Voters, low) > 0 {
+			shards = append(shards, byte(g.Group))
+		}
+	}
+	return shards
 }
 
 // shortNodes returns the members that report by gossip that they are short of space for log and state.

@@ -180,6 +180,7 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 	}
 	if r := n.dataSpace.Load(); r != nil {
 		info.Short, info.Full = r.Short(n.cfg.Reserve), len(r.Oversized) > 0
+		info.Low = r.Low()
 	}
 	info.HTTP = n.WebAddr()
 	if info.Domain == "" {

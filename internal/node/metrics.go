@@ -81,6 +81,8 @@ func (n *Node) measureRequests(to metrics.Sink) {
 		to.Durations(metrics.RequestTime, c, kind, m.name)
 		to.Value(metrics.RequestFailures, float64(n.stats.requests.failed[i].Load()), kind, m.name)
 	}
+	to.Value(metrics.KeysRead, float64(n.replicas.host.KeysRead()))
+	to.Value(metrics.ClientKeysRead, float64(n.stats.clientKeys.Load()))
 	to.Durations(metrics.CommitTime, n.stats.commits.took.Counts())
 	to.Value(metrics.CommitFailures, float64(n.stats.commits.failed.Load()))
 }

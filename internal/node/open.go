@@ -115,7 +115,7 @@ func (n *Node) addGroups(groups []int) error {
 			Shard: shard, Group: n.replicas.Group(shard.Group()), Machine: m, Key: n.key, Blocks: n.router,
 			Clock: n.clock.Now, Logger: n.log, Version: n.writes, Holders: &n.replicas.holders,
 			Topology: n.router.Topology, Writable: n.router.Writable, Peers: n.client.Query,
-			Evicted: n.events.admin.Evicted,
+			Evicted: n.events.admin.Evicted, KeysRead: n.stats.countKeys,
 		}))
 	}
 	if machines[eggs.CDCGroup] != nil {

@@ -28,6 +28,14 @@ type stats struct {
 
 	loads    load.Store // as the clients report them
 	refusals load.Refusals
+
+	clientKeys atomic.Int64 // that clients' queries have read
+}
+
+func (s *stats) countKeys(ctx context.Context, keys int) {
+	if from := wire.OriginOf(ctx); from != nil && from.Hello.GetNode() == 0 {
+		s.clientKeys.Add(int64(keys))
+	}
 }
 
 // method is what a request to the metadata asks for, by the name of its message, such as lookup.

@@ -30,6 +30,7 @@ type routeBuilder struct {
 	nodes  []*wire.RouteNode
 	disks  []*wire.RouteDisk
 	byNode map[eggs.NodeID]nodeDisks
+	low    []byte // see lowShards
 
 	// From the facts.
 	gone, closed map[uint64]bool // nodes that are removed; disks that take no new blocks
@@ -53,6 +54,7 @@ func (b *routeBuilder) build(in routeSources) *wire.Routes {
 	members := in.view != last.view || in.facts != last.facts
 	if members {
 		b.buildDisks(in.view, in.facts != last.facts)
+		b.low = lowShards(in.view, in.facts)
 	}
 	switch {
 	case members || !slices.Equal(in.down, last.down):
@@ -63,7 +65,7 @@ func (b *routeBuilder) build(in routeSources) *wire.Routes {
 	}
 	r := &wire.Routes{
 		Cluster: uint64(in.cluster), Protocol: max(in.facts.GetProtocol(), in.known), Key: in.key,
-		Nodes: b.nodes, Disks: b.disks, Terms: in.terms,
+		Nodes: b.nodes, Disks: b.disks, Terms: in.terms, LowSpace: b.low,
 		MemberDisks: b.defaults.MemberDisks, MemberDomains: b.defaults.MemberDomains,
 		DefaultSpans: b.defaults.DefaultSpans,
 	}

@@ -109,6 +109,7 @@ func (n *Node) NodeStatus() *wire.NodeStatus {
 	st.Mirrors = abridgeMirrors(n.mirrorSummary())
 	st.Problems, st.DataStalled = n.problems(st), n.replicas.stalled()
 	st.Warnings = n.warnings(st)
+	st.Left = n.repair.scheduler.Left()
 	st.Check = id.Check
 	st.Notes = dataNotes(n.id.String()[:8], n.cfg.Data, n.replicas.host.LogHealth())
 	return st

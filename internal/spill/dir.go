@@ -11,11 +11,15 @@ import (
 	"syscall"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/lru/capacity"
 )
 
 // DefaultMemory is how many bytes a Sorter or a Buffer keeps in memory: 131,072 records. A sort of 1,024 times as many
 // still takes one merge pass.
 const DefaultMemory = 4 << 20
+
+// tinyMemory replaces DefaultMemory in tests of tiny bounds: 16 records.
+const tinyMemory = 512
 
 // Config says where temporary files go.
 type Config struct {
@@ -35,7 +39,7 @@ type Dir struct {
 
 // New returns a Dir that fails with Kind Canceled once ctx ends. It touches no file until one is needed.
 func New(ctx context.Context, cfg Config) *Dir {
-	cfg.Path, cfg.Memory = cmp.Or(cfg.Path, os.TempDir()), cmp.Or(cfg.Memory, DefaultMemory)
+	cfg.Path, cfg.Memory = cmp.Or(cfg.Path, os.TempDir()), cmp.Or(cfg.Memory, max(capacity.Of(DefaultMemory), tinyMemory))
 	return &Dir{ctx: ctx, cfg: cfg}
 }
 

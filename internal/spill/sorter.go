@@ -3,6 +3,7 @@ package spill
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"iter"
 	"slices"
 )
 
@@ -203,4 +204,23 @@ func (h *runReader) refill() bool {
 		return h.file.dir.ok(errChanged)
 	}
 	return true
+}
+
+// Distinct iterates over the records in order and without duplicates, up to n at a time.
+func (s *Sorter) Distinct(n int) iter.Seq[[]Record] {
+	return func(yield func([]Record) bool) {
+		var batch []Record
+		for r := s.Sorted(); r.Valid; {
+			batch = append(batch, r.Record)
+			for r.Valid && r.Record == batch[len(batch)-1] {
+				r.Next()
+			}
+			if len(batch) == n || !r.Valid {
+				if !yield(batch) {
+					return
+				}
+				batch = nil
+			}
+		}
+	}
 }

@@ -96,6 +96,7 @@ func (e *diagnosis) run() {
 	e.restoreHold()
 	e.oldMounts()
 	e.refusedWrites()
+	e.smallFilesInBlocks()
 	for _, n := range e.Nodes {
 		e.Notes = append(e.Notes, n.Notes...)
 		for _, w := range n.Warnings {

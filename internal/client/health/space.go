@@ -115,3 +115,10 @@ func (e *diagnosis) soonTooFewDisks(class uint32, classes []ClassSpace) (_ eggs.
 	}
 	return eggs.Parity{}, false
 }
+
+func (e *diagnosis) smallFilesInBlocks() {
+	if n := len(e.Map.GetLowSpace()); n > 0 {
+		e.Notes = append(e.Notes, fmt.Sprintf("new small files of %s are stored in blocks, which is slower, because "+
+			"data directories are low on space", display.Count(n, "shard")))
+	}
+}

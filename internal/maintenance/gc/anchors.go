@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/treewalk"
+	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
 
@@ -37,21 +38,44 @@ func (t *tree) followRemovedLinks(ctx context.Context) error {
 	return nil
 }
 
-// followLink collects the anchor of a link. stub is 0 if the link is removed.
+// followLink collects the anchor of a link, or notes it for purgeAnchors. stub is 0 if the link is removed.
 func (t *tree) followLink(ctx context.Context, anchor, stub eggs.InodeID) (err error) {
-	goes := true
-	if p := t.g.only; p != nil && p.dir == 0 {
-		return nil // allAnchors takes it
-	} else if p != nil {
-		goes, err = p.hasAllNames(ctx, anchor, stub)
-	}
-	if err == nil && goes {
+	switch p := t.g.only; {
+	case p == nil:
 		err = t.visit(ctx, anchor, true)
+	case p.dir != 0: // otherwise allAnchors takes it
+		p.links.Add(spill.Record{uint64(anchor), uint64(stub), p.pass})
+		t.hasLinks = true
 	}
 	if refused(err) {
 		return nil // another collector was faster
 	}
 	return err
+}
+
+// purgeAnchors collects those anchors of this pass of which the purge has met all names.
+func (t *tree) purgeAnchors(ctx context.Context) error {
+	p := t.g.only
+	defer func() { p.pass++ }()
+	for r := p.links.Sorted(); r.Valid; {
+		anchor, found, met := eggs.InodeID(r.Record[0]), uint64(0), false
+		for stub := uint64(0); r.At(uint64(anchor)); r.Next() {
+			if met = met || r.Record[2] == p.pass; r.Record[1] != stub {
+				stub, found = r.Record[1], found+1
+			}
+		}
+		if !met {
+			continue
+		}
+		goes, err := p.hasAllNames(ctx, anchor, found)
+		if err == nil && goes {
+			err = t.visit(ctx, anchor, true)
+		}
+		if err != nil && !refused(err) {
+			return err
+		}
+	}
+	return p.temp.Err()
 }
 
 // destroyUnshared destroys the versions that only the removed links kept. A frozen stub shares the spans of a version,
@@ -88,12 +112,9 @@ func (t *tree) allAnchors(ctx context.Context) error {
 	})
 }
 
-// maxPurgedLinks bounds the links that a Purge remembers: about 100 bytes each.
-const maxPurgedLinks = 10 * maxTracked
-
-// hasAllNames notes a link, and reports whether its anchor has old versions and no names but those noted. The versions
+// hasAllNames reports whether an anchor has old versions, and no more names than were found. The versions
 // are the history of every name, so a name elsewhere keeps them, also one that is removed and retained.
-func (p *Purge) hasAllNames(ctx context.Context, anchor, stub eggs.InodeID) (bool, error) {
+func (p *Purge) hasAllNames(ctx context.Context, anchor eggs.InodeID, found uint64) (bool, error) {
 	ans, err := p.c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(anchor.Shard()),
 		Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
@@ -103,7 +124,7 @@ func (p *Purge) hasAllNames(ctx context.Context, anchor, stub eggs.InodeID) (boo
 	if err != nil {
 		return false, err
 	}
-	names, got := 0, ans.GetListSnapshots()
+	names, got := uint64(0), ans.GetListSnapshots()
 	if !got.GetDir().GetRemoved() {
 		if len(got.GetEdges()) < 2 {
 			return false, nil
@@ -112,20 +133,7 @@ func (p *Purge) hasAllNames(ctx context.Context, anchor, stub eggs.InodeID) (boo
 		if err != nil {
 			return false, err
 		}
-		names = int(current.Links)
+		names = current.Links
 	}
-	if stub != 0 && p.links[anchor] == nil {
-		p.links[anchor] = map[eggs.InodeID]bool{}
-	}
-	found := p.links[anchor]
-	if stub != 0 && !found[stub] && p.noted < maxPurgedLinks {
-		found[stub] = true
-		p.noted++
-	}
-	if len(found) < names || got.GetRemovedLinks() > 0 {
-		return false, nil
-	}
-	p.noted -= len(found)
-	delete(p.links, anchor)
-	return true, nil
+	return found >= names && got.GetRemovedLinks() == 0, nil
 }

@@ -31,3 +31,9 @@ func (b *shardBatches[T]) take(shard eggs.ShardID) []T {
 	b.of[shard] = nil
 	return all
 }
+
+func (b *shardBatches[T]) has(shard eggs.ShardID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.of[shard]) > 0
+}

@@ -71,6 +71,7 @@ type Collector struct {
 	blocking map[uint64]bool // the disks that were silent, and neither absent nor retired, at the last round
 	retired  int             // how many disks were retired or absent then
 	policies int64           // when a policy was last set, as of the last round; 0 before the first
+	removals int64           // when a snapshot in a volume was last removed, likewise
 	notified time.Time       // when the last event was sent
 }
 
@@ -136,11 +137,11 @@ func (g *Collector) notify(r Report) {
 }
 
 // refresh reads the cluster's facts. When a disk has returned, become absent or been retired since the last round, or
-// a policy was set, all pauses end: what had to wait may go now. It reports whether a policy was set.
-func (g *Collector) refresh(ctx context.Context) (policies bool) {
+// a policy was set, all pauses end: what had to wait may go now. It returns the postponed directories that may be due.
+func (g *Collector) refresh(ctx context.Context) revisits {
 	f, err := g.facts.Get(ctx)
 	if err != nil {
-		return false // the round goes on without; files whose disks fail are left
+		return revisits{} // the round goes on without; files whose disks fail are left
 	}
 	retired, blocking := 0, map[uint64]bool{}
 	for _, d := range f.GetDisks() {
@@ -153,19 +154,39 @@ func (g *Collector) refresh(ctx context.Context) (policies bool) {
 	g.mu.Lock()
 	more := retired != g.retired || !maps.Equal(blocking, g.blocking)
 	g.blocking = blocking
-	policies = f.GetPolicies() != g.policies
-	if g.policies == 0 && time.Duration(g.cfg.Clock()-eggs.Time(f.GetPolicies())) > revisitAtLeast+time.Hour {
-		policies = false // a restart: each directory has had its daily visit since, or is due for it
+	policies := f.GetPolicies() != g.policies
+	if g.policies == 0 && g.isVisitedSince(f.GetPolicies()) {
+		policies = false // a restart
+	}
+	var volumes []uint64
+	for _, r := range f.GetRemovals() {
+		if r.Time > g.removals && !g.isVisitedSince(r.Time) {
+			volumes = append(volumes, r.Volume)
+		}
+	}
+	if len(volumes) > 0 {
+		g.removals = f.Removals[len(f.Removals)-1].Time
 	}
 	g.retired, g.policies = retired, f.GetPolicies()
 	g.mu.Unlock()
 	if policies { // this node's client caches policies for as long
 		backoff.Sleep(ctx, client.PolicyKeep)
 	}
-	if more || policies {
+	if more || policies || len(volumes) > 0 {
 		g.left.Clear()
 	}
-	return policies
+	return revisits{policies, volumes}
+}
+
+// isVisitedSince reports whether each directory has had its daily visit since a time, or is due for it.
+func (g *Collector) isVisitedSince(t int64) bool {
+	return time.Duration(g.cfg.Clock()-eggs.Time(t)) > revisitAtLeast+time.Hour
+}
+
+// revisits selects the directories that a round visits although they were postponed.
+type revisits struct {
+	all     bool
+	volumes []uint64
 }
 
 // CollectAll collects every shard until nothing more can go.
@@ -173,7 +194,7 @@ func (g *Collector) CollectAll(ctx context.Context) (Report, error) {
 	var sum Report
 	for range maxRounds {
 		g.left.Clear()
-		r := g.round(ctx, allShards, true)
+		r := g.round(ctx, allShards, revisits{all: true})
 		sum.follow(r)
 		if ctx.Err() != nil {
 			return sum, &eggs.Error{Op: "gc.CollectAll", Kind: eggs.Canceled, Err: ctx.Err()}
@@ -186,14 +207,14 @@ func (g *Collector) CollectAll(ctx context.Context) (Report, error) {
 }
 
 // round visits the directories and files of each shard that are due, then the directories in which more became due by
-// that. With all it also visits directories that were postponed.
-func (g *Collector) round(ctx context.Context, takes func(eggs.ShardID) bool, all bool) Report {
+// that.
+func (g *Collector) round(ctx context.Context, takes func(eggs.ShardID) bool, early revisits) Report {
 	var t tally
 	s := newSweep(g, &t, takes)
 	defer s.sendAllPostponed(ctx)
 	var due dueFiles
 	g.eachShard(ctx, takes, func(shard eggs.ShardID) {
-		t.check(s.directories(ctx, shard, all))
+		t.check(s.directories(ctx, shard, early))
 		ended, err := g.transients(ctx, shard, &due, &t)
 		t.check(err)
 		t.check(s.endedLinks(ctx, shard, ended))

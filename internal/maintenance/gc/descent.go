@@ -8,11 +8,11 @@ import (
 	"eggsfs/wire"
 )
 
-// descent collects the removed directories of one page of a history depth-first, once a tree has too many names to
-// track. It tracks theirs in a table of its own, so memory follows the tree's depth. A tree has only one goroutine.
+// descent collects the removed directories of one page of a history depth-first, once a sweep has too many names to
+// track. It tracks theirs in a table of its own, so memory follows the tree's depth.
 type descent struct {
 	h     *history
-	outer *names // nil: the page needs no descent
+	outer *sweep // nil: the page needs no descent
 	kept  int    // of h, before the page
 }
 
@@ -23,9 +23,9 @@ func (d *descent) begin(ctx context.Context, edges []*wire.SnapshotEdge) {
 	if d.outer != nil || !h.names.isFull() || !slices.ContainsFunc(edges, wasDir) {
 		return
 	}
-	h.sendAllRemovals(ctx) // the outer table has their names
-	d.outer, d.kept, h.names = h.names, h.kept, newNames()
-	h.names.descend, h.names.above = true, h.dir
+	h.sendAllRemovals(ctx) // their names may be on this page
+	d.outer, d.kept, h.sweep = h.sweep, h.kept, &sweep{collection: h.collection, names: newNames()}
+	h.names.descend, h.names.above = d.outer.names.descend, h.dir
 }
 
 // repeats follows each reading. It reports whether it has collected directories, whose names the next one may remove.
@@ -44,6 +44,6 @@ func (d *descent) repeats(ctx context.Context) (bool, error) {
 
 func (d *descent) end() {
 	if d.outer != nil {
-		d.h.names, d.outer = d.outer, nil
+		d.h.sweep, d.outer = d.outer, nil
 	}
 }

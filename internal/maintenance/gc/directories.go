@@ -130,7 +130,7 @@ func (s *sweep) removeNow(ctx context.Context, shard eggs.ShardID, dirs []*wire.
 
 // sendAllRemovals sends what remove has gathered: the directories above may then keep less.
 func (s *sweep) sendAllRemovals(ctx context.Context) {
-	s.g.eachShard(ctx, allShards, func(shard eggs.ShardID) {
+	s.g.eachShard(ctx, s.removals.has, func(shard eggs.ShardID) {
 		s.tally.check(s.sendRemovals(ctx, shard))
 	})
 }

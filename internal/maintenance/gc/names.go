@@ -55,18 +55,18 @@ func (n *names) mayGo(x expiredName) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	goes, known := n.expired[x.formerName]
-	if !known && (n.descend || len(n.expired) < maxTracked) {
+	if !known {
 		n.expired[x.formerName] = false
 		n.unchecked = append(n.unchecked, x)
 	}
 	return goes
 }
 
-// isFull reports whether further names of a tree need a descent.
+// isFull reports whether further names need a descent.
 func (n *names) isFull() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.descend && len(n.expired)+len(n.kept) >= capacity.Of(maxTracked)
+	return len(n.expired)+len(n.kept) >= capacity.Of(maxTracked)
 }
 
 // hasNew reports whether there are names whose targets were not looked up yet.

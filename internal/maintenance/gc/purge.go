@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
 
@@ -43,18 +44,25 @@ type Purge struct {
 	cfg Config
 	c   client.Operator
 
-	links map[eggs.InodeID]map[eggs.InodeID]bool // by anchor with old versions: the stubs of the names found so far
-	noted int                                    // stubs in links
+	temp  *spill.Dir
+	links *spill.Sorter // the names found so far: anchor, stub, pass
+	pass  uint64
 }
 
-// NewPurge returns a purge with the collector's configuration.
+// NewPurge returns a purge with the collector's configuration, to be closed.
 func (g *Collector) NewPurge() *Purge {
-	return &Purge{cfg: g.cfg, c: g.c, links: map[eggs.InodeID]map[eggs.InodeID]bool{}}
+	temp := spill.New(context.Background(), spill.Config{})
+	return &Purge{cfg: g.cfg, c: g.c, temp: temp, links: temp.Sorter()}
 }
+
+// Close frees the temporary storage.
+func (p *Purge) Close() { p.links.Close() }
 
 // CollectNow is a Purge of one name.
 func (g *Collector) CollectNow(ctx context.Context, dir eggs.InodeID, name string) (Report, error) {
-	return g.NewPurge().Collect(ctx, dir, name)
+	p := g.NewPurge()
+	defer p.Close()
+	return p.Collect(ctx, dir, name)
 }
 
 // Collect collects all snapshots of a name and of everything below it: what was deleted there can't be restored. The

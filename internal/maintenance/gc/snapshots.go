@@ -71,7 +71,7 @@ func (s *sweep) removeUnlessRetained(ctx context.Context, dir *wire.Attr) error 
 }
 
 // nextCheck returns when a record that stays is looked at again: soon after its snapshot expires or is pruned. A
-// removal by request needs no such time, since it has all directories visited, as a change of policy does.
+// removal by request needs no such time, since it has the directories of the snapshot's volume visited.
 func nextCheck(c *retention.Checker, dir eggs.InodeID, v retention.Verdict, now eggs.Time) eggs.Time {
 	const soon = eggs.Time(time.Minute)
 	if v.Snapshot == nil {

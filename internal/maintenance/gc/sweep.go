@@ -13,8 +13,15 @@ import (
 	"eggsfs/wire"
 )
 
-// sweep is one collection of many directories.
+// sweep is one collection of many directories, or a descent within one.
 type sweep struct {
+	*collection
+	names    *names
+	removals shardBatches[*wire.RemoveDirectory] // to be sent: removed directories that keep nothing
+}
+
+// collection is what a sweep shares with its descents.
+type collection struct {
 	g     *Collector
 	tally *tally
 	takes func(eggs.ShardID) bool
@@ -22,25 +29,24 @@ type sweep struct {
 	files func(ctx context.Context, ids []eggs.InodeID) error
 	// removedLink gets the owning edges of hard links that go; nil: the rounds of their shards find the anchors.
 	removedLink func(dir eggs.InodeID, e *wire.SnapshotEdge)
-	names       *names
 	snapshots   atomic.Pointer[retention.Checker] // see checker
 
 	mu          sync.Mutex
 	times       map[eggs.ShardID]eggs.Time // of the groups; versions that ended later are not looked at
 	unavailable [eggs.Shards]error         // why a shard did not answer a request about hard links
 
-	postponed shardBatches[*wire.Verb]            // to be sent: until when directories need no visit
-	removals  shardBatches[*wire.RemoveDirectory] // to be sent: removed directories that keep nothing
+	postponed shardBatches[*wire.Verb] // to be sent: until when directories need no visit
 }
 
 func newSweep(g *Collector, t *tally, takes func(eggs.ShardID) bool) *sweep {
-	return &sweep{g: g, tally: t, takes: takes, times: map[eggs.ShardID]eggs.Time{}, names: newNames()}
+	c := &collection{g: g, tally: t, takes: takes, times: map[eggs.ShardID]eggs.Time{}}
+	return &sweep{collection: c, names: newNames()}
 }
 
-// directories collects the directories of a shard that are due, or with all those that have snapshots.
-func (s *sweep) directories(ctx context.Context, shard eggs.ShardID, all bool) error {
+// directories collects the directories of a shard that are due, or selected by early.
+func (s *sweep) directories(ctx context.Context, shard eggs.ShardID, early revisits) error {
 	before := int64(s.g.cfg.Clock())
-	if all {
+	if early.all {
 		before = math.MaxInt64
 	}
 	if err := s.listed(ctx, shard, &wire.ListDirs{Limit: page, Due: true}); err != nil {
@@ -48,6 +54,12 @@ func (s *sweep) directories(ctx context.Context, shard eggs.ShardID, all bool) e
 	}
 	if err := s.listed(ctx, shard, &wire.ListDirs{Limit: page, Due: true, LeftBefore: before}); err != nil {
 		return err
+	}
+	if !early.all && len(early.volumes) > 0 {
+		list := &wire.ListDirs{Limit: page, Due: true, LeftBefore: math.MaxInt64, Volumes: early.volumes}
+		if err := s.listed(ctx, shard, list); err != nil {
+			return err
+		}
 	}
 	return s.sendRemovals(ctx, shard) // other nodes' collectors may wait for it
 }

@@ -33,6 +33,7 @@ type tree struct {
 
 	removedLinks map[eggs.ShardID][]*wire.EndedLink // by the shard of their directories
 	linkShards   [eggs.Shards]bool                  // those of their stubs
+	hasLinks     bool                               // it has added to Purge.links
 }
 
 // collectTree has collect visit directories, then visits those in which more may go by that, and destroys the files.
@@ -48,6 +49,9 @@ func (g *Collector) collectTree(ctx context.Context, files *tally, collect func(
 	}
 	if err == nil {
 		err = t.followRemovedLinks(ctx)
+	}
+	if err == nil && t.hasLinks {
+		err = t.purgeAnchors(ctx)
 	}
 	if err == nil && g.only != nil && g.only.dir == 0 {
 		err = t.allAnchors(ctx)

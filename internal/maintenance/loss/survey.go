@@ -1,6 +1,7 @@
 package loss
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -15,54 +16,79 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/lru"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/internal/model/fileattr"
+	"eggsfs/internal/model/safety"
+	"eggsfs/wire"
 )
 
 const (
 	// MaxPaths bounds the result of Paths to some 20 MiB.
 	MaxPaths = 100_000
 	// cachedFiles is how many results a survey remembers, at about 100 bytes each. Snapshots have most files in common.
-	cachedFiles   = 500_000
-	parallelFiles = 16 // in each directory
+	cachedFiles     = 500_000
+	parallelQueries = 16 // of shards, and of the files in each directory
+	// maxLocated is up to how many lost files are looked up one by one, at a listing each.
+	maxLocated = 10_000
 	// confirmTime is several times what a shard needs. After the loss of a disk, new reports may arrive for hours.
 	confirmTime = 15 * time.Second
 )
 
 // Survey is what a cluster knew of its lost files at one time. Shards list only the files that hold the lost spans.
-// Their names, and the copies that share these spans, are found by a walk.
+// The copies that share these spans are found by a walk.
 type Survey struct {
-	checker      *Checker
-	files, bytes uint64
-	unconfirmed  bool              // readers have reported bad blocks that the shards have not verified yet
-	holders      []eggs.InodeID    // some of the lost files
-	shards       [eggs.Shards]bool // that may have one. Files share spans only within a shard
-	known        lru.Cache[eggs.InodeID, bool]
+	checker       *Checker
+	files, digest uint64                        // for Equal
+	unconfirmed   bool                          // readers have reported bad blocks that the shards have not verified yet
+	dirOf         map[eggs.InodeID]eggs.InodeID // the lost files, each with its recorded directory or its anchor
+	needsWalk     bool                          // dirOf is incomplete
+	shards        [eggs.Shards]bool             // that may have one. Files share spans only within a shard
+	known         lru.Cache[eggs.InodeID, bool]
 }
 
-// Survey asks all shards. That takes time in proportion to the files that await repair. A key that is confined to a
-// volume may not ask, so its survey has to examine every file.
+// Survey asks all shards. That takes time in proportion to the files that await repair.
 func (k *Checker) Survey(ctx context.Context) (*Survey, error) {
-	s := &Survey{checker: k, known: lru.New[eggs.InodeID, bool](cachedFiles)}
-	if k.c.Root() != eggs.Root {
-		s.suspectAll()
-		return s, nil
+	s := &Survey{
+		checker: k, dirOf: map[eggs.InodeID]eggs.InodeID{}, known: lru.New[eggs.InodeID, bool](capacity.Of(cachedFiles)),
 	}
-	counts, holders, err := k.c.CountSafety(ctx, nil, k.gone)
-	if err != nil {
-		return nil, err
+	if !listsLostFiles(k.protocol) {
+		return s, s.countLost(ctx)
 	}
-	s.files, s.bytes = counts.GetLost().GetFiles(), counts.GetLost().GetBytes()
-	s.unconfirmed = counts.GetReported() > 0
-	if s.files > uint64(len(holders)) {
-		s.suspectAll()
-		return s, nil
+	var mu sync.Mutex
+	gone := safety.Topology{Gone: k.gone}.Query(0).Gone
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelQueries)
+	for shard := range uint32(eggs.Shards) {
+		group.Go(func() error {
+			for q := (&wire.ListLost{Gone: gone}); ; {
+				ans, err := k.c.Query(ctx, &wire.ShardQuery{Shard: shard, Query: &wire.ShardQuery_ListLost{ListLost: q}})
+				page := ans.GetListLost()
+				if page == nil || len(page.Files) != len(page.Dirs) {
+					return cmp.Or[error](err, eggs.E("loss.Survey", eggs.Corrupt, "a shard's list of lost files is invalid"))
+				}
+				mu.Lock()
+				s.add(eggs.ShardID(shard), page)
+				mu.Unlock()
+				if q.Cursor = page.Cursor; len(q.Cursor) == 0 {
+					return nil
+				}
+			}
+		})
 	}
-	s.holders = holders
-	for _, id := range holders {
-		s.shards[id.Shard()] = true
+	return s, group.Wait()
+}
+
+func (s *Survey) add(shard eggs.ShardID, page *wire.LostFiles) {
+	s.unconfirmed = s.unconfirmed || page.Unconfirmed
+	s.shards[shard] = s.shards[shard] || len(page.Files) > 0 || page.Shared > 0
+	s.files += uint64(len(page.Files)) + page.Shared
+	s.needsWalk = s.needsWalk || page.Shared > 0 || s.files > uint64(capacity.Of(maxLocated))
+	for i, id := range page.Files {
+		if s.digest += id * id; !s.needsWalk {
+			s.dirOf[eggs.InodeID(id)] = eggs.InodeID(page.Dirs[i])
+		}
 	}
-	return s, nil
 }
 
 // ConfirmedSurvey is Survey, but first waits up to confirmTime until the shards have verified the reports of readers
@@ -88,19 +114,12 @@ func NewSurvey(ctx context.Context, c *client.Client) (*Survey, error) {
 	return k.Survey(ctx)
 }
 
-func (s *Survey) suspectAll() {
-	for i := range s.shards {
-		s.shards[i] = true
-	}
-}
-
 // Any reports whether the cluster may have lost files.
 func (s *Survey) Any() bool { return slices.Contains(s.shards[:], true) }
 
 // Equal reports whether an earlier survey, which may be nil, has found the same.
 func (s *Survey) Equal(earlier *Survey) bool {
-	return earlier != nil && s.files == earlier.files && s.bytes == earlier.bytes &&
-		slices.Equal(s.holders, earlier.holders)
+	return earlier != nil && s.files == earlier.files && s.digest == earlier.digest
 }
 
 // IsLost reports whether a file is known to be lost. A nil survey knows of none.
@@ -124,6 +143,12 @@ func (s *Survey) IsLost(ctx context.Context, file *client.Attr) (bool, error) {
 func (s *Survey) Paths(ctx context.Context, view client.API, root eggs.InodeID) (paths []string, err error) {
 	if !s.Any() || root == 0 {
 		return nil, nil
+	}
+	if !s.needsWalk && root.IsDir() {
+		// Errors need not recur in the walk: the hints also lead to shards and directories outside the tree.
+		if paths, err := s.locate(ctx, view, root); err == nil {
+			return paths, nil
+		}
 	}
 	var mu sync.Mutex
 	examine := func(p string, file *client.Attr) error {
@@ -157,7 +182,7 @@ func eachFile(ctx context.Context, view client.API, root eggs.InodeID, visit fun
 	return treewalk.Parallel{Attrs: true, Visit: func(dir treewalk.Dir, page []client.Entry) ([]client.Entry, error) {
 		page = slices.DeleteFunc(page, func(e client.Entry) bool { return fileattr.BelongsToGateway(e.Name) })
 		var g errgroup.Group
-		g.SetLimit(parallelFiles)
+		g.SetLimit(parallelQueries)
 		for _, e := range page {
 			if e.Attr != nil && !e.Target.IsDir() {
 				g.Go(func() error { return visit(path.Join("/", dir.Path, e.Name)[1:], e.Attr) })

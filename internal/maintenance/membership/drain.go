@@ -128,11 +128,7 @@ func (v *View) DrainDelay(ctx context.Context, disks []eggs.DiskID) (Delay, erro
 
 // HasOnlyGarbage reports whether a disk keeps garbage that can't be erased, and is known to have nothing else.
 func (v *View) HasOnlyGarbage(ctx context.Context, disk eggs.DiskID) bool {
-	if !v.keepsGarbage(disk) {
-		return false
-	}
-	files, err := v.filesNeeding(ctx, disk)
-	return err == nil && files == 0
+	return v.keepsGarbage(disk) && repair.HasOnlyGarbage(ctx, v.client, disk)
 }
 
 // keepsGarbage reports whether a disk must leave the cluster without waiting for the garbage collector: it can't erase

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/health"
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/clusterfacts"
 	"eggsfs/internal/maintenance/repair"
 	"eggsfs/wire"
 )
@@ -49,8 +51,9 @@ func (r *StopReport) add(name string, verdict Verdict, detail string) {
 }
 
 // CheckStop checks whether the cluster stays available if nodes are stopped together, given the nodes, disks and blocks
-// that are missing already. It returns an error only if permission is denied or ctx ends.
-func (v *View) CheckStop(ctx context.Context, nodes []uint64) (*StopReport, error) {
+// that are missing already. It returns an error only if permission is denied or ctx ends. countDegraded asks for
+// StopReport.Degraded in any case, which takes time in proportion to the files on the nodes.
+func (v *View) CheckStop(ctx context.Context, nodes []uint64, countDegraded bool) (*StopReport, error) {
 	r := &StopReport{}
 	verdict, detail := v.majoritiesWithout(nodes)
 	r.add("metadata", verdict, detail)
@@ -59,16 +62,10 @@ func (v *View) CheckStop(ctx context.Context, nodes []uint64) (*StopReport, erro
 		r.add("files", Unknown, "not counted, because some groups have no majority")
 		return r, nil
 	}
-	cost, err := v.costOf(ctx, repair.Outage{Down: v.disksServedBy(nodes)})
-	switch {
-	case ctx.Err() != nil || eggs.KindOf(err) == eggs.Permission:
+	if !countDegraded && v.totalsAllowStop(ctx, nodes) {
+		r.add("files", OK, "none becomes unreadable")
+	} else if err := v.countFiles(ctx, r, nodes); err != nil {
 		return nil, err
-	case err != nil:
-		r.add("files", Unknown, "not counted: "+err.Error())
-	default:
-		r.Unreadable, r.Degraded = &cost.Unreadable, &cost.Degraded
-		verdict, detail = judgeFiles(cost)
-		r.add("files", verdict, detail)
 	}
 	if !majority {
 		r.add("writes", Refused, "would fail without a majority")
@@ -83,6 +80,35 @@ func (v *View) CheckStop(ctx context.Context, nodes []uint64) (*StopReport, erro
 	r.add("writes", verdict, detail)
 	r.Warnings = v.classWarnings(nodes)
 	return r, nil
+}
+
+// totalsAllowStop reports whether nodes is a single node, and the shards' totals show that every file survives the loss
+// of any one. Totals know the node of a disk from the facts.
+func (v *View) totalsAllowStop(ctx context.Context, nodes []uint64) bool {
+	down, gone := client.MissingDisks(v.status)
+	if len(nodes) != 1 || len(down) > 0 || slices.ContainsFunc(v.disksServedBy(nodes), func(d eggs.DiskID) bool {
+		return clusterfacts.Disk(v.Facts, uint64(d)).GetNode() != nodes[0]
+	}) {
+		return false
+	}
+	counts, _, err := v.client.CountSafety(ctx, nil, gone)
+	return err == nil && filesAtRisk(counts) == ""
+}
+
+// countFiles adds the check of the files that have blocks on the nodes.
+func (v *View) countFiles(ctx context.Context, r *StopReport, nodes []uint64) error {
+	cost, err := v.costOf(ctx, repair.Outage{Down: v.disksServedBy(nodes)})
+	switch {
+	case ctx.Err() != nil || eggs.KindOf(err) == eggs.Permission:
+		return err
+	case err != nil:
+		r.add("files", Unknown, "not counted: "+err.Error())
+	default:
+		r.Unreadable, r.Degraded = &cost.Unreadable, &cost.Degraded
+		verdict, detail := judgeFiles(cost)
+		r.add("files", verdict, detail)
+	}
+	return nil
 }
 
 // majoritiesWithout checks that each group keeps a majority. While the voters of a group change, both the recorded ones

@@ -10,8 +10,8 @@ import (
 	"eggsfs/internal/maintenance/loss"
 )
 
-// findLost sets r.lost to the files of the base that the replica's cluster knows to be lost. That takes a walk, which
-// is not repeated while the cluster has the same lost files: old snapshots and other volumes may keep them for long.
+// findLost sets r.lost to the files of the base that the replica's cluster knows to be lost. That may take a walk,
+// so it is not repeated while the cluster has the same lost files: old snapshots and other volumes may keep them.
 func (r *round) findLost(ctx context.Context) (err error) {
 	if r.checker, err = loss.NewChecker(ctx, r.cfg.Replica); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -13,6 +14,9 @@ import (
 	"eggsfs/internal/maintenance/treesync"
 	"eggsfs/wire"
 )
+
+// maxReasonBytes bounds the recorded reason for a full walk, which may be the text of an error.
+const maxReasonBytes = 200
 
 // round is one attempt at a round.
 type round struct {
@@ -29,7 +33,8 @@ type round struct {
 	compares bool                 // it is a resync: it has no base, and compares the replica's tree
 	target   client.NamedSnapshot // of the source
 
-	interrupted bool // an earlier attempt has begun to change the replica
+	interrupted bool   // an earlier attempt has begun to change the replica
+	fullWalk    string // as in wire.Mirror
 
 	// Of the replica: see findLost.
 	checker *loss.Checker
@@ -62,6 +67,7 @@ func (m *Mirror) runRound(ctx context.Context, report *Report) error {
 	defer changes.Close()
 	if why := changes.FullWalk(); why != "" && r.base.source.Root != 0 {
 		r.log.Info("the round has listed the whole source", "reason", why)
+		r.fullWalk = strings.ToValidUTF8(why[:min(len(why), maxReasonBytes)], "")
 	}
 	if err := r.begin(ctx, changes); err != nil {
 		return err
@@ -274,6 +280,7 @@ func (r *round) commit(ctx context.Context, failed []string) error {
 	err = r.replica.w.Update(ctx, func(m *wire.Mirror) {
 		m.Base, m.BaseTime, m.BaseEpoch, m.Finished = s.Name, int64(r.target.Time), s.Epoch, int64(s.Time)
 		m.Round, m.RoundTime, m.Resync, m.Failed, m.Error = "", 0, false, failed, ""
+		m.FullWalk = r.fullWalk
 		if len(failed) == 0 {
 			m.Synced = int64(treesync.AsOf(r.target))
 		}

@@ -28,7 +28,7 @@ func (f *Findings) addLeavingDisks(
 			Code: code, Subject: subject, What: fmt.Sprintf(what, a...), Doing: doing,
 		})
 	}
-	left, err := repair.LeftOn(ctx, c, all)
+	left, err := repair.LeftOn(ctx, c, all, st.Nodes...)
 	if err == nil {
 		f.Left = left
 	}
@@ -45,7 +45,7 @@ func (f *Findings) addLeavingDisks(
 			tell("disk-leaving", d.String(), doing+"; they count again if the disk returns", "%s", LeftText(fact, n))
 		case m.HasOnlyGarbage(ctx, d):
 			tell("disk-drained", d.String(), "run 'eggs disk retire "+d.String()+"'",
-				"disk %s is drained, but %d blocks that no file needs can't be erased", d, n.Blocks)
+				"disk %s is drained, but %s%d blocks that no file needs can't be erased", d, n.Accuracy, n.Blocks)
 		default:
 			tell("disk-leaving", d.String(), doing, "%s", LeftText(fact, n))
 		}
@@ -60,7 +60,7 @@ func (f *Findings) addLeavingDisks(
 func LeftText(f *wire.DiskFact, n repair.Left) string {
 	id := eggs.DiskID(f.GetId())
 	if f.GetAbsent() {
-		return fmt.Sprintf("disk %s is absent and still has %d blocks of %d files", id, n.Blocks, n.Files)
+		return fmt.Sprintf("disk %s is absent and still has %s%d blocks of %d files", id, n.Accuracy, n.Blocks, n.Files)
 	}
-	return fmt.Sprintf("disk %s is leaving and still has %d blocks of %d files", id, n.Blocks, n.Files)
+	return fmt.Sprintf("disk %s is leaving and still has %s%d blocks of %d files", id, n.Accuracy, n.Blocks, n.Files)
 }

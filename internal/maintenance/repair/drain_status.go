@@ -1,13 +1,10 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -16,41 +13,6 @@ import (
 
 // noPlaceSpans is how many spans NoPlace examines: the spans of a cluster are of few kinds.
 const noPlaceSpans = 16
-
-// Left is what is left on a disk.
-type Left struct {
-	Files, Blocks uint64
-}
-
-// LeftOn counts what the shards have on disks. Files under construction and deleted ones count, too. With an error it
-// returns what could be counted.
-func LeftOn(ctx context.Context, c client.Operator, disks []eggs.DiskID) (map[eggs.DiskID]Left, error) {
-	var mu sync.Mutex
-	out := make(map[eggs.DiskID]Left)
-	for _, d := range disks {
-		out[d] = Left{}
-	}
-	var group errgroup.Group
-	group.SetLimit(parallelCounts)
-	for s := range eggs.Shards {
-		group.Go(func() (failed error) {
-			for _, d := range disks {
-				err := onDisk{eggs.ShardID(s), d}.eachPage(ctx, c, func(got *wire.DiskFiles) bool {
-					mu.Lock()
-					defer mu.Unlock()
-					for _, blocks := range got.Blocks {
-						out[d] = Left{out[d].Files + 1, out[d].Blocks + uint64(blocks)}
-					}
-					return true
-				})
-				failed = cmp.Or(err, failed)
-			}
-			return failed
-		})
-	}
-	err := group.Wait()
-	return out, err
-}
 
 // NoPlace says why blocks can't leave draining disks, and what to add: their spans have blocks on all disks that could
 // take one. It is empty when the spans that it looked at have a place to go to.
@@ -138,30 +100,55 @@ type Remaining struct {
 func RemainingOn(ctx context.Context, c client.Operator, disks []eggs.DiskID) (r Remaining, err error) {
 	var mu sync.Mutex
 	err = eachShardOn(ctx, c, disks, func(ctx context.Context, files []eggs.InodeID) error {
-		expired := make(map[eggs.InodeID]bool) // of transient files
-		for after, end := files[0]-1, false; !end && after < files[len(files)-1]; {
-			some, _, last, err := c.ListTransient(ctx, files[0].Shard(), after, page, false)
-			if err != nil {
-				return err
-			}
-			for _, f := range some {
-				after, expired[f.ID] = f.ID, f.Expired
-			}
-			end = last
-		}
+		some, err := remainingOf(ctx, c, files)
 		mu.Lock()
 		defer mu.Unlock()
-		for _, id := range files {
-			switch isExpired, transient := expired[id]; {
-			case !transient:
-				r.Linked++
-			case isExpired:
-				r.Expired++
-			default:
-				r.Writing++
-			}
-		}
-		return nil
+		r = Remaining{r.Linked + some.Linked, r.Writing + some.Writing, r.Expired + some.Expired}
+		return err
 	})
 	return r, err
+}
+
+// HasOnlyGarbage reports whether all files on a disk are known to be expired. It stops at the first other one.
+func HasOnlyGarbage(ctx context.Context, c client.Operator, disk eggs.DiskID) bool {
+	only := true
+	for s := 0; s < eggs.Shards && only; s++ {
+		err := onDisk{eggs.ShardID(s), disk}.eachPage(ctx, c, func(got *wire.DiskFiles) bool {
+			files := make([]eggs.InodeID, len(got.Files))
+			for i, id := range got.Files {
+				files[i] = eggs.InodeID(id)
+			}
+			r, err := remainingOf(ctx, c, files)
+			only = err == nil && r.Expired == len(files)
+			return only
+		})
+		only = only && err == nil
+	}
+	return only
+}
+
+// remainingOf classifies the sorted files of a shard.
+func remainingOf(ctx context.Context, c client.Operator, files []eggs.InodeID) (r Remaining, _ error) {
+	expired := make(map[eggs.InodeID]bool) // of transient files
+	for after, end := files[0]-1, false; !end && after < files[len(files)-1]; {
+		some, _, last, err := c.ListTransient(ctx, files[0].Shard(), after, page, false)
+		if err != nil {
+			return r, err
+		}
+		for _, f := range some {
+			after, expired[f.ID] = f.ID, f.Expired
+		}
+		end = last
+	}
+	for _, id := range files {
+		switch isExpired, transient := expired[id]; {
+		case !transient:
+			r.Linked++
+		case isExpired:
+			r.Expired++
+		default:
+			r.Writing++
+		}
+	}
+	return r, nil
 }

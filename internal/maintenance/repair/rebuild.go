@@ -157,6 +157,7 @@ func (r *round) refresh(ctx context.Context) error {
 		}
 		r.down.Store(&down)
 		r.leaving.Store(&leaving)
+		sc.onDisks.track(leaving)
 		r.version = facts.GetVersion()
 	}
 	if more {

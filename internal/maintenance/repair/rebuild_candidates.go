@@ -95,8 +95,12 @@ func (r *round) indexes(ctx context.Context, p pass, shard eggs.ShardID) []*inde
 		if sc.empty.Pauses(on) {
 			continue
 		}
+		var found Left
 		all = append(all, &index{disk: d, why: leaving[d], fetch: func(after uint64) ([]uint64, bool, error) {
 			got, err := on.page(ctx, sc.c, after, page)
+			if found.add(got); p == survey && got.GetEnd() {
+				sc.onDisks.set(on, found)
+			}
 			switch {
 			case err != nil || p != survey || after > 0:
 			case len(got.GetFiles()) > 0:

@@ -176,6 +176,7 @@ func (f *fileRepair) span(ctx context.Context, s *client.BlockSpan) error {
 		if len(need.damaged) == 0 {
 			sc.waiting.lower(f.file.Shard(), waitingOf(s, need))
 		}
+		sc.onDisks.subtract(s, part.at)
 		f.r.update(func() { f.r.done++ })
 	}
 	confirmed := slices.DeleteFunc(s.BlockIDs(), func(block uint64) bool { return !f.confirmed[block] })

@@ -90,6 +90,7 @@ type Scheduler struct {
 	left      *backoff.List[fileInPass]   // files that could not be repaired
 	transient *backoff.List[eggs.InodeID] // files that were under construction or being destroyed
 	waiting   waitingShards
+	onDisks   diskCounts
 
 	reports    reportTable
 	unverified *backoff.List[eggs.InodeID] // files whose reports could not be verified

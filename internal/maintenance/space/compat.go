@@ -1,11 +1,13 @@
 package space
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/maintenance/treewalk"
 	"eggsfs/wire"
 )
 
@@ -17,4 +19,15 @@ func checkListsNameless(ctx context.Context, c *client.Client) error {
 			"%d: upgrade all nodes first", v, wire.ChargeVersion))
 	}
 	return err
+}
+
+// allDirs replaces dirsWithHistory before protocol 25, where only the cluster key may list those.
+func allDirs(ctx context.Context, c *client.Client, add func(eggs.InodeID)) error {
+	add(c.Root())
+	return treewalk.Walker{Client: c, Snapshots: true, Visit: func(e treewalk.Entry) error {
+		if dir := cmp.Or(e.Anchor, e.ID); dir.IsDir() {
+			add(dir)
+		}
+		return nil
+	}}.Below(ctx, c.Root(), "/")
 }

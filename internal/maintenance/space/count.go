@@ -92,7 +92,7 @@ func (n *count) target(ctx context.Context, t Target) error {
 		return err
 	}
 	h := &history{count: n, dir: t.Dir, isTarget: true}
-	return unlessGone(n.edgesOf(ctx, t, h.add))
+	return unlessGone(edgesOf(ctx, n.Client, t, h.add))
 }
 
 // tree counts everything below a current directory, except for other targets.

@@ -5,6 +5,11 @@
 // files that share spans each count in full. Memory is one row for each reported directory or owner; the names of
 // files with hard links go through package spill. The tree may change meanwhile, as in package treewalk.
 //
+// # Sizes of snapshots
+//
+// Only a file with an old edge can be retained, and shards index the directories that have such edges. So Exclusive
+// reads no current file, and its cost follows the deleted and replaced files of the snapshots' volumes.
+//
 // # Stranded files
 //
 // A collected file whose spans others share stays as a nameless one, and counts in the stored bytes of its volume. It

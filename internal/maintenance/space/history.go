@@ -10,9 +10,6 @@ import (
 	"eggsfs/wire"
 )
 
-// pageSize is how many edges are requested at a time. A listing of a directory may cut off a name that has more.
-const pageSize = 1000
-
 // history counts the snapshot edges of one directory.
 type history struct {
 	*count
@@ -24,28 +21,7 @@ type history struct {
 
 // addAll counts all names except for targets. It returns the directory, with its presences if it is removed.
 func (h *history) addAll(ctx context.Context) (*wire.Attr, error) {
-	for after := uint64(0); ; {
-		page, err := h.list(ctx, &wire.ListSnapshots{Dir: uint64(h.dir), After: after})
-		if err != nil {
-			return nil, err
-		}
-		end, lengths := page.End || len(page.Edges) == 0, map[string]int{}
-		for _, e := range page.Edges {
-			lengths[e.Name]++
-			if name := (Target{h.dir, e.Name}); lengths[e.Name] == pageSize && !h.targets[name] {
-				if err := h.edgesOf(ctx, name, h.add); err != nil {
-					return nil, err
-				}
-			}
-		}
-		page.Edges = slices.DeleteFunc(page.Edges, func(e *wire.SnapshotEdge) bool {
-			return lengths[e.Name] >= pageSize || h.targets[Target{h.dir, e.Name}]
-		})
-		if err := h.add(ctx, page); err != nil || end {
-			return page.Dir, err
-		}
-		after = page.Next
-	}
+	return edgesIn(ctx, h.Client, h.dir, h.targets, h.add)
 }
 
 // add counts a page of edges, and the directories that were removed under them.
@@ -123,33 +99,6 @@ func (h *history) addRemoved(ctx context.Context, e *wire.SnapshotEdge) error {
 		h.report.DeletedDirs++
 	}
 	return nil
-}
-
-func (n *count) list(ctx context.Context, q *wire.ListSnapshots) (*wire.SnapshotEdges, error) {
-	q.Limit, q.Presences = pageSize, true
-	ans, err := n.Client.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(eggs.InodeID(q.Dir).Shard()), Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: q},
-	})
-	return ans.GetListSnapshots(), err
-}
-
-// edgesOf calls visit with each page of the edges of one name, from the oldest.
-func (n *count) edgesOf(ctx context.Context, t Target, visit func(context.Context, *wire.SnapshotEdges) error) error {
-	for since := int64(1); ; {
-		page, err := n.list(ctx, &wire.ListSnapshots{Dir: uint64(t.Dir), Name: t.Name, Since: since})
-		if err != nil {
-			return err
-		}
-		last := len(page.Edges) - 1
-		if page.End || last < 1 {
-			return visit(ctx, page)
-		}
-		since = page.Edges[last].Time // its presences depend on its successor, so the next page begins with it
-		page.Edges = page.Edges[:last]
-		if err := visit(ctx, page); err != nil {
-			return err
-		}
-	}
 }
 
 // versions calls visit with each edge of a page that is no deletion marker. a is nil unless the edge keeps its inode.

@@ -122,7 +122,8 @@ func (n *count) addAnchor(ctx context.Context, f *linkedFile) error {
 		return nil
 	}
 	named := f.found[currentLink] > 0
-	err := n.edgesOf(ctx, Target{f.anchor, eggs.AnchorName}, func(ctx context.Context, page *wire.SnapshotEdges) error {
+	name := Target{f.anchor, eggs.AnchorName}
+	err := edgesOf(ctx, n.Client, name, func(ctx context.Context, page *wire.SnapshotEdges) error {
 		removedLinks = uint64(page.RemovedLinks)
 		isOld := func(e *wire.SnapshotEdge) bool { return !e.Current }
 		if named && !slices.ContainsFunc(page.Edges, isOld) {

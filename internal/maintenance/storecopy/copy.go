@@ -52,7 +52,7 @@ type Cluster interface {
 	SnapshotRoots(ctx context.Context, ids ...eggs.InodeID) (map[eggs.InodeID]client.SnapshotRoot, error)
 	MakeSnapshot(context.Context, eggs.InodeID, string, client.SnapshotOptions) (client.NamedSnapshot, error)
 	HoldSnapshot(ctx context.Context, s client.NamedSnapshot, held bool) error
-	RemoveSnapshot(ctx context.Context, s client.NamedSnapshot) error
+	RemoveRoutineSnapshot(ctx context.Context, s client.NamedSnapshot) error
 	InSnapshot(s client.NamedSnapshot) client.API
 	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
 	Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error)

@@ -21,7 +21,7 @@ func (r *run) makeSnapshot(ctx context.Context) (client.NamedSnapshot, error) {
 		if !slices.ContainsFunc(r.snapshots, func(s client.NamedSnapshot) bool { return s.Name == name }) {
 			s, err := r.Cluster.MakeSnapshot(ctx, r.Root, name, client.SnapshotOptions{})
 			if mixed := treesync.CheckConsistent(s); mixed != nil {
-				return s, cmp.Or(r.Cluster.RemoveSnapshot(ctx, s), mixed)
+				return s, cmp.Or(r.Cluster.RemoveRoutineSnapshot(ctx, s), mixed)
 			}
 			return s, err
 		}
@@ -59,7 +59,7 @@ func (r *run) removeSnapshots(ctx context.Context, selects func(client.NamedSnap
 		if err := r.Cluster.HoldSnapshot(ctx, s, false); err != nil {
 			return err
 		}
-		if err := r.Cluster.RemoveSnapshot(ctx, s); err != nil {
+		if err := r.Cluster.RemoveRoutineSnapshot(ctx, s); err != nil {
 			return err
 		}
 	}

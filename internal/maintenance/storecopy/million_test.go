@@ -46,9 +46,9 @@ func (g *generated) MakeSnapshot(_ context.Context, dir eggs.InodeID, name strin
 	return s, nil
 }
 
-func (*generated) HoldSnapshot(context.Context, client.NamedSnapshot, bool) error { return nil }
-func (*generated) RemoveSnapshot(context.Context, client.NamedSnapshot) error     { return nil }
-func (*generated) InSnapshot(s client.NamedSnapshot) client.API                   { return generatedView{epoch: s.Epoch} }
+func (*generated) HoldSnapshot(context.Context, client.NamedSnapshot, bool) error    { return nil }
+func (*generated) RemoveRoutineSnapshot(context.Context, client.NamedSnapshot) error { return nil }
+func (*generated) InSnapshot(s client.NamedSnapshot) client.API                      { return generatedView{epoch: s.Epoch} }
 
 func (*generated) FreshPolicies(context.Context, eggs.InodeID) (eggs.Policies, error) {
 	return eggs.DefaultPolicies(3, 6), nil

@@ -9,7 +9,7 @@
 // deletions.
 //
 // Between two named snapshots it first asks all shards for the inodes that differ (index.go). It then lists only the
-// changed directories, the first directories of changed files, their ancestors, and whatever has another id at the same
+// changed directories, the directories of changed files, their ancestors, and whatever has another id at the same
 // path. It starts again with the full walk if a changed file may be in the tree and was not met, if an anchor's
 // places do not lead to all its names, or if the changes cost more than the tree. Changes.All is the same either way.
 //

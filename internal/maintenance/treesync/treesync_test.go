@@ -15,7 +15,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/gc"
-	"eggsfs/internal/spill"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -175,32 +174,6 @@ func TestRestoreWithLimits(t *testing.T) {
 		}
 		require.NoError(s, s.c.SetPolicy(ctx, a.ID, &wire.Policies{Quota: &wire.QuotaPolicy{}}, 0))
 		s.expect("without the quota", slices.Concat(s.restore(old)), "create d/f", "remove surplus", "update ", "update d")
-	})
-}
-
-// TestExclusive: a file counts once, and only for a group that alone has it.
-func TestExclusive(t *testing.T) {
-	onSite(t, func(s *site) {
-		ctx, dir := s.Context(), memcluster.Mkdir(s, s.c, s.root, "d")
-		for name, size := range map[string]int{"first": 1, "both": 10, "live": 100} {
-			s.put(dir, name, strings.Repeat("x", size), plain)
-		}
-		_, err := s.c.Link(ctx, dir, "first", s.root, "link")
-		require.NoError(s, err)
-		first := s.snapshot()
-		require.NoError(s, errors.Join(s.c.Unlink(ctx, dir, "first", 0), s.c.Unlink(ctx, s.root, "link", 0)))
-		second := s.snapshot()
-		require.NoError(s, s.c.Unlink(ctx, dir, "both", 0))
-		require.NoError(s, s.c.Rename(ctx, dir, "live", s.root, "moved", false))
-		live := []Tree{{s.c, s.root}}
-		for want, groups := range map[string][][]Tree{
-			"[{1 1} {0 0} {0 0}]": {{first}, {second}, live},
-			"[{2 11} {0 0}]":      {{first, second}, live},
-		} {
-			if got, err := Exclusive(ctx, groups, spill.Config{Memory: 64}); err != nil || fmt.Sprint(got) != want {
-				s.Errorf("got %v, %v; want %s", got, err, want)
-			}
-		}
 	})
 }
 

@@ -3,6 +3,7 @@ package treewalk
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -115,4 +116,17 @@ func unlessGone(err error) error {
 		return nil
 	}
 	return err
+}
+
+// LinkDirs returns the directories in which an anchor knows that it has names, or has had some, each once.
+func LinkDirs(ctx context.Context, c client.Operator, anchor eggs.InodeID) (dirs []eggs.InodeID, _ error) {
+	links, err := Links(ctx, c, anchor)
+	for _, l := range links.GetLinks() {
+		dirs = append(dirs, eggs.InodeID(l.Dir))
+	}
+	for _, f := range links.GetFormer() {
+		dirs = append(dirs, eggs.InodeID(f.Dir))
+	}
+	slices.Sort(dirs)
+	return slices.DeleteFunc(slices.Compact(dirs), func(dir eggs.InodeID) bool { return dir == 0 }), err
 }

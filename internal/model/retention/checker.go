@@ -76,27 +76,36 @@ func (c *Checker) Ends(s *wire.NamedSnapshot) eggs.Time {
 	return eggs.Time(s.Expires)
 }
 
-// retainer returns the newest snapshot that contains a span's directory at one of its epochs, or nil.
-func (c *Checker) retainer(ctx context.Context, span Span) (newest *wire.NamedSnapshot, err error) {
+// retainer returns the newest of Retainers, or nil.
+func (c *Checker) retainer(ctx context.Context, span Span) (newest *wire.NamedSnapshot, _ error) {
+	all, err := c.Retainers(ctx, span)
+	for _, s := range all {
+		newest = newer(newest, s)
+	}
+	return newest, err
+}
+
+// Retainers returns the snapshots that contain a span's directory at one of its epochs.
+func (c *Checker) Retainers(ctx context.Context, span Span) (all []*wire.NamedSnapshot, err error) {
 	if len(c.catalog.Snapshots) == 0 {
 		return nil, nil
 	}
 	if span.Dir == 0 || eggs.InodeID(span.Dir).IsAnchor() {
-		return c.retainerAnywhere(ctx, span)
+		return c.retainersAnywhere(ctx, span)
 	}
 	ancestors, err := c.ancestry.Of(ctx, span)
 	for _, above := range ancestors {
 		for _, s := range OfRoot(c.catalog.Snapshots, above.Dir) {
 			if above.Has(s.Epoch) {
-				newest = newer(newest, s)
+				all = append(all, s)
 			}
 		}
 	}
-	return newest, err
+	return all, err
 }
 
-// retainerAnywhere is retainer for an anchor, or for presences that have been merged.
-func (c *Checker) retainerAnywhere(ctx context.Context, span Span) (newest *wire.NamedSnapshot, err error) {
+// retainersAnywhere is Retainers for an anchor, or for presences that have been merged.
+func (c *Checker) retainersAnywhere(ctx context.Context, span Span) (all []*wire.NamedSnapshot, err error) {
 	var anchor *wire.Attr
 	if span.Dir != 0 {
 		if anchor, err = c.ancestry.directory(ctx, span.Dir); err != nil {
@@ -105,10 +114,10 @@ func (c *Checker) retainerAnywhere(ctx context.Context, span Span) (newest *wire
 	}
 	for _, s := range c.catalog.Snapshots {
 		if span.Has(s.Epoch) && (anchor == nil || s.Volume == 0 || s.Volume == anchor.Volume) {
-			newest = newer(newest, s)
+			all = append(all, s)
 		}
 	}
-	return newest, nil
+	return all, nil
 }
 
 func newer(a, b *wire.NamedSnapshot) *wire.NamedSnapshot {

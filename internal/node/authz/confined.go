@@ -25,7 +25,7 @@ var confinedPermissions = map[wire.Method]*rule{
 				"note_reads")})},
 	wire.MethodShardQuery: {fields: only(&wire.ShardQuery{},
 		"shard holder lookup stat read_dir get_spans list_snapshots browse report_bad test_lock list_registrations "+
-			"get_extents list_changes list_links client")},
+			"get_extents list_changes list_links list_dirs list_lost client")},
 	wire.MethodCdc: {fields: only(&wire.CdcRequest{},
 		"session sequence lowest if_version holder client registrations open_session mkdir rmdir rename_file "+
 			"link_file anchor_file add_link rename_directory resurrect_directory delete_version set_object_lock "+

@@ -16,9 +16,10 @@ var permissions = map[wire.Method]*rule{
 	}, nested{field: "verbs", fields: shardVerbs})},
 	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
 		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
-			"list_changes list_links client shard_stat files_on_disk", // the last two are for `eggs status`
+			"list_changes list_links list_dirs list_lost client " +
+			"shard_stat files_on_disk", // for `eggs status`
 		auth.Client: "test_lock list_registrations get_extents",
-		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe " +
+		auth.Operator: "list_transient check_shard list_files list_usage list_narrow list_unsafe " +
 			"list_colocated blocks_on_disk list_stored list_nameless stat_volumes stat_links confinement",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder client spans",

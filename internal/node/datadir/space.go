@@ -34,6 +34,9 @@ func (s Space) Short(reserve uint64) bool {
 	return s.Capacity > 0 && s.Free < s.MinFree(reserve)
 }
 
+// Low reports whether the space is below the warning level, and no disk for blocks shares it.
+func (s Space) Low() bool { return s.own && s.low() }
+
 func (s Space) low() bool { return s.Free*100 < s.Capacity*warnPart }
 
 // Problem reports that the space for log and state runs out. It is nil while there is enough.
@@ -55,7 +58,7 @@ func (s Space) Problem(me, data string, reserve uint64) *wire.Problem {
 			Doing: "free up space there, or enlarge the file system; for an hour, or until the node restarts, " +
 				"it gets only replicas that no other node can take",
 		}
-	case s.own && s.low():
+	case s.Low():
 		return &wire.Problem{
 			Code: "data-low-space", Subject: me,
 			What:  left,

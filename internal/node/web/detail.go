@@ -144,7 +144,7 @@ func (l *model) disk(id uint64) *detail {
 	d.add("Blocks", row.Blocks)
 	d.add("Oldest check", row.Checked)
 	if left, ok := l.known.Left[eggs.DiskID(id)]; ok {
-		d.add("Not moved yet", fmt.Sprintf("%d blocks of %d files", left.Blocks, left.Files))
+		d.add("Not moved yet", fmt.Sprintf("%s%d blocks of %d files", left.Accuracy, left.Blocks, left.Files))
 	}
 	l.about(d, id)
 	return d

@@ -99,3 +99,6 @@ func (l *raftLog) Write(b []byte) (int, error) {
 	}
 	return len(b), nil
 }
+
+// KeysRead returns how many keys were read through views of the groups.
+func (h *Host) KeysRead() uint64 { return h.store.state.KeysRead() }

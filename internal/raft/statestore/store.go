@@ -75,6 +75,7 @@ type Store struct {
 
 	values    valueCache
 	openViews [eggs.Groups]atomic.Int32
+	keysRead  atomic.Uint64
 
 	tableOptions sstable.WriterOptions // of staged tables
 	minFree      uint64                // Options.MinFree

@@ -24,6 +24,7 @@ type storeView struct {
 	prefix keyPrefix
 	closer io.Closer
 	closed atomic.Bool
+	keys   atomic.Uint64 // read so far; a scan counts one for itself
 }
 
 // newView takes a snapshot of the store. That is cheap, but the store keeps everything that is overwritten
@@ -42,12 +43,17 @@ func (v *storeView) Close() {
 		v.store.abort("statestore.View.Close", err)
 	}
 	v.store.openViews[v.group].Add(-1)
+	v.store.keysRead.Add(v.keys.Load())
 }
+
+// KeysRead returns how many keys the closed views have read.
+func (s *Store) KeysRead() uint64 { return s.keysRead.Load() }
 
 // viewKeys lends memory for full keys.
 var viewKeys = sync.Pool{New: func() any { b := make([]byte, 0, 320); return &b }}
 
 func (v *storeView) Get(key []byte) ([]byte, bool) {
+	v.keys.Add(1)
 	buf := viewKeys.Get().(*[]byte)
 	*buf = append(append((*buf)[:0], v.prefix[:]...), key...)
 	out, ok, err := sourceGet(v.src, *buf)
@@ -65,11 +71,14 @@ func (v *storeView) Scan(lo, hi []byte, reverse bool, f func(k, v []byte) bool) 
 		v.store.abort("statestore.View.Scan", err)
 	}
 	defer iter.Close() // its errors were checked below
+	keys := uint64(1)
+	defer func() { v.keys.Add(keys) }()
 	valid, next := iter.First, iter.Next
 	if reverse {
 		valid, next = iter.Last, iter.Prev
 	}
 	for ok := valid(); ok; ok = next() {
+		keys++
 		val, err := iter.ValueAndErr()
 		if err != nil {
 			v.store.abort("statestore.View.Scan", err)

@@ -38,3 +38,11 @@ func (w *World) SetFull(c *client.Client, full bool) {
 		w.SetDisk(w.TB.Context(), c, d.ID, state)
 	}
 }
+
+// SetLowSpace publishes that the data directories of a shard are low on space.
+func (w *World) SetLowSpace(shard eggs.ShardID) {
+	w.mu.Lock()
+	w.injected.lowSpace = []byte{byte(shard)}
+	w.mu.Unlock()
+	w.Publish()
+}
