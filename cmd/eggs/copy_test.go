@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sort"
 	"strings"
 	"syscall"
 	"testing"
@@ -183,4 +185,19 @@ func TestLsShowsSpecialFiles(t *testing.T) {
 	if got := modeString(itemOf("pipe", a)); got != "prw-r-----" {
 		t.Errorf("the mode of a FIFO is %s", got)
 	}
+}
+
+// readItems returns the entries of a directory, sorted by name.
+func readItems(ctx context.Context, c client.API, dir eggs.InodeID, attrs bool) ([]item, error) {
+	items := []item{}
+	for entries, err := range client.EntryPages(ctx, c, dir, 5000, attrs) {
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			items = append(items, itemOf(e.Name, *cmp.Or(e.Attr, &client.Attr{ID: e.Target})))
+		}
+	}
+	sort.Slice(items, func(i, j int) bool { return items[i].Name < items[j].Name })
+	return items, nil
 }

@@ -3,9 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"io/fs"
-	"sort"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggs/internal/fspath"
 	"eggsfs/eggs"
+	"eggsfs/internal/spill"
 )
 
 // item is one line of ls and stat, as JSON has it.
@@ -106,100 +108,101 @@ type lister struct {
 // list prints what is at a path of the command line.
 func (l *lister) list(ctx context.Context, c *client.Client, given string) error {
 	tree, p, a, err := l.at.walkTo(ctx, c, given)
-	switch l.tree = tree; {
-	case err != nil:
+	if l.tree = tree; err != nil {
 		return err
-	case !a.ID.IsDir():
-		return l.print(given, []item{itemOf(p, a)}, l.headings)
-	case l.recursive && l.o.json():
-		all := []item{}
-		err := l.walk(ctx, p, a.ID, func(dir string, items []item) error {
-			for _, i := range items {
-				i.Name = fspath.Join(dir, i.Name)
-				i.Bytes = unlessUTF8(i.Name)
-				all = append(all, i)
+	}
+	out := newListingWriter(l.o.json(), l.long)
+	if !a.ID.IsDir() {
+		l.printHeading(given, l.headings)
+		out.add(l.render(itemOf(p, a)))
+		return out.close()
+	}
+	if l.o.json() {
+		given = p
+	}
+	if err := l.walk(ctx, out, given, a.ID); err != nil {
+		return err
+	}
+	return out.close()
+}
+
+// walk prints a directory and, if the listing is recursive, those below it. It skips those that are removed meanwhile.
+func (l *lister) walk(ctx context.Context, out *listingWriter, p string, dir eggs.InodeID) error {
+	temp := spill.New(ctx, spill.Config{})
+	lines, dirs := temp.Strings(), temp.Strings() // each after its name and a zero byte
+	defer lines.Close()
+	defer dirs.Close()
+	for entries, err := range client.EntryPages(ctx, l.tree, dir, 5000, l.long || l.o.json()) {
+		if err = cmp.Or(err, temp.Err()); err != nil {
+			return errorAt(p, err)
+		}
+		for _, e := range entries {
+			lines.Add(e.Name + "\x00" + l.renderEntry(p, e))
+			if l.recursive && e.Target.IsDir() {
+				dirs.Add(string(binary.BigEndian.AppendUint64([]byte(e.Name+"\x00"), uint64(e.Target))))
 			}
-			return nil
-		})
-		if err != nil {
+		}
+	}
+	l.printHeading(p, l.headings || l.recursive)
+	for record := range lines.Sorted() {
+		name, line, _ := strings.Cut(record, "\x00")
+		if line == "" {
+			line = printed(name)
+		}
+		out.add(line)
+	}
+	lines.Close()
+	if err := out.flush(); err != nil {
+		return err
+	}
+	for record := range dirs.Sorted() {
+		name, id, _ := strings.Cut(record, "\x00")
+		err := l.walk(ctx, out, fspath.Join(p, name), eggs.InodeID(binary.BigEndian.Uint64([]byte(id))))
+		if fspath.UnlessGone(err) != nil {
 			return err
 		}
-		return printJSON(all)
 	}
-	return l.walk(ctx, given, a.ID, func(dir string, items []item) error {
-		return l.print(dir, items, l.headings || l.recursive)
-	})
+	return errorAt(p, temp.Err())
 }
 
-// walk visits a directory and, if the listing is recursive, those below it. It skips those that are removed meanwhile.
-func (l *lister) walk(ctx context.Context, p string, dir eggs.InodeID, visit func(string, []item) error) error {
-	items, err := readItems(ctx, l.tree, dir, l.long || l.o.json())
-	if err != nil {
-		return errorAt(p, err)
-	}
-	if err := visit(p, items); err != nil {
-		return err
-	}
-	for _, i := range items {
-		if l.recursive && i.inode.IsDir() {
-			if err := fspath.UnlessGone(l.walk(ctx, fspath.Join(p, i.Name), i.inode, visit)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (l *lister) print(p string, items []item, heading bool) error {
-	if heading && !l.o.json() {
+func (l *lister) printHeading(p string, wanted bool) {
+	if wanted && !l.o.json() {
 		if l.begun {
 			fmt.Fprintln(stdout)
 		}
 		fmt.Fprintf(stdout, "%s:\n", printed(p))
 	}
 	l.begun = true
-	return printItems(l.o, items, l.long, l.human)
 }
 
-// readItems returns the entries of a directory, sorted by name.
-func readItems(ctx context.Context, c client.API, dir eggs.InodeID, attrs bool) ([]item, error) {
-	items := []item{}
-	for entries, err := range client.EntryPages(ctx, c, dir, 5000, attrs) {
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range entries {
-			items = append(items, itemOf(e.Name, *cmp.Or(e.Attr, &client.Attr{ID: e.Target})))
-		}
+// renderEntry returns "" if the line is only the name.
+func (l *lister) renderEntry(dir string, e client.Entry) string {
+	if !l.long && !l.o.json() {
+		return ""
 	}
-	sort.Slice(items, func(i, j int) bool { return items[i].Name < items[j].Name })
-	return items, nil
+	if l.recursive && l.o.json() {
+		e.Name = fspath.Join(dir, e.Name)
+	}
+	return l.render(itemOf(e.Name, *cmp.Or(e.Attr, &client.Attr{ID: e.Target})))
 }
 
-func printItems(o *options, items []item, long, human bool) error {
-	if o.json() {
-		return printJSON(items)
+func (l *lister) render(i item) string {
+	if l.o.json() {
+		text, _ := json.MarshalIndent(i, "  ", "  ") // it consists of strings, numbers and a valid time
+		return string(text)
 	}
-	if !long {
-		for _, i := range items {
-			fmt.Fprintln(stdout, printed(i.Name))
-		}
-		return nil
+	name := printed(i.Name)
+	if !l.long {
+		return name
 	}
-	w := newTable(stdout, "")
-	for _, i := range items {
-		name := printed(i.Name)
-		if i.Symlink != "" {
-			name += " -> " + printed(i.Symlink)
-		}
-		size := fmt.Sprint(i.Size)
-		if human {
-			size = strings.ReplaceAll(humanize.IBytes(uint64(i.Size)), " ", "") // one field, as without -h
-		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", modeString(i), i.UID, i.GID, size,
-			i.Mtime.Format(time.DateTime), name)
+	if i.Symlink != "" {
+		name += " -> " + printed(i.Symlink)
 	}
-	return w.Flush()
+	size := fmt.Sprint(i.Size)
+	if l.human {
+		size = strings.ReplaceAll(humanize.IBytes(uint64(i.Size)), " ", "") // one field, as without -h
+	}
+	return fmt.Sprintf("%s\t%d\t%d\t%s\t%s\t%s", modeString(i), i.UID, i.GID, size, i.Mtime.Format(time.DateTime), name)
 }
 
 var specialModes = map[uint32]fs.FileMode{
