@@ -281,6 +281,9 @@ long-grow: build long-scale #- the suite scale, and long tests of growing, shrin
 	$(GO) test -tags grow ./jepsen -run 'Grow|Repair' -count=1 -v -timeout 3600s
 	$(GO) test -tags grow ./internal/maintenance/fsck -run Million -count=1 -v -timeout 3600s
 
+long-many-files: needs #- commands among 100 million generated files, and 20 million on three replicas (under an hour, 20 GB in TMPDIR, as root)
+	$(GO) test -tags grow ./jepsen -run ManyFiles -count=1 -v -timeout 7200s
+
 long-scale: #- count the work of large clusters and shards, with made-up disks, nodes and clients (half an hour, 15 GB in TMPDIR)
 	$(GO) test -tags grow -p 1 -run '^TestScale.' -count=1 -v -timeout 3600s ./gossip \
 	  $(addprefix ./internal/,maintenance/backup maintenance/fsck maintenance/repair node model/placement raft/raftgroup \

@@ -84,7 +84,7 @@ import (
 //	               packages raftshard and gc
 //	24 2027-01-01  writeback (since 6cedf12c). The checkpoint of a dead mount becomes an unfinished version, interim
 //	               versions are thinned to one a day, and a truncation has an actor: see packages raftshard and gc
-//	25 2027-01-01  many files (since COMMIT25). A moved file records its new directory. Shards list the lost files and
+//	25 2027-01-01  many files (since b6cfc0fa). A moved file records its new directory. Shards list the lost files and
 //	               the old versions of a volume. The removal of a snapshot names its volume: see packages raftshard,
 //	               cdc, loss and space
 //

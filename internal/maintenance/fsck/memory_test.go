@@ -13,7 +13,7 @@ import (
 	"eggsfs/internal/maintenance/backup"
 	"eggsfs/internal/raft/statestore"
 	"eggsfs/internal/spill"
-	"eggsfs/internal/testing/bigshard"
+	"eggsfs/internal/testing/bigtree"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
@@ -63,11 +63,11 @@ func (m *heapMeter) added(f func()) int64 {
 }
 
 // listMadeUp lists the disks of a big shard as if its blocks had been written, except that the first disk has one more.
-func listMadeUp(c bigshard.Config) func(context.Context, eggs.DiskID, eggs.BlockID, int) ([]*wire.BlockInfo, bool, error) {
+func listMadeUp(c bigtree.Shard) func(context.Context, eggs.DiskID, eggs.BlockID, int) ([]*wire.BlockInfo, bool, error) {
 	return func(_ context.Context, d eggs.DiskID, after eggs.BlockID, _ int) (page []*wire.BlockInfo, end bool, _ error) {
-		i, j := int(d-1)/bigshard.Width, int(d-1)%bigshard.Width
+		i, j := int(d-1)/bigtree.Width, int(d-1)%bigtree.Width
 		if after.Shard() == eggs.Root.Shard() && after>>8 > 0 {
-			i = int(after>>8-1)/bigshard.Width + c.Sets
+			i = int(after>>8-1)/bigtree.Width + c.Sets
 		} else if d == 1 {
 			_, id := c.Block(0, 1)
 			defer func() { page = slices.Insert(page, 1, &wire.BlockInfo{Id: uint64(id)}) }()
@@ -81,7 +81,7 @@ func listMadeUp(c bigshard.Config) func(context.Context, eggs.DiskID, eggs.Block
 }
 
 // checkBigShard does the node's and the command's part of a check of one shard.
-func checkBigShard(t *testing.T, m *heapMeter, c bigshard.Config, memory, listers int) {
+func checkBigShard(t *testing.T, m *heapMeter, c bigtree.Shard, memory, listers int) {
 	ctx, shard := t.Context(), eggs.Root.Shard()
 	k := newCheck(ctx, Config{Temp: spill.Config{Path: t.TempDir(), Memory: memory, Allow: m.sample}})
 	p := newShardSurvey(k.temp, func([]eggs.DiskID, uint32) bool { return false })
@@ -89,7 +89,7 @@ func checkBigShard(t *testing.T, m *heapMeter, c bigshard.Config, memory, lister
 	q := &wire.SurveyGroup{Group: uint32(shard), Parts: partFaults | partTree | partBlocks}
 	require.NoError(t, raftshard.SurveyWith(ctx, m, q, k.temp, p.take))
 	facts := &wire.Facts{}
-	for id := range uint64(c.Sets * bigshard.Width) {
+	for id := range uint64(c.Sets * bigtree.Width) {
 		facts.Disks = append(facts.Disks, &wire.DiskFact{Id: id + 1})
 	}
 	d := k.openDisks(facts, nil)
@@ -98,14 +98,14 @@ func checkBigShard(t *testing.T, m *heapMeter, c bigshard.Config, memory, lister
 	bad := p.tree.check()
 	defer bad.Close()
 	r := k.report
-	if len(p.faults)+bad.Len() > 0 || p.tree.files != uint64(c.Files) || r.Blocks != uint64(c.Files*bigshard.Width) ||
+	if len(p.faults)+bad.Len() > 0 || p.tree.files != uint64(c.Files) || r.Blocks != uint64(c.Files*bigtree.Width) ||
 		r.Found() != 1 || r.Faults[0].What != "leaked blocks" {
 		t.Errorf("want one leaked block: %v, %d mismatches, %+v", p.faults, bad.Len(), r)
 	}
 }
 
 // backUpBigShard writes a backup whose last group has the shard's pairs.
-func backUpBigShard(t *testing.T, m *heapMeter, c bigshard.Config, memory int) {
+func backUpBigShard(t *testing.T, m *heapMeter, c bigtree.Shard, memory int) {
 	var one sync.Mutex // no other group allocates during a sample
 	total, err := backup.Parallel{
 		Temp: spill.Config{Path: t.TempDir(), Memory: memory},
@@ -169,7 +169,7 @@ func TestMemoryIsFlat(t *testing.T) {
 	const files, memory, tolerance = 1000, 32 << 10, 512 << 10
 	var checks, backups []int64
 	for _, n := range []int{files, 10 * files} {
-		c, state := bigshard.Config{Files: n, Sets: 1}, &flatState{}
+		c, state := bigtree.Shard{Files: n, Sets: 1}, &flatState{}
 		require.NoError(t, c.Fill(state.add))
 		m := &heapMeter{Reader: state, every: n / 200}
 		checks = append(checks, m.added(func() { checkBigShard(t, m, c, memory, 1) }))

@@ -10,7 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/spill"
-	"eggsfs/internal/testing/bigshard"
+	"eggsfs/internal/testing/bigtree"
 	"eggsfs/raftshard"
 )
 
@@ -18,13 +18,13 @@ import (
 // a real store; the disks' lists are made up. The node's part and the command's together add at most 256 MiB to the live
 // heap.
 func TestScaleMemory(t *testing.T) {
-	c := bigshard.Config{Files: 8_000_000, Sets: 257}
+	c := bigtree.Shard{Files: 8_000_000, Sets: 257}
 	if n, err := strconv.Atoi(os.Getenv("FILES")); err == nil {
 		c.Files = n
 	}
 	// The store's block cache is on the heap, and any reads fill it. It is sized by this limit: 56 MiB, which count.
 	limit := debug.SetMemoryLimit(896 << 20)
-	view := bigshard.Open(t, c, raftshard.NewMachine(eggs.Root.Shard(), nil)).View()
+	view := bigtree.Open(t, c, raftshard.NewMachine(eggs.Root.Shard(), nil)).View()
 	defer view.Close()
 	debug.SetMemoryLimit(limit)
 	m := &heapMeter{Reader: view, every: max(c.Files/5000, 1)}

@@ -12,7 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/model/auth"
-	"eggsfs/internal/testing/bigshard"
+	"eggsfs/internal/testing/bigtree"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -195,7 +195,7 @@ func seedShard(t *testing.T, x *testNode, files int) {
 	t.Helper()
 	seed, err := NewSeed(x.dir, x.id, nil)
 	require.NoError(t, err)
-	view, err := seed.AddTables(eggs.Root.Shard().Group(), bigshard.Config{Files: files, Sets: 10}.Fill)
+	view, err := seed.AddTables(eggs.Root.Shard().Group(), bigtree.Shard{Files: files, Sets: 10}.Fill)
 	require.NoError(t, err)
 	view.Close()
 	require.NoError(t, seed.Close())

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,6 +25,7 @@ type Seed struct {
 	term    uint64 // of the entry that is recorded as the last one applied
 	groups  map[eggs.GroupID]*statestore.Group
 	machine statestore.Editable // of all groups
+	adding  sync.Mutex          // guards groups in AddTables
 }
 
 // seedIndex is the index of that entry.
@@ -67,7 +69,7 @@ func (s *Seed) Add(id eggs.GroupID, next func() (k, v []byte, err error)) (state
 	return g.View(), nil
 }
 
-// AddTables is Add for a large state: fill adds the pairs in increasing order of their keys.
+// AddTables is Add for a large state: fill adds the pairs in increasing order of their keys. Calls may overlap.
 func (s *Seed) AddTables(id eggs.GroupID, fill func(add func(k, v []byte) error) error) (statestore.View, error) {
 	g, err := s.state.Group(id, &s.machine)
 	if err != nil {
@@ -76,6 +78,8 @@ func (s *Seed) AddTables(id eggs.GroupID, fill func(add func(k, v []byte) error)
 	if err := g.SeedTables(seedIndex, s.term, s.conf, fill); err != nil {
 		return nil, err
 	}
+	s.adding.Lock()
+	defer s.adding.Unlock()
 	s.groups[id] = g
 	return g.View(), nil
 }

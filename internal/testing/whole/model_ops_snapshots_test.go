@@ -212,6 +212,7 @@ func (m *model) removeAnySnapshot() {
 
 func (m *model) removeSnapshot(s snapshot) {
 	m.note("%s is removed; held: %t", s.Name, s.Held)
+	m.checkSnapshotSize(s)
 	err := m.client.RemoveSnapshot(m.ctx, s.NamedSnapshot)
 	if s.Held {
 		m.refused(err, eggs.Permission)

@@ -1,8 +1,11 @@
 package whole
 
 import (
+	"errors"
 	"path"
+	"slices"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/maintenance/space"
 	"eggsfs/internal/maintenance/treewalk"
@@ -68,5 +71,23 @@ func (m *model) separateVolumes() {
 		if left.Files > 0 {
 			m.failf("%s is separated, and still stores %+v for copies elsewhere", v.Path, left.Tally)
 		}
+	}
+}
+
+// checkSnapshotSize checks that the total of `eggs snapshot list --size` includes what a snapshot retains. The model
+// does not know the snapshots of mirrors and stores, so it has no upper bound.
+func (m *model) checkSnapshotSize(s snapshot) {
+	all, err := m.client.NamedSnapshots(m.ctx, s.Root)
+	m.must(err)
+	sums, err := space.Exclusive(m.ctx, m.client, [][]client.NamedSnapshot{all})
+	if errors.Is(err, client.ErrSnapshotRemoved) { // one has expired meanwhile
+		return
+	}
+	m.must(err)
+	retained := m.all(func(v version) bool {
+		return !isCurrent(v) && v.anchor == 0 && slices.Contains(v.snapshots, s.Name)
+	})
+	if sums[0].Files < int64(len(retained)) {
+		m.failf("%s retains %d old versions, but all snapshots of its directory only %+v", s.Name, len(retained), sums[0])
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -94,7 +95,7 @@ type model struct {
 	real    float64 // when it began, in real time
 
 	firstCluster uint64 // its id before any restore
-	tinyCaches   bool   // the mounts of the next shared write have the smallest caches
+	tinyCaches   bool   // operators' jobs and the mounts of the next shared write have the smallest bounds
 
 	disks     []*testDisk
 	diskSize  int      // in bytes; 0: diskBytes
@@ -238,6 +239,9 @@ func pick[T any](m *model, from []T) T { return from[m.rng.IntN(len(from))] }
 func (m *model) step(op operation) {
 	m.note("---- %s", op.name)
 	m.touched = nil
+	if m.tinyCaches && op.by == operator {
+		defer capacity.Minimize()()
+	}
 	op.do(m)
 	m.done[op.name] = true
 	if op.by != user {

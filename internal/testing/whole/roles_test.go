@@ -121,14 +121,7 @@ func (s *scenario) loseStorageNode(w *safetyRun) {
 func (s *scenario) hangCoordinator(write func()) {
 	leader := s.client.Routes().Leaders[eggs.CDCGroup]
 	hung := s.Servers[slices.IndexFunc(s.Servers, func(x *Server) bool { return s.id(x) == leader })]
-	hosts := []string{clientHost}
-	for _, x := range s.Servers {
-		hosts = append(hosts, x.host.IP)
-	}
-	for _, other := range hosts {
-		s.Net.Set(hung.host.IP, other, memnet.Path{Cut: true})
-		s.Net.Set(other, hung.host.IP, memnet.Path{Cut: true})
-	}
+	s.isolate(hung.host.IP, clientHost)
 	begin := time.Now()
 	_, err := s.client.Mkdir(s.t.Context(), eggs.Root, "after", client.CreateOptions{Mode: 0o755})
 	require.NoError(s.t, err)
