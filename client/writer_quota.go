@@ -116,19 +116,14 @@ func (ch *Charge) addLinkQuotas(ctx context.Context, anchor, resized eggs.InodeI
 	return nil
 }
 
-// checkDisks fails if the file needs blocks, and the disks cannot take them.
+// checkDisks fails if the cluster map shows that not even the narrowest layout can store the file. Disks that are
+// unreachable or missing from the map count as writable: they may be back before the file is sent.
 func (ch *Charge) checkDisks(size int64) error {
 	p := ch.policies.p
 	if size <= int64(min(p.Inline.MaxSize, eggs.MaxInline)) {
 		return nil
 	}
-	return ch.c.checkDisks(p, size)
-}
-
-// checkDisks fails if the cluster map shows that not even the narrowest layout can store a file. Disks that are
-// unreachable or missing from the map count as writable: they may be back before the file is sent.
-func (c *Client) checkDisks(p eggs.Policies, size int64) error {
-	class, cluster := spanClass(p, min(size, maxWriteSpan)), c.rpc.Map()
+	class, cluster := spanClass(p, min(size, maxWriteSpan)), ch.c.rpc.Map()
 	block := uint64(min(size, minWriteSpan)) / uint64(max(class.Parity.D, 1))
 	disks := cluster.Routes.Disks
 	usable := max(0, int(cluster.Routes.MemberDisks)-len(disks))

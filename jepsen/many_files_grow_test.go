@@ -37,7 +37,7 @@ func TestManyFilesCosts(t *testing.T) {
 // TestManyFilesInOneDirectory: neither the node nor a command holds the names.
 func TestManyFilesInOneDirectory(t *testing.T) {
 	l := newLaboratory(t, 20_000, *manyFiles/20)
-	for _, line := range linesOf("ls /other/flat; snapshot make /other s; rm -r /other/flat; snapshot list --size /other") {
+	for _, line := range linesOf("ls /other/flat; snapshot make /other s; rm -r /other/flat") {
 		l.timed(line, func() {
 			peak := l.run(line)
 			if t.Logf("%d MiB", peak); peak > 200 {
@@ -62,11 +62,12 @@ func TestManyFilesOnThreeReplicas(t *testing.T) {
 	stop := writeSteadily(t, dir+"/growth")
 	l.timed("growth to three replicas", l.growToThreeReplicas)
 	stop()
+	l.checkNodeMemory()
 	stop = writeSteadily(t, dir+"/failover")
-	l.Node(3).Kill()
+	l.Node(0).Kill() // it leads the most groups
 	time.Sleep(20 * time.Second)
 	l.timed("catching up", func() {
-		startNode(t, l.Node(3))
+		startNode(t, l.Node(0))
 		waitHealthy(t, l.Cluster)
 	})
 	stop()

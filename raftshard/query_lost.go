@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/aes"
 	"encoding/binary"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -21,7 +22,11 @@ func (a *query) listLost(v *wire.ListLost) error {
 	if len(v.GetCursor()) > 0 && (u64(position) != 0 || u64(position[8:]) == 0) {
 		return fail(eggs.Invalid, 0, "", foreignCursor)
 	}
-	page := a.safetyPage(&wire.CountSafety{Gone: v.GetGone(), After: u64(position[8:]), Limit: lostPageSpans})
+	gone := slices.DeleteFunc(slices.Clone(v.GetGone()), func(d uint64) bool { // others would reveal foreign files
+		return a.volume != 0 && !a.s.blocks.Retired(eggs.DiskID(d)) &&
+			!slices.Contains(a.s.topology().Down, eggs.DiskID(d))
+	})
+	page := a.safetyPage(&wire.CountSafety{Gone: gone, After: u64(position[8:]), Limit: lostPageSpans})
 	out := &wire.LostFiles{Unconfirmed: page.Safety.Reported > 0}
 	for _, id := range page.Unreadable {
 		f, _ := load[FileRecord](a.r, key1(tableFile, id))

@@ -128,7 +128,7 @@ func (l *lister) list(ctx context.Context, c *client.Client, given string) error
 
 // walk prints a directory and, if the listing is recursive, those below it. It skips those that are removed meanwhile.
 func (l *lister) walk(ctx context.Context, out *listingWriter, p string, dir eggs.InodeID) error {
-	temp := spill.New(ctx, spill.Config{})
+	temp := spill.New(ctx, spill.Config{Optional: true})
 	lines, dirs := temp.Strings(), temp.Strings() // each after its name and a zero byte
 	defer lines.Close()
 	defer dirs.Close()
@@ -143,8 +143,12 @@ func (l *lister) walk(ctx context.Context, out *listingWriter, p string, dir egg
 			}
 		}
 	}
+	sorted := lines.Sorted()
+	if err := temp.Err(); err != nil {
+		return errorAt(p, err)
+	}
 	l.printHeading(p, l.headings || l.recursive)
-	for record := range lines.Sorted() {
+	for record := range sorted {
 		name, line, _ := strings.Cut(record, "\x00")
 		if line == "" {
 			line = printed(name)

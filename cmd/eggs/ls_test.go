@@ -11,14 +11,16 @@ import (
 	"eggsfs/internal/testing/memcluster"
 )
 
-// TestListingSpills: a listing that exceeds its memory is sorted in a file, and looks the same.
+// TestListingSpills: a listing that exceeds its memory is sorted in a file if one can be created, and looks the same.
 func TestListingSpills(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	for i := range 60 {
 		memcluster.Put(t, c, memcluster.Mkdir(t, c, eggs.Root, fmt.Sprint("d", i)), "f", i)
 	}
-	for _, line := range []string{"ls /", "ls -lR /", "ls -R -o json /"} {
+	temp := t.TempDir()
+	for line, dir := range map[string]string{"ls /": temp, "ls -lR /": temp, "ls -R -o json /": temp, "ls -R": temp + "/no"} {
+		t.Setenv("TMPDIR", dir)
 		args := append(strings.Fields(line), "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w))
 		_, want := runCommand(t, args)
 		restore := capacity.Minimize()

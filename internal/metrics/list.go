@@ -95,7 +95,8 @@ var (
 		"latency of requests to shards and the coordinator; kind is query or change", "kind", "method")
 	RequestFailures = ofNode.counter("request_failures_total", "requests to shards and the coordinator that failed",
 		"kind", "method")
-	KeysRead       = ofNode.counter("keys_read_total", "metadata keys that queries, checks, backups and other jobs have read")
+	KeysRead = ofNode.counter("keys_read_total",
+		"metadata keys that queries, checks, backups and other jobs have read")
 	ClientKeysRead = ofNode.counter("client_keys_read_total", "metadata keys that clients' queries of shards have read")
 	CommitTime     = ofNode.timing("commit_seconds",
 		"latency from proposing a log entry on this node until it is applied")

@@ -27,7 +27,7 @@ func (d *Dir) Buffer() *Buffer { return &Buffer{file: file{dir: d}} }
 // Write appends p.
 func (b *Buffer) Write(p []byte) (int, error) {
 	b.tail = append(b.tail, p...)
-	if d := b.file.dir; d != nil && len(b.tail) >= d.cfg.Memory {
+	if d := b.file.dir; d.spills(len(b.tail)) {
 		if !b.file.append(b.tail) {
 			b.tail = nil
 			return 0, d.Err()

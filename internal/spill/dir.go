@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/lru/capacity"
 )
@@ -26,12 +28,15 @@ type Config struct {
 	Path   string       // a directory; "": os.TempDir()
 	Memory int          // bytes of each Sorter and Buffer; 0: DefaultMemory
 	Allow  func() error // called before each write, which it may refuse; may be nil
+	// Optional keeps everything in memory if no file can be created, as on a read-only root.
+	Optional bool
 }
 
 // Dir is the temporary storage of one job. Several goroutines may use it. A nil Dir keeps everything in memory.
 type Dir struct {
-	ctx context.Context
-	cfg Config
+	ctx      context.Context
+	cfg      Config
+	hasFiles func() bool // false only if cfg.Optional
 
 	mu  sync.Mutex
 	err error
@@ -39,9 +44,15 @@ type Dir struct {
 
 // New returns a Dir that fails with Kind Canceled once ctx ends. It touches no file until one is needed.
 func New(ctx context.Context, cfg Config) *Dir {
-	cfg.Path, cfg.Memory = cmp.Or(cfg.Path, os.TempDir()), cmp.Or(cfg.Memory, max(capacity.Of(DefaultMemory), tinyMemory))
-	return &Dir{ctx: ctx, cfg: cfg}
+	cfg.Path = cmp.Or(cfg.Path, os.TempDir())
+	cfg.Memory = cmp.Or(cfg.Memory, max(capacity.Of(DefaultMemory), tinyMemory))
+	return &Dir{ctx: ctx, cfg: cfg, hasFiles: sync.OnceValue(func() bool {
+		return !cfg.Optional || unix.Access(cfg.Path, unix.W_OK|unix.X_OK) == nil
+	})}
 }
+
+// spills reports whether so many bytes in memory have to go to a file.
+func (d *Dir) spills(bytes int) bool { return d != nil && bytes >= d.cfg.Memory && d.hasFiles() }
 
 // Err returns the first failure. Kinds: NoSpace, IO, Canceled.
 func (d *Dir) Err() error {
@@ -67,6 +78,9 @@ func (d *Dir) ok(err error) bool {
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		err = e.Err // nobody can find the file by its name
+	}
+	if errors.Is(err, fs.ErrNotExist) { // a walk would take that for a directory that was removed meanwhile
+		err = errors.New(err.Error())
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -50,7 +50,7 @@ func (d *Dir) Sorter() *Sorter { return &Sorter{file: file{dir: d}} }
 func (s *Sorter) Add(r Record) {
 	s.pending = append(s.pending, r)
 	s.count++
-	if d := s.file.dir; d != nil && len(s.pending)*recordBytes >= d.cfg.Memory {
+	if s.file.dir.spills(len(s.pending) * recordBytes) {
 		s.writeRun(s.sortPending())
 		s.pending = s.pending[:0]
 	}

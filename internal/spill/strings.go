@@ -30,7 +30,7 @@ func (d *Dir) Strings() *Strings { return &Strings{file: file{dir: d}} }
 // Add adds a string. No iteration may be in progress.
 func (s *Strings) Add(text string) {
 	s.pending, s.bytes, s.count = append(s.pending, text), s.bytes+len(text)+stringHeader, s.count+1
-	if d := s.file.dir; d != nil && s.bytes >= d.cfg.Memory {
+	if s.file.dir.spills(s.bytes) {
 		s.flush()
 	}
 }

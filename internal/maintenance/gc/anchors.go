@@ -56,23 +56,27 @@ func (t *tree) followLink(ctx context.Context, anchor, stub eggs.InodeID) (err e
 // purgeAnchors collects those anchors of this pass of which the purge has met all names.
 func (t *tree) purgeAnchors(ctx context.Context) error {
 	p := t.g.only
-	defer func() { p.pass++ }()
-	for r := p.links.Sorted(); r.Valid; {
-		anchor, found, met := eggs.InodeID(r.Record[0]), uint64(0), false
-		for stub := uint64(0); r.At(uint64(anchor)); r.Next() {
-			if met = met || r.Record[2] == p.pass; r.Record[1] != stub {
-				stub, found = r.Record[1], found+1
+	links, pass := p.links, p.pass
+	defer links.Close()
+	p.links, p.pass = p.temp.Sorter(), pass+1
+	for r := links.Sorted(); r.Valid; {
+		anchor, met := r.Record[0], false
+		var stubs []uint64
+		for ; r.At(anchor); r.Next() {
+			if met = met || r.Record[2] == pass; r.Record[1] != 0 {
+				stubs = append(stubs, r.Record[1])
 			}
 		}
-		if !met {
-			continue
+		if stubs = slices.Compact(stubs); met {
+			done, err := t.purgeAnchor(ctx, eggs.InodeID(anchor), uint64(len(stubs)))
+			if err != nil && !refused(err) {
+				return err
+			} else if done {
+				continue
+			}
 		}
-		goes, err := p.hasAllNames(ctx, anchor, found)
-		if err == nil && goes {
-			err = t.visit(ctx, anchor, true)
-		}
-		if err != nil && !refused(err) {
-			return err
+		for _, stub := range stubs {
+			p.links.Add(spill.Record{anchor, stub, pass})
 		}
 	}
 	return p.temp.Err()
@@ -112,10 +116,10 @@ func (t *tree) allAnchors(ctx context.Context) error {
 	})
 }
 
-// hasAllNames reports whether an anchor has old versions, and no more names than were found. The versions
+// purgeAnchor collects the old versions of an anchor that has no more names than were found. The versions
 // are the history of every name, so a name elsewhere keeps them, also one that is removed and retained.
-func (p *Purge) hasAllNames(ctx context.Context, anchor eggs.InodeID, found uint64) (bool, error) {
-	ans, err := p.c.Query(ctx, &wire.ShardQuery{
+func (t *tree) purgeAnchor(ctx context.Context, anchor eggs.InodeID, found uint64) (done bool, _ error) {
+	ans, err := t.g.c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(anchor.Shard()),
 		Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
 			Dir: uint64(anchor), Name: eggs.AnchorName, Before: 1<<63 - 1, Limit: 2,
@@ -127,13 +131,16 @@ func (p *Purge) hasAllNames(ctx context.Context, anchor eggs.InodeID, found uint
 	names, got := uint64(0), ans.GetListSnapshots()
 	if !got.GetDir().GetRemoved() {
 		if len(got.GetEdges()) < 2 {
-			return false, nil
+			return true, nil
 		}
-		current, err := p.c.Stat(ctx, eggs.InodeID(got.Edges[1].Target))
+		current, err := t.g.c.Stat(ctx, eggs.InodeID(got.Edges[1].Target))
 		if err != nil {
 			return false, err
 		}
 		names = current.Links
 	}
-	return found >= names && got.GetRemovedLinks() == 0, nil
+	if found < names || got.GetRemovedLinks() > 0 {
+		return false, nil
+	}
+	return true, t.visit(ctx, anchor, true)
 }

@@ -42,17 +42,16 @@ func edgesOf(name string, edges []*wire.SnapshotEdge) []*wire.SnapshotEdge {
 // go once it has been through all names of the file. It is not safe for concurrent use.
 type Purge struct {
 	cfg Config
-	c   client.Operator
 
 	temp  *spill.Dir
-	links *spill.Sorter // the names found so far: anchor, stub, pass
+	links *spill.Sorter // the names of this pass, and earlier ones of anchors that lack others: anchor, stub, pass
 	pass  uint64
 }
 
 // NewPurge returns a purge with the collector's configuration, to be closed.
 func (g *Collector) NewPurge() *Purge {
-	temp := spill.New(context.Background(), spill.Config{})
-	return &Purge{cfg: g.cfg, c: g.c, temp: temp, links: temp.Sorter()}
+	temp := spill.New(context.Background(), spill.Config{Optional: true})
+	return &Purge{cfg: g.cfg, temp: temp, links: temp.Sorter()}
 }
 
 // Close frees the temporary storage.

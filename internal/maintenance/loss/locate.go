@@ -33,7 +33,8 @@ type locator struct {
 // locate is Paths without a walk. It fails unless it has found all names of each lost file, in the tree or elsewhere.
 func (s *Survey) locate(ctx context.Context, view client.API, root eggs.InodeID) ([]string, error) {
 	l := &locator{
-		c: s.checker.c, view: view, missing: map[eggs.InodeID]uint64{}, prefixes: map[eggs.InodeID]string{root: "/", 0: ""},
+		c: s.checker.c, view: view, missing: map[eggs.InodeID]uint64{},
+		prefixes: map[eggs.InodeID]string{root: "/", 0: ""},
 	}
 	attrs, err := view.StatMany(ctx, append([]eggs.InodeID{root}, slices.Sorted(maps.Keys(s.dirOf))...))
 	if err != nil || attrs[0].ID == 0 {

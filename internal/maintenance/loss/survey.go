@@ -41,16 +41,17 @@ type Survey struct {
 	checker       *Checker
 	files, digest uint64                        // for Equal
 	unconfirmed   bool                          // readers have reported bad blocks that the shards have not verified yet
-	dirOf         map[eggs.InodeID]eggs.InodeID // the lost files, each with its recorded directory or its anchor
+	dirOf         map[eggs.InodeID]eggs.InodeID // by lost file: its recorded directory or anchor
 	needsWalk     bool                          // dirOf is incomplete
-	shards        [eggs.Shards]bool             // that may have one. Files share spans only within a shard
+	shards        [eggs.Shards]bool             // that may have one. Files share spans within a shard
 	known         lru.Cache[eggs.InodeID, bool]
 }
 
 // Survey asks all shards. That takes time in proportion to the files that await repair.
 func (k *Checker) Survey(ctx context.Context) (*Survey, error) {
 	s := &Survey{
-		checker: k, dirOf: map[eggs.InodeID]eggs.InodeID{}, known: lru.New[eggs.InodeID, bool](capacity.Of(cachedFiles)),
+		checker: k, dirOf: map[eggs.InodeID]eggs.InodeID{},
+		known: lru.New[eggs.InodeID, bool](capacity.Of(cachedFiles)),
 	}
 	if !listsLostFiles(k.protocol) {
 		return s, s.countLost(ctx)
@@ -62,10 +63,12 @@ func (k *Checker) Survey(ctx context.Context) (*Survey, error) {
 	for shard := range uint32(eggs.Shards) {
 		group.Go(func() error {
 			for q := (&wire.ListLost{Gone: gone}); ; {
-				ans, err := k.c.Query(ctx, &wire.ShardQuery{Shard: shard, Query: &wire.ShardQuery_ListLost{ListLost: q}})
+				ans, err := k.c.Query(ctx, &wire.ShardQuery{
+					Shard: shard, Query: &wire.ShardQuery_ListLost{ListLost: q},
+				})
 				page := ans.GetListLost()
 				if page == nil || len(page.Files) != len(page.Dirs) {
-					return cmp.Or[error](err, eggs.E("loss.Survey", eggs.Corrupt, "a shard's list of lost files is invalid"))
+					return cmp.Or[error](err, eggs.E("loss.Survey", eggs.Corrupt, "a shard's answer is invalid"))
 				}
 				mu.Lock()
 				s.add(eggs.ShardID(shard), page)

@@ -1,6 +1,8 @@
 package memcluster
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
@@ -42,7 +44,8 @@ func (w *World) SetFull(c *client.Client, full bool) {
 // SetLowSpace publishes that the data directories of a shard are low on space.
 func (w *World) SetLowSpace(shard eggs.ShardID) {
 	w.mu.Lock()
-	w.injected.lowSpace = []byte{byte(shard)}
+	w.routes = proto.CloneOf(w.routes)
+	w.routes.LowSpace = []byte{byte(shard)}
 	w.mu.Unlock()
 	w.Publish()
 }

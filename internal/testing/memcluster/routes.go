@@ -10,7 +10,7 @@ import (
 func (w *World) Publish() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	r := &wire.Routes{Cluster: uint64(w.Cluster), Version: 1, Protocol: w.Protocol, LowSpace: w.injected.lowSpace}
+	r := &wire.Routes{Cluster: uint64(w.Cluster), Version: 1, Protocol: w.Protocol, LowSpace: w.routes.GetLowSpace()}
 	if w.routes != nil {
 		r.Version = w.routes.Version + 1
 	}

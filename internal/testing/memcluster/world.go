@@ -76,8 +76,6 @@ type World struct {
 
 // injected are the faults of requests. World.mu guards them.
 type injected struct {
-	lowSpace []byte // as in wire.Routes
-
 	faults []*fault
 	calm   chan struct{} // closed by Calm
 }
