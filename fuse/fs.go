@@ -51,6 +51,7 @@ type fileSystem struct {
 	pastNames      pastNames
 	writeback      *lateWriter // nil: the kernel is none
 	unknownCaller  sync.Once   // see checkCaller
+	refusedNFS     sync.Once   // see refusesNFS
 
 	releases chan struct{} // has an element for each handle that is being released
 

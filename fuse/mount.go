@@ -185,8 +185,9 @@ func options(c *Config) gofuse.MountOptions {
 	logger := slog.NewLogLogger(c.Logger.Handler(), level)
 	logger.SetOutput(withoutLateReplies{logger.Writer()})
 	// ATOMIC_O_TRUNC: an OPEN says that it truncates. HANDLE_KILLPRIV_V2: no request for capabilities with each
-	// write. EXPORT_SUPPORT is not offered: a node's name would be asked for.
-	extra := uint64(gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_READDIRPLUS_AUTO)
+	// write. NO_EXPORT_SUPPORT: see refusesNFS.
+	extra := uint64(gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_READDIRPLUS_AUTO |
+		gofuse.CAP_NO_EXPORT_SUPPORT)
 	if !c.NoACL { // DONT_MASK: a default ACL overrides the umask. SETXATTR_EXT: see killSetGID
 		extra |= gofuse.CAP_DONT_MASK | gofuse.CAP_SETXATTR_EXT
 	}
