@@ -50,8 +50,7 @@ type fileSystem struct {
 	failedLookups  failedLookups
 	pastNames      pastNames
 	writeback      *lateWriter // nil: the kernel is none
-	unknownCaller  sync.Once   // see checkCaller
-	refusedNFS     sync.Once   // see refusesNFS
+	warned         callerWarnings
 
 	releases chan struct{} // has an element for each handle that is being released
 

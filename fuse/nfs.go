@@ -16,7 +16,7 @@ func (f *fileSystem) refusesNFS(in *gofuse.InHeader) bool {
 	if !strings.HasSuffix(program, "nfsd") {
 		return false
 	}
-	f.refusedNFS.Do(func() {
+	f.warned.nfs.Do(func() {
 		f.log.Warn("an NFS server was refused, because its clients could lose files", "program", program,
 			"fix", "mount EggsFS on the clients, or share this mount with Samba")
 	})

@@ -40,7 +40,7 @@ const (
 type Survey struct {
 	checker       *Checker
 	files, digest uint64                        // for Equal
-	unconfirmed   bool                          // readers have reported bad blocks that the shards have not verified yet
+	unconfirmed   bool                          // shards have yet to verify some reports of bad blocks
 	dirOf         map[eggs.InodeID]eggs.InodeID // by lost file: its recorded directory or anchor
 	needsWalk     bool                          // dirOf is incomplete
 	shards        [eggs.Shards]bool             // that may have one. Files share spans within a shard

@@ -325,7 +325,7 @@ func (c *modelClient) ask(dir uint64, name string, least uint64) {
 		}
 		e := Entry[attr]{Name: of, Hash: eggs.NameHash(of)}
 		if v != 0 {
-			if e.Target = modelFile(v); g.Covers(e.Target) {
+			if e.Target = modelFile(v); leased && g.Covers(e.Target) {
 				e.Attr = &attr{m.reg(Touch{Inode: e.Target}).version}
 			}
 		}

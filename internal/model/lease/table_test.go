@@ -207,6 +207,7 @@ func TestManyRecalls(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
 		w.grant(holderA, modelDirs[0], true)
 		for i := range uint64(2 * maxPending) {
+			w.NoteCreated(holderA, modelFile(i+1))
 			w.Change(holderB, []uint64{modelFile(i + 1)})
 		}
 		w.waits(w.Change(holderB, modelDirs[:1]), Lapse)
@@ -231,6 +232,7 @@ func TestTableForgets(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
 		w.grant(holderA, modelDirs[0], true)
 		for i := range uint64(1000) {
+			w.NoteCreated(holderA, modelFile(i+1))
 			c := w.Change(holderB, []uint64{modelFile(i + 1)})
 			w.answer(holderA, 0)
 			w.waits(c, 0)

@@ -64,7 +64,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	},
 	{
 		"change of a file against the lease of its directory", "internal/model/lease", "TestFileOfLeasedDirectory",
-		"recall asks every holder when a file changes",
+		"recall asks the holders that have got a file when it changes",
 		cut("internal/model/lease/table.go", "if h.id != except && (h.leases > 0 ||",
 			"if h.id != except && !OFF && (h.leases > 0 ||"),
 	},
@@ -73,6 +73,18 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 		"Grant notes which files are being changed",
 		cut("internal/model/lease/table.go", "for file := range t.files {\n",
 			"for file := range t.files {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n"),
+	},
+	{
+		"change of a file while it is listed for a new holder", "internal/model/lease", "TestHolderWithoutFile",
+		"Grant.Covers covers no file that has changed since the grant",
+		cut("internal/model/lease/table.go", "!g.t.events.since(g.seen, file)",
+			"(OFF || !g.t.events.since(g.seen, file))"),
+	},
+	{
+		"change of a file while a reply tells a new holder of it", "internal/model/lease", "TestHolderWithoutFile",
+		"Change.Covers covers no file that has changed since the reply began",
+		cut("internal/model/lease/change.go", "c.t.events.since(c.seen, id) {",
+			"c.t.events.since(c.seen, id) && !OFF {"),
 	},
 	{
 		"two clients change the attributes of one file", "internal/model/lease", "TestFileOfLeasedDirectory",
