@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bigtree"
+	"eggsfs/internal/testing/bigtree/loader"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
@@ -60,7 +61,7 @@ func newLaboratory(t *testing.T, files, flat int) *laboratory {
 		require.NoError(t, n.Stop())
 		data = append(data, n.Data)
 	}
-	l.timed("load", func() { bigtree.Load(t, data, trees...) })
+	l.timed("load", func() { loader.Load(t, data, trees...) })
 	l.timed("start", func() { require.NoError(t, l.Start(t.Context())) })
 	waitHealthy(t, l.Cluster)
 	t.Logf("the metadata takes %s", sh(t, "du -sh %s/state || :", data[0]))

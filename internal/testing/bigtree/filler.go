@@ -30,7 +30,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // filler writes the formats of raftshard/formats.go.
 type filler struct {
-	*plan
+	*Plan
 	*merger
 	shard    eggs.ShardID
 	counters []byte // the state record
@@ -59,9 +59,10 @@ func (f *file) crc() uint32 {
 	return checksum(f.id)
 }
 
-func (p *plan) fillShard(shard eggs.ShardID, state statestore.Reader, add func(k, v []byte) error) error {
+// FillShard passes a shard's new state to add.
+func (p *Plan) FillShard(shard eggs.ShardID, state statestore.Reader, add func(k, v []byte) error) error {
 	f := &filler{
-		plan: p, merger: newMerger(state, add), shard: shard, tops: map[uint64]*raftshard.DirectoryRecord{},
+		Plan: p, merger: newMerger(state, add), shard: shard, tops: map[uint64]*raftshard.DirectoryRecord{},
 		stored: map[uint64]uint64{}, shaped: map[uint32][]uint64{},
 	}
 	f.counters, _ = state.Get(f.key('M'))

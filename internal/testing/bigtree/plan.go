@@ -1,6 +1,6 @@
 // Package bigtree writes the metadata of millions of files in bulk, for tests of scale.
 //
-// Load adds trees to a stopped cluster, and Shard makes the state of a single large shard. The blocks of the files are
+// Package loader adds trees to a stopped cluster, and Shard makes a single large shard. The blocks of the files are
 // never written. The records pass all checks, and look older than any snapshot. Tests add links, moved files and
 // deleted trees through a client.
 package bigtree
@@ -51,8 +51,8 @@ type dir struct {
 	allFiles, allDirs, allBytes uint64
 }
 
-// plan is all that is generated.
-type plan struct {
+// Plan is all that is generated.
+type Plan struct {
 	spans []span             // the files of a directory take them in turn
 	disks [][]*wire.DiskFact // the files of a shard take these lists in turn, and a disk for each block
 
@@ -61,7 +61,7 @@ type plan struct {
 }
 
 // build plans the directories, with ids from the coordinator's state.
-func (p *plan) build(trees []Tree, state *wire.CdcState) {
+func (p *Plan) build(trees []Tree, state *wire.CdcState) {
 	trees = slices.SortedFunc(slices.Values(trees), func(a, b Tree) int { return cmp.Compare(a.Top, b.Top) })
 	for _, t := range trees {
 		p.dirs = append(p.dirs, dir{id: uint64(t.Top), volume: uint64(t.Volume)})
@@ -75,7 +75,7 @@ func (p *plan) build(trees []Tree, state *wire.CdcState) {
 	}
 }
 
-func (p *plan) expand(at int, fanouts []int, files int, state *wire.CdcState) {
+func (p *Plan) expand(at int, fanouts []int, files int, state *wire.CdcState) {
 	d := p.dirs[at]
 	if len(fanouts) == 0 {
 		d.files, d.allFiles = files, uint64(files)

@@ -67,11 +67,11 @@ func (c Shard) Fill(add func(k, v []byte) error) error {
 	}))
 	view := memory.View()
 	defer view.Close()
-	p := &plan{spans: []span{{FileSize, eggs.Parity{D: data, P: Width - data}}}}
+	p := &Plan{spans: []span{{FileSize, eggs.Parity{D: data, P: Width - data}}}}
 	p.disks = make([][]*wire.DiskFact, max(c.Sets, 1))
 	for i := range uint64(len(p.disks) * Width) {
 		p.disks[i/Width] = append(p.disks[i/Width], &wire.DiskFact{Id: i + 1, Node: i%Width + 1})
 	}
 	p.build([]Tree{{Top: eggs.Root, Files: c.Files}}, nil)
-	return p.fillShard(shard, view, add)
+	return p.FillShard(shard, view, add)
 }

@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/bigtree"
+	"eggsfs/internal/testing/bigtree/loader"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/needs"
 	"eggsfs/internal/testing/require"
@@ -63,7 +64,7 @@ func TestJobCosts(t *testing.T) {
 			top := memcluster.Mkdir(s.t, s.client, eggs.Root, name)
 			snapshot, err := s.client.MakeSnapshot(ctx, top, "s", client.SnapshotOptions{}) // an entry in each shard
 			require.NoError(s.t, errors.Join(err, s.Stop(s.Servers)))
-			bigtree.Load(s.t, data, bigtree.Of(top, 0, more))
+			loader.Load(s.t, data, bigtree.Of(top, 0, more))
 			require.NoError(s.t, s.Ready())
 			leaf, err := s.client.Walk(ctx, "/"+name+strings.Repeat("/d0", len(bigtree.Of(top, 0, more).Fanouts)))
 			require.NoError(s.t, errors.Join(err, s.client.RemoveAll(ctx, leaf.ID), s.client.RemoveSnapshot(ctx, snapshot)))

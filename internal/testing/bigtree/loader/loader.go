@@ -1,7 +1,7 @@
-package bigtree
+// Package loader puts the trees of package bigtree into the data directory of a node.
+package loader
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"testing"
 	"time"
 
@@ -20,20 +19,16 @@ import (
 	"eggsfs/internal/node/datadir"
 	"eggsfs/internal/raft/raftgroup"
 	"eggsfs/internal/raft/statestore"
+	"eggsfs/internal/testing/bigtree"
 	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
-	"eggsfs/wire"
 )
 
-// The coordinator's tables, as in cdc/formats.go.
-const tableState, tableParent, tableVolumeOf = 1, 3, 10
-
-// mixedSpans: half of the files are tiny, and the others have the default layouts of three nodes.
-var mixedSpans = []span{{size: 16}, {64 << 10, eggs.Parity{D: 1, P: 2}}, {size: 16}, {2 << 20, eggs.Parity{D: 4, P: 2}}}
+type adder = func(k, v []byte) error
 
 // Load adds trees to a stopped cluster of three nodes with two simulated disks each. data are their directories; the
 // first node is the only voter. It postpones the scrubs, which would miss the blocks.
-func Load(t testing.TB, data []string, trees ...Tree) {
+func Load(t testing.TB, data []string, trees ...bigtree.Tree) {
 	t.Helper()
 	id, err := datadir.Load(data[0])
 	require.NoError(t, err)
@@ -57,9 +52,9 @@ func Load(t testing.TB, data []string, trees ...Tree) {
 		}
 		return err
 	}
-	p, coordinator := &plan{spans: mixedSpans}, cdc.NewMachine()
+	p, coordinator := &bigtree.Plan{}, cdc.NewMachine()
 	require.NoError(t, rewrite(eggs.CDCGroup, coordinator, func(state statestore.Reader, add adder) error {
-		return cmp.Or(p.placeOn(coordinator.Facts().Disks), p.fillCoordinator(trees, state, add))
+		return p.FillCoordinator(trees, coordinator.Facts().Disks, state, add)
 	}))
 	var shards errgroup.Group
 	shards.SetLimit(runtime.GOMAXPROCS(0))
@@ -67,7 +62,7 @@ func Load(t testing.TB, data []string, trees ...Tree) {
 		shards.Go(func() error {
 			s := eggs.ShardID(i)
 			return rewrite(s.Group(), raftshard.NewMachine(s, nil), func(state statestore.Reader, add adder) error {
-				return p.fillShard(s, state, add)
+				return p.FillShard(s, state, add)
 			})
 		})
 	}
@@ -77,45 +72,12 @@ func Load(t testing.TB, data []string, trees ...Tree) {
 	}
 }
 
-type adder = func(k, v []byte) error
-
-// placeOn makes lists of disks that go round the nodes.
-func (p *plan) placeOn(disks []*wire.DiskFact) error {
-	if len(disks) != 6 {
-		return fmt.Errorf("bigtree: the cluster has %d disks, and not 6", len(disks))
-	}
-	d := slices.SortedFunc(slices.Values(disks), func(a, b *wire.DiskFact) int { return cmp.Compare(a.Node, b.Node) })
-	round := slices.Repeat([]*wire.DiskFact{d[0], d[2], d[4], d[1], d[3], d[5]}, 2)
-	for i := range 5 { // odd, so that each layout meets each list
-		p.disks = append(p.disks, round[i:][:len(d)])
-	}
-	return nil
-}
-
-// fillCoordinator plans the trees.
-func (p *plan) fillCoordinator(trees []Tree, old statestore.Reader, add adder) error {
-	m, state := newMerger(old, add), &wire.CdcState{}
-	v, _ := old.Get(m.key(tableState))
-	m.err = state.UnmarshalVT(v)
-	p.build(trees, state)
-	m.putRecord(m.key(tableState), state)
-	for _, d := range p.dirs[len(trees):] {
-		m.putNumber(m.key(tableParent, d.id), d.parent)
-	}
-	for _, d := range p.dirs[len(trees):] {
-		if d.volume != 0 {
-			m.putNumber(m.key(tableVolumeOf, d.id), d.volume)
-		}
-	}
-	return m.close()
-}
-
 // postponeScrubs writes the state of package scrub, as after a pass.
 func postponeScrubs(t testing.TB, data string) {
 	now := time.Now()
 	line := fmt.Appendf(nil, `{"version":1,"passes":1,"previous":[{"time":%d}],"next":%d,"due":{},"bad":{}}`,
 		now.UnixNano(), now.AddDate(0, 0, 10).UnixNano())
-	text := fmt.Appendf(nil, "%s\n%08x\n", line, crc32.Checksum(line, castagnoli))
+	text := fmt.Appendf(nil, "%s\n%08x\n", line, crc32.Checksum(line, crc32.MakeTable(crc32.Castagnoli)))
 	for _, disk := range []string{"00", "01"} {
 		require.NoError(t, os.WriteFile(filepath.Join(data, "blocks", disk, "scrub"), text, 0o644))
 	}
