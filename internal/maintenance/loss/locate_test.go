@@ -53,14 +53,15 @@ func TestLocate(t *testing.T) {
 	check(c, root, false, "a/b/link a/b/moved a/linked a/stray")
 	check(c, b, false, "link moved")
 	check(c.InSnapshot(made), a, false, "b/link b/moved late linked stray")
-	w.MoveAsReleased(a, "stray", root, "stray")
-	check(c, root, true, "a/b/link a/b/moved a/linked stray")
+	far := memcluster.Mkdir(t, c, b, "far") // a shard records the moves of its own files
+	w.MoveAsReleased(a, "stray", far, "stray")
+	check(c, b, true, "far/stray link moved")
 
 	source, err := admin.Stat(ctx, foreign)
 	require.NoError(t, err)
 	copied, err := admin.CreateCopy(ctx, &source, b, "copy", client.CreateOptions{})
 	require.NoError(t, err)
 	_, err = copied.Close(ctx)
-	require.NoError(t, errors.Join(err, c.Rename(ctx, root, "stray", a, "stray", false)))
+	require.NoError(t, errors.Join(err, c.Rename(ctx, far, "stray", a, "stray", false)))
 	check(c, b, true, "copy link moved")
 }
