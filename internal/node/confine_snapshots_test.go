@@ -22,7 +22,7 @@ var snapshotRequests = map[wire.Method][]string{
 	wire.MethodShardQuery: {
 		"lookup{dir:$id name:'present' epoch:$epoch}", "stat{ids:$id epoch:$epoch}", "stat{ids:$id presences:true}",
 		"read_dir{dir:$id attrs:true epoch:$epoch}", "list_snapshots{dir:$id presences:true}",
-		"list_changes{from:$before to:$epoch volume:$volume}",
+		"list_changes{from:$before to:$epoch volume:$volume}", "list_dirs{volumes:$volume}",
 	},
 	wire.MethodCdcQuery: {"list_named_snapshots{roots:$id}", "list_named_snapshots{roots:$id name:'kept'}"},
 	wire.MethodCdc: {
@@ -59,6 +59,11 @@ func TestForeignSnapshots(t *testing.T) {
 		dirs := x.tenant.send(wire.MethodShardQuery, query).(*wire.ShardAnswer).GetListChanges().GetDirs()
 		if slices.Contains(dirs, c.other) != (c == x.tenant) {
 			t.Errorf("in the shard of caller %d the key sees the changed directories %x", i, dirs)
+		}
+		query.(*wire.ShardQuery).Query = &wire.ShardQuery_ListDirs{ListDirs: &wire.ListDirs{}}
+		dirs = x.tenant.send(wire.MethodShardQuery, query).(*wire.ShardAnswer).GetListDirs().GetIds()
+		if slices.Contains(dirs, c.other) != (c == x.tenant) {
+			t.Errorf("in the shard of caller %d the key sees the directories %x", i, dirs)
 		}
 	}
 	for _, m := range []wire.Method{wire.MethodShardQuery, wire.MethodCdcQuery, wire.MethodCdc} {

@@ -60,7 +60,7 @@ var confinedRequests = map[wire.Method][]string{
 		"browse{dir:$other holder:$holder exclusive:true}", "report_bad{blocks{file:$file block:1}}",
 		"test_lock{dir:$dir client:1 locks{name:'file_000001' ranges{end:1 write:true}}}",
 		"list_registrations{dir:$other after{}}", "list_registrations{client:1}", "get_extents{file:$file}",
-		"list_links{anchor:$anchor}",
+		"list_links{anchor:$anchor}", "list_lost{}",
 	},
 	wire.MethodCdc: {
 		"open_session{}", "mkdir{dir:$dir name:'x$n' delegate{process{}}}", "rmdir{dir:$dir name:'sub$n' target:$sub}",
@@ -78,8 +78,8 @@ var confinedRequests = map[wire.Method][]string{
 // idKinds classifies the fields of those requests that have the type of ids, by their names. The values are the foreign
 // fixtures that are put in them. The others hold what is public, or what nobody can guess.
 var idKinds = map[string]string{
-	"dir from_dir to_dir anchor root roots": "root dir other removed anchor",
-	"id ids target":                         "root dir other removed anchor file deleted symlink open dirty stub ended leased",
+	"dir from_dir to_dir anchor root roots moved_to volumes": "root dir other removed anchor",
+	"id ids target": "root dir other removed anchor file deleted symlink open dirty stub ended leased",
 
 	"file files scratch source stub after first replaces follows": "file deleted symlink open dirty scratch stub ended",
 	"origin version former_successor":                             "file deleted",
@@ -88,14 +88,14 @@ var idKinds = map[string]string{
 	// A client's id is no secret (docs/adr/0051), but it reaches nothing outside the volume.
 	"client": "client",
 
-	"holder disk disks block blacklist apart": "",
+	"holder disk disks block blacklist apart gone": "",
 }
 
 // otherNumbers are the 64-bit fields of those requests that are not ids.
 const otherNumbers = "sequence lowest if_version offset offsets size sizes source_offset length after number start end " +
 	"max_size max_bytes max_files mtime atime ctime life_ns free_since origin dir_time time until newest at before " +
 	"since keep_for_ns epoch removals expire_after_ns unless_version from to moves stamp mode uid gid " +
-	"registration limit begun update ended_leases lease waiting read"
+	"registration limit begun update ended_leases lease waiting read left_before"
 
 // foreignFixtures returns the names of the fixtures for a field, and fails for a new one.
 func foreignFixtures(t *testing.T, f protoreflect.FieldDescriptor) []string {

@@ -11,7 +11,6 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/lru/capacity"
-	"eggsfs/internal/maintenance/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -58,10 +57,10 @@ func TestRemovalRevisitsOneVolume(t *testing.T) {
 		}
 		other := &visitCounter{Operator: c, dir: all[1].Root}
 		background(t, other, nil)
-		time.Sleep(3 * gc.DefaultInterval)
+		time.Sleep(client.PolicyKeep + time.Second)
 		blocks, visits := w.Blocks(), other.visits.Load()
 		require.NoError(t, c.RemoveSnapshot(bg, all[0]))
-		time.Sleep(3 * gc.DefaultInterval)
+		time.Sleep(client.PolicyKeep + time.Second)
 		if more := other.visits.Load() - visits; w.Blocks() != blocks/2 || more > 0 || visits == 0 {
 			t.Errorf("%d of %d blocks are left; the other volume has had %d+%d visits", w.Blocks(), blocks, visits, more)
 		}

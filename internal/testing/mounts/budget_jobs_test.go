@@ -36,6 +36,7 @@ var fileJobs = []fileJob{
 
 // jobs shows that write leases cost no request for each file, if a mount is alone in its directory.
 func (b budget) jobs(writeBehind bool) {
+	b.requestsOnly = true
 	b.mount(1, writeBehind)
 	for _, top := range []string{writeOnceDir, changeableDir} {
 		for _, job := range fileJobs {

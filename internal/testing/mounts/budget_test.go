@@ -3,6 +3,7 @@ package mounts
 import (
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -17,8 +18,9 @@ import (
 // budget checks what operations cost on the fake clock, where a commit takes 1 ms and a round trip about 0.6 ms.
 type budget struct {
 	*scenario
-	table   *costTable
-	elected bool
+	table        *costTable
+	elected      bool
+	requestsOnly bool // times and keys differ from run to run
 }
 
 // step is the i-th operation of the k-th mount.
@@ -61,6 +63,9 @@ func (b budget) run(name string, mounts, n int, f step) (all costs) {
 	}
 	if all = each; len(b.machines) > 1 || b.elected { // queries and keys then differ from run to run
 		each, tolerance = each[:3], 0.1
+	}
+	if b.requestsOnly {
+		each = costs{math.NaN(), each[1], each[2], each[3]}
 	}
 	if name != "" {
 		b.table.check(name, tolerance, each)

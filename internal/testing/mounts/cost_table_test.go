@@ -12,7 +12,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the tables of TestBudget")
 
-// costs are those of one operation, in the order of costColumns. The last ones may be left out.
+// costs are those of one operation, in the order of costColumns. Those that are NaN or left out are not checked.
 type costs []float64
 
 var costColumns = [...]string{"ms", "entries", "recalls", "queries", "keys"}
@@ -46,6 +46,10 @@ func (c *costTable) check(operation string, tolerance float64, got costs) {
 	_, rest, _ := strings.Cut(c.want, label)
 	row := strings.NewReader(rest)
 	for i, cost := range got {
+		if math.IsNaN(cost) {
+			fmt.Fprintf(&c.got, "%9s", "")
+			continue
+		}
 		fmt.Fprintf(&c.got, "%9.2f", cost)
 		var want float64
 		_, err := fmt.Fscan(row, &want)

@@ -53,7 +53,8 @@ func (l *lentSnapshots) MakeSnapshot(_ context.Context, _ eggs.InodeID, name str
 }
 
 func (*lentSnapshots) HoldSnapshot(context.Context, client.NamedSnapshot, bool) error { return nil }
-func (*lentSnapshots) RemoveSnapshot(context.Context, client.NamedSnapshot) error     { return nil }
+
+func (*lentSnapshots) RemoveRoutineSnapshot(context.Context, client.NamedSnapshot) error { return nil }
 
 func (l *lentSnapshots) InSnapshot(s client.NamedSnapshot) client.API {
 	return l.Client.InSnapshot(l.byName[s.Name].NamedSnapshot)
