@@ -21,7 +21,7 @@ import (
 	"eggsfs/jepsen/promtool"
 )
 
-// laboratory is a cluster with generated files in the volume /v, and a few real ones in /v/work. The volume has a
+// laboratory is a cluster with generated files in the volume /v, and a few real ones in /v/real. The volume has a
 // mirror and a copy in a store. Both precede the generated files, and so take them for copied.
 type laboratory struct {
 	*cluster.Cluster
@@ -42,8 +42,8 @@ func newLaboratory(t *testing.T, files, flat int) *laboratory {
 	l.vars = map[string]string{
 		"T": temp, "NODE": l.Node(1).Addr, "STORE": temp + "/store --job j --state-dir " + temp + "/state",
 	}
-	sh(t, "cd %s; mkdir -p work/{0..9} state; for f in work/{0..9}/{0..19}; do echo $f >$f; done", temp)
-	l.run(`volume make /v; volume make /replica; volume make /spare; mkdir -p /v/tree /other/flat; put -r $T/work /v;
+	sh(t, "cd %s; mkdir -p real/{0..9} state; for f in real/{0..9}/{0..19}; do echo $f >$f; done", temp)
+	l.run(`volume make /v; volume make /replica; volume make /spare; mkdir -p /v/tree /other/flat; put -r $T/real /v;
 		key make v --role client --volume /v -o $T/v.key; mirror follow /replica $NODE/;
 		mirror run /replica --once --source-key-file $T/v.key; store copy /v $STORE`)
 	waitHealthy(t, l.Cluster)
@@ -87,15 +87,15 @@ func (l *laboratory) change() {
 	for i := range 24 {
 		_, err := c.MakeSnapshot(ctx, l.id(c, "/v"), fmt.Sprint("s", i), client.SnapshotOptions{})
 		require.NoError(t, err)
-		from, to := l.id(c, fmt.Sprint("/v/work/", i%8)), l.id(c, fmt.Sprint("/v/work/", (i+1)%8))
+		from, to := l.id(c, fmt.Sprint("/v/real/", i%8)), l.id(c, fmt.Sprint("/v/real/", (i+1)%8))
 		name, moved := func(k int) string { return fmt.Sprint(1 + i/8*3 + k) }, fmt.Sprint("moved", i)
 		require.NoError(t, errors.Join(c.Rename(ctx, from, name(0), to, moved, false), c.Unlink(ctx, from, name(1), 0)))
 		_, err = c.Link(ctx, from, name(2), to, fmt.Sprint("link", i))
 		require.NoError(t, err)
-		_, err = c.SetAttr(ctx, l.id(c, fmt.Sprintf("/v/work/%d/%s", (i+1)%8, moved)), client.SetAttr{Mode: new(uint32(0o600))})
+		_, err = c.SetAttr(ctx, l.id(c, fmt.Sprintf("/v/real/%d/%s", (i+1)%8, moved)), client.SetAttr{Mode: new(uint32(0o600))})
 		require.NoError(t, err)
 	}
-	l.run("rm -r /v/work/8 /v/work/9/9; mv /v/work/9/8 /v/work; mkdir /v/work/new")
+	l.run("rm -r /v/real/8 /v/real/9/9; mv /v/real/9/8 /v/real; mkdir /v/real/new")
 }
 
 func (l *laboratory) args(line string) []string {

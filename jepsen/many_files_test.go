@@ -28,7 +28,7 @@ var commandCosts = []struct {
 	lines string
 }{
 	{constant, `status; node ok-to-stop $NODE; node list; disk list; df /v; du -s /v; ls -l $G; stat $G/file00000001;
-		cat $G/file00000000; explain /v/work/0/0; get /v/work/0/0 $T/got; put $T/got /other/f; mkdir /other/d;
+		cat $G/file00000000; explain /v/real/0/0; get /v/real/0/0 $T/got; put $T/got /other/f; mkdir /other/d;
 		cp /other/f /other/g; ln /other/f /other/link; mv /other/g /other/d; chmod 600 /other/f; chown 1:1 /other/f;
 		rm /other/d/g; snapshots /other/d/g; undelete /other/d/g; clients; events; locks; cluster get; key list;
 		cluster set retire-after=2h --yes; key make k --role reader -o $T/k; key revoke k; key new $T/new;
@@ -38,7 +38,7 @@ var commandCosts = []struct {
 	{byChanges, `mirror run /replica --once --source-key-file $T/v.key; store copy /v $STORE; store status $T/store;
 		snapshot diff /v s0 last; snapshot list --size /v; snapshot list --size --lost --key-file $T/v.key;
 		snapshot remove --dry-run /v s1 s2; snapshot remove /v s1 --yes; transient-files; gc; migrate;
-		snapshot restore /work/9/9 s0 --key-file $T/v.key; snapshot restore /work/1 s0 --key-file $T/v.key;
+		snapshot restore /real/9/9 s0 --key-file $T/v.key; snapshot restore /real/1 s0 --key-file $T/v.key;
 		volume separate /v; mirror promote /replica; mirror follow /spare $NODE/`},
 	{byFiles, `find; du --retained; du --by; du --unread; ls -R; chmod -R; chown -R; cp -r; get -r; put -r; rm -r;
 		undelete -r; gc DIR; gc --now; snapshot restore DIR; node ok-to-stop -o json; rewrite; scrub; warm; check; fsck;
