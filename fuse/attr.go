@@ -98,9 +98,6 @@ func (f *fileSystem) stat(
 // GetAttr answers stat(2).
 func (f *fileSystem) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.AttrOut) gofuse.Status {
 	defer f.observe(opGetAttr, time.Now())
-	if f.refusesNFS(&in.InHeader) {
-		return gofuse.EACCES
-	}
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	if n := f.snapshots.get(in.NodeId); n != nil {

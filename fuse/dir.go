@@ -47,9 +47,6 @@ func (f *fileSystem) Lookup(
 	cancel <-chan struct{}, in *gofuse.InHeader, name string, out *gofuse.EntryOut,
 ) gofuse.Status {
 	defer f.observe(opLookup, time.Now())
-	if f.refusesNFS(in) {
-		return gofuse.EACCES
-	}
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	err := f.lookup(ctx, in, name, out)
@@ -179,9 +176,6 @@ func (f *fileSystem) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, from, t
 
 // OpenDir opens a directory.
 func (f *fileSystem) OpenDir(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
-	if f.refusesNFS(&in.InHeader) {
-		return gofuse.EACCES
-	}
 	n, dir := f.snapshots.get(in.NodeId), f.inode(in.NodeId)
 	if n != nil {
 		dir = n.id

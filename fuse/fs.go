@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/lru/capacity"
 	"eggsfs/internal/model/load"
 	"eggsfs/internal/mount/filecache"
+	"eggsfs/internal/mount/nfs"
 	"eggsfs/internal/mount/procfs"
 	"eggsfs/internal/mount/snapshots"
 	"eggsfs/internal/mount/spool"
@@ -50,7 +51,7 @@ type fileSystem struct {
 	failedLookups  failedLookups
 	pastNames      pastNames
 	writeback      *lateWriter // nil: the kernel is none
-	warned         callerWarnings
+	unknownCaller  sync.Once   // see checkCaller
 
 	releases chan struct{} // has an element for each handle that is being released
 
@@ -104,7 +105,7 @@ func (t *handles) remove(fh uint64) handle {
 	return h
 }
 
-func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSystem {
+func newFileSystem(c Config, backend vfs.Backend, querier past.Querier, forNFS bool) *fileSystem {
 	untraced := backend
 	if c.Debug {
 		backend = newTraced(backend, c.Logger)
@@ -126,8 +127,12 @@ func newFileSystem(c Config, backend vfs.Backend, querier past.Querier) *fileSys
 	f.acls.served, _ = lru.NewWithEvict(capacity.Of(maxServedACLs), f.dropACL) // the size is valid
 	f.past = past.NewChecker(querier, c.Root, c.NoACL)
 	f.openCache()
+	var processes vfs.Processes = f.procs
+	if forNFS {
+		processes = nfs.Threads{}
+	}
 	f.vfs = vfs.New(vfs.Config{
-		Backend: backend, Kernel: f, Processes: f.procs, Actor: f.actors.Current, Logger: c.Logger, Root: c.Root,
+		Backend: backend, Kernel: f, Processes: processes, Actor: f.actors.Current, Logger: c.Logger, Root: c.Root,
 		Limits: &f.limits, NoLinks: c.NoLinks, CrossVolumes: c.CrossVolumes, Cache: f.cache,
 		RootPath: c.RootPath, Mountpoint: c.Mountpoint, Refused: f.requests.meter.Refusals.Count,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,

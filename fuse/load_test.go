@@ -37,7 +37,7 @@ func TestLoadByVolume(t *testing.T) {
 // the user of a lock.
 func TestUserOfWritebackAndLock(t *testing.T) {
 	r := newTestMount(t)
-	k := killable{newFileSystem(r.m.fs.config, r.m.fs.client, r.api)} // without a kernel
+	k := killable{newFileSystem(r.m.fs.config, r.m.fs.client, r.api, false)} // without a kernel
 	defer k.procs.Close()
 	defer k.vfs.Close()
 	user := gofuse.InHeader{NodeId: gofuse.FUSE_ROOT_ID}

@@ -54,7 +54,10 @@ type Mounted struct {
 // Mount mounts, and returns when the mount answers.
 //
 // It replaces a mount whose daemon died. It refuses a mount point that is mounted and answers, with Kind InUse.
-func Mount(c Config) (*Mounted, error) {
+func Mount(c Config) (*Mounted, error) { return mountWith(c, "") }
+
+// mountWith mounts for the NFS server if it is given a table of handles.
+func mountWith(c Config, table string) (*Mounted, error) {
 	c.setDefaults()
 	if err := c.validate(); err != nil {
 		return nil, err
@@ -75,15 +78,15 @@ func Mount(c Config) (*Mounted, error) {
 		return nil, err
 	}
 	c.Mountpoint = path
-	f := newFileSystem(c, backend, querier)
+	f := newFileSystem(c, backend, querier, table != "")
 	if !c.NoAtime && !f.vfs.RecordsReads() {
 		c.NoAtime = true // only for the kernel's list of mounts
 		c.Logger.Warn("mounting with noatime: reads are not recorded until all nodes are upgraded")
 	}
-	server, err := serve(f, path, &c)
+	server, err := serve(f, path, &c, table)
 	if err != nil {
 		f.closeCache()
-		f.vfs.Close()
+		_ = f.shutdown() // nothing was written
 		f.procs.Close()
 		return nil, &eggs.Error{Op: "fuse.Mount", Name: path, Kind: eggs.IO, Err: err}
 	}
@@ -133,14 +136,23 @@ func (m *Mounted) awaitReady() error {
 }
 
 // serve opens the connection to the kernel: directly as root, else by fusermount3.
-func serve(f *fileSystem, path string, c *Config) (*gofuse.Server, error) {
+func serve(f *fileSystem, path string, c *Config, table string) (_ *gofuse.Server, err error) {
 	o := options(c)
+	var handler gofuse.RawFileSystem = &unexported{killable: killable{f}}
+	support := uint64(gofuse.CAP_NO_EXPORT_SUPPORT)
+	if table != "" {
+		support = gofuse.CAP_EXPORT_SUPPORT
+		if handler, err = newExported(f, table); err != nil {
+			return nil, err
+		}
+	}
+	o.ExtraCapabilities |= support
 	if os.Geteuid() == 0 {
 		direct := o
 		direct.Options = append(slices.Clone(o.Options), labels(c)...)
 		direct.DirectMountStrict = true
 		direct.DirectMountFlags = directFlags(c)
-		s, err := newServer(f, path, &direct)
+		s, err := newServer(handler, path, &direct)
 		if err == nil {
 			return s, nil
 		}
@@ -152,7 +164,7 @@ func serve(f *fileSystem, path string, c *Config) (*gofuse.Server, error) {
 	}
 	o.Options = append(o.Options, words...)
 	var s *gofuse.Server
-	reason := captureStderr(func() { s, err = newServer(f, path, &o) })
+	reason := captureStderr(func() { s, err = newServer(handler, path, &o) })
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
 		err = fmt.Errorf("%w (Debian package fuse3)", err)
@@ -170,11 +182,11 @@ var newServerMu sync.Mutex // GOMAXPROCS belongs to the whole process
 // newServer starts go-fuse with few readers. It would have as many as GOMAXPROCS says. A reader that waits in read(2)
 // keeps one of Go's processors. When they keep all, an answer from the cluster waits until the runtime takes one back,
 // and the runtime looks for such processors every 20 µs.
-func newServer(f *fileSystem, path string, o *gofuse.MountOptions) (*gofuse.Server, error) {
+func newServer(handler gofuse.RawFileSystem, path string, o *gofuse.MountOptions) (*gofuse.Server, error) {
 	newServerMu.Lock()
 	defer newServerMu.Unlock()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(readers))
-	return gofuse.NewServer(killable{f}, path, o)
+	return gofuse.NewServer(handler, path, o)
 }
 
 func options(c *Config) gofuse.MountOptions {
@@ -185,9 +197,8 @@ func options(c *Config) gofuse.MountOptions {
 	logger := slog.NewLogLogger(c.Logger.Handler(), level)
 	logger.SetOutput(withoutLateReplies{logger.Writer()})
 	// ATOMIC_O_TRUNC: an OPEN says that it truncates. HANDLE_KILLPRIV_V2: no request for capabilities with each
-	// write. NO_EXPORT_SUPPORT: see refusesNFS.
-	extra := uint64(gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_READDIRPLUS_AUTO |
-		gofuse.CAP_NO_EXPORT_SUPPORT)
+	// write.
+	extra := uint64(gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_READDIRPLUS_AUTO)
 	if !c.NoACL { // DONT_MASK: a default ACL overrides the umask. SETXATTR_EXT: see killSetGID
 		extra |= gofuse.CAP_DONT_MASK | gofuse.CAP_SETXATTR_EXT
 	}

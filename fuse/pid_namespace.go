@@ -1,13 +1,8 @@
 package fuse
 
 import (
-	"sync"
-
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 )
-
-// callerWarnings are logged once each: see checkCaller and refusesNFS.
-type callerWarnings struct{ unknown, nfs sync.Once }
 
 // checkCaller warns once if a caller is outside the daemon's pid namespace. It is for OPEN and CREATE, which always
 // come from a process: the kernel's own requests have pid 0 too.
@@ -15,7 +10,7 @@ func (f *fileSystem) checkCaller(in *gofuse.InHeader) {
 	if in.Pid != 0 {
 		return
 	}
-	f.warned.unknown.Do(func() {
+	f.unknownCaller.Do(func() {
 		f.log.Warn("a caller is outside this daemon's pid namespace, so every close of a written file publishes it, " +
 			"even if the writer was killed; run eggsfuse in the host's pid namespace (--pid=host, hostPID: true)")
 	})

@@ -148,7 +148,7 @@ func TestAbandonedLockWaitEnds(t *testing.T) {
 		return
 	}
 	r := newTestMount(t)
-	k := killable{newFileSystem(r.m.fs.config, r.m.fs.client, r.api)} // without a kernel
+	k := killable{newFileSystem(r.m.fs.config, r.m.fs.client, r.api, false)} // without a kernel
 	defer k.procs.Close()
 	defer k.vfs.Close()
 	device, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)

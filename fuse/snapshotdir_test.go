@@ -78,7 +78,7 @@ func TestSnapshotNodesEnd(t *testing.T) {
 	var c Config
 	c.setDefaults()
 	api := memcluster.New(t, memcluster.Config{}).Client()
-	f := newFileSystem(c, api, api)
+	f := newFileSystem(c, api, api, false)
 	defer f.vfs.Close()
 	look := func(parent uint64, name string) uint64 {
 		t.Helper()

@@ -20,6 +20,7 @@ overrides:
       - ${LIBC}
       - fuse3
       - systemd | systemd-standalone-sysusers | systemd-sysusers
+    suggests: [rclone, nfs-kernel-server]
   rpm:
     depends:
       - ${LIBC}
@@ -30,8 +31,7 @@ overrides:
       - gawk
       - grep
       - sed
-suggests:
-  - rclone
+    suggests: [rclone, nfs-utils]
 contents:
   - src: ${STAGE}/usr
     dst: /usr

@@ -48,7 +48,7 @@ for p in eggs eggsnode eggsfuse eggss3; do
   put 644 "$tmp/fish" "$prefix/share/fish/vendor_completions.d/$p.fish"
 done
 
-for u in eggsnode.service eggsfuse@.service eggss3.service eggs-mirror@.service \
+for u in eggsnode.service eggsfuse{,-export}@.service eggss3.service eggs-mirror@.service \
   eggs-{rclone@,alert,fsck}.{service,timer}; do
   sed "s|@BIN@|$prefix/bin|; s|/etc/eggsfs|$etc/eggsfs|" "packaging/$u" >"$tmp/unit"
   put 644 "$tmp/unit" "$units/$u"

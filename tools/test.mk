@@ -9,7 +9,7 @@ export PATH := $(TOOLS):$(PATH)
 TESTFLAGS ?= -count=1 -timeout=40m
 TESTEXEC  := -exec $(CURDIR)/tools/test-env.sh
 # The build tags of all tests that are not part of go test ./...
-TAGS      := e2e,grow,guards,kubernetes,mutants,programs,s3,upgrade
+TAGS      := e2e,grow,guards,kubernetes,mutants,nfs,programs,s3,upgrade
 MODULES   := . $(S3) $(CSI)
 # Go skips the folder in ./... for its underscore.
 PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
@@ -119,7 +119,7 @@ kernel-test: $(if $(KERNEL),,$(DEBIAN_KERNEL)/vmlinuz) ## test mounts under qemu
 	@tools/needs.sh qemu-system-x86_64 fusermount3 mkfs.xfs setfacl setfattr /usr/bin/python3
 	@$(if $(KERNEL),tools/kernel/fetch.sh $(BIN)/kernel/given '$(KERNEL)')
 	@$(GO) build -o $(BIN)/kernel/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
-	@$(GO) test -vet=off -c -o $(BIN)/kernel/ ./fuse ./jepsen
+	@$(GO) test -vet=off -tags nfs -c -o $(BIN)/kernel/ ./fuse ./jepsen
 	@tools/kernel/run.sh $(if $(KERNEL),$(BIN)/kernel/given,$(DEBIAN_KERNEL)) $(BIN)/kernel run/kernel '$(value PART)' \
 	  -sharing-steps=100
 

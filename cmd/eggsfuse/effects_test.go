@@ -36,6 +36,9 @@ func settingsOf(list string) (*settings, error) {
 // An option that cannot have its effect is refused by an error that names it.
 func TestOptionsWithoutEffectAreRefused(t *testing.T) {
 	for list, named := range map[string]string{
+		"export=": "--export", "export=t,write_behind": "--write-behind", "export=t,soft": "soft",
+		"export=t,snapshot=3h": "--snapshot", "export=t,attr_timeout=1": "--file-timeout",
+		"export=t,negative_timeout=1": "--negative-timeout", "export=t,dir_timeout=1": "--dir-timeout",
 		"nouser_xattr": "nouser_xattr", "strictatime": "strictatime", "mand": "mand",
 		"iversion": "iversion", "uid=5": "uid=5", "gid=5": "gid=5", "umask=022": "umask", "allow_root": "allow_root",
 		"subtype=other": "subtype", "max_read=4096": "max_read", "blksize=512": "blksize", "rootmode=100000": "rootmode",

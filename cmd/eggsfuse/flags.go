@@ -90,7 +90,7 @@ type settings struct {
 	words                             []string // of mount(8) about that
 	owner                             []string // user_id= and group_id=, which must name the mount's owner
 	fsName                            string   // replaces the source in /proc/mounts
-	snapshot                          string
+	snapshot, export                  string
 	dirAtime                          bool      // -o diratime
 	at                                eggs.Time // of snapshot, if that is a past time
 
@@ -113,6 +113,7 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.BoolVar(&m.Suid, "allow-suid", false, "honour set-user-id bits (root only)")
 	f.BoolVar(&m.Dev, "allow-dev", false, "honour device files (root only)")
 	f.StringVar(&s.snapshot, "snapshot", "", "show the named snapshot NAME, or the tree at a past TIME, read-only")
+	f.StringVar(&s.export, "export", "", "serve the kernel's NFS server, and keep its file handles in this local file")
 	f.BoolVar(&s.writeBehind, "write-behind", false,
 		"acknowledge metadata changes and small files before they are durable; fsync(2) waits")
 	f.BoolVar(&m.LocalLocks, "local-locks", false, "keep flock(2) and fcntl(2) locks within this mount")
@@ -177,7 +178,7 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 	if s.remount {
 		return nil
 	}
-	if err := s.checkEffects(f); err != nil {
+	if err := cmp.Or(s.checkEffects(f), s.checkExport(f)); err != nil {
 		return err
 	}
 	s.mount.Settings = fixedFlags(f.VisitAll)

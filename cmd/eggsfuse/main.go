@@ -22,6 +22,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/fuse"
 	"eggsfs/internal/display"
+	"eggsfs/internal/mount/nfs"
 	"eggsfs/internal/timerslack"
 )
 
@@ -130,6 +131,11 @@ func (s *settings) start(f *pflag.FlagSet, args []string) error {
 // serve connects, mounts, calls ready, and returns when the mount has ended, or when ready fails. Until it is
 // connected, a signal ends the program.
 func (s *settings) serve(ready func() error) (err error) {
+	if s.export != "" {
+		if err := nfs.CheckMachine(); err != nil {
+			return fmt.Errorf("--export: %w", err)
+		}
+	}
 	s.tune()
 	if s.pprof != "" {
 		ln, err := net.Listen("tcp", s.pprof)
@@ -156,7 +162,7 @@ func (s *settings) serve(ready func() error) (err error) {
 	if !signal.Ignored(syscall.SIGHUP) { // as under nohup(1)
 		signal.Notify(signals, syscall.SIGHUP)
 	}
-	m, err := fuse.Mount(s.mount)
+	m, err := s.newMount()
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 	}
 	for _, unit := range []string{
 		"eggsnode.service", "eggsfuse@.service", "eggss3.service", "eggs-mirror@.service", "eggs-alert.service",
-		"eggs-alert.timer", "eggs-fsck.service", "eggs-fsck.timer",
+		"eggs-alert.timer", "eggs-fsck.service", "eggs-fsck.timer", "eggsfuse-export@.service",
 	} {
 		b, readErr := os.ReadFile("../../packaging/" + unit)
 		text := strings.ReplaceAll(string(b), "@BIN@", bin)
@@ -52,7 +52,7 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 func loadUnits(t *testing.T, dir string) func(unit, property string) []string {
 	verify := exec.Command("systemd-analyze", "--man=no", "verify", "multi-user.target", "remote-fs.target",
 		"eggsnode.service", "eggss3.service", "eggsfuse@mnt-eggs.service", "eggs-mirror@mnt-eggs.service",
-		"eggs-alert.service", "eggs-alert.timer", "eggs-fsck.service", "eggs-fsck.timer")
+		"eggs-alert.service", "eggs-alert.timer", "eggs-fsck.service", "eggs-fsck.timer", "eggsfuse-export@mnt-eggs.service")
 	verify.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL=debug") // debug dumps the units
 	var log bytes.Buffer
 	verify.Stderr = &log
@@ -99,6 +99,7 @@ func TestUnitOrder(t *testing.T) {
 		{"eggsnode.service", "Requires", "mnt-d2.mount", false}, // a failed disk must not keep the node down
 		{"eggsnode.service", "After", "other.mount", false},
 		{"eggsfuse@mnt-eggs.service", "After", "eggsnode.service", true}, // so it stops first
+		{"eggsfuse-export@mnt-eggs.service", "Before", "nfs-server.service", true},
 		{"eggs-mirror@mnt-eggs.service", "After", "eggsnode.service", true},
 		{"eggs-mirror@mnt-eggs.service", "Type", "exec", true}, // so the boot does not wait for a cluster
 		{"eggsnode.service", "Wants", "eggs-fsck.timer", true},

@@ -1,5 +1,5 @@
 #!/bin/bash
-# fetch.sh DIR [KERNEL]: puts a kernel, the modules that the tests need and a static busybox into DIR. KERNEL is a Debian
+# fetch.sh DIR [KERNEL]: puts a kernel, the modules that the tests need and their programs into DIR. KERNEL is a Debian
 # package file, or a folder with boot/vmlinuz-* and lib/modules. The default is this Debian's kernel. Nothing is installed.
 set -euo pipefail
 dir=$(realpath -m "$1") kernel=${2:+$(realpath -e "$2")}
@@ -12,6 +12,12 @@ mkdir -p out/modules
 apt-get download -qq busybox-static
 dpkg -x busybox-static*.deb busybox
 cp "$(find busybox -path '*/bin/busybox')" out/
+# Installing these would start an NFS server on this machine.
+apt-get download -qq nfs-kernel-server rpcbind libwrap0 libtirpc3 libtirpc-common libnsl2 libevent-core-2.1-7 netbase
+for package in nfs*.deb rpcbind*.deb lib*.deb netbase*.deb; do dpkg -x "$package" nfs; done
+mkdir -p out/nfs out/etc
+find nfs \( -path '*sbin/*' -o -name 'lib*.so*' \) -exec cp -a {} out/nfs \;
+cp nfs/etc/{netconfig,protocols,rpc,services} out/etc
 if [ -z "$kernel" ]; then
   apt-get download -qq "$(apt-cache depends linux-image-amd64 | awk '/Depends: linux-image/ { print $2 }')"
   kernel=$(echo linux-image*.deb)
@@ -41,6 +47,6 @@ add_module() {
   echo "${copy#out}" >>out/modules/order
 }
 touch out/modules/order
-for module in fuse virtio_pci 9pnet_virtio 9p loop crc32c_generic xfs; do add_module $module; done
+for module in fuse virtio_pci 9pnet_virtio 9p loop crc32c_generic xfs nfsd nfsv3 nfsv4; do add_module $module; done
 mkdir -p "$dir"
 cp -r out/. "$dir"

@@ -30,8 +30,23 @@ set +e
 # Only a hang may reach this limit, in seconds of the guest.
 limit=900
 
+start_nfs_daemons() {
+  export PATH=/nfs:$PATH LD_LIBRARY_PATH=/nfs
+  [ ! -e /etc/exports ] || return 0
+  mkdir -p /run/rpcbind /var/lib/nfs/v4recovery
+  ln -s /run /var/run
+  touch /etc/exports /var/lib/nfs/etab /var/lib/nfs/rmtab
+  echo '127.0.0.1 localhost' >/etc/hosts
+  echo '_rpc:x:900:900::/:' >>/etc/passwd
+  mount -t nfsd nfsd /proc/fs/nfsd
+  rpcbind && rpc.mountd
+}
+
 run() {
-  if [ "$1" = TestMainJob ]; then
+  if [ "${1#TestNFS}" != "$1" ]; then
+    start_nfs_daemons
+    EGGS_TEST_NFS=1 /programs/jepsen.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
+  elif [ "$1" = TestMainJob ]; then
     TMPDIR=/var/tmp /programs/jepsen.test -test.v -test.timeout ${limit}s -test.run "^$1\$"
   else
     # A child closes the files of the mount during execve(2). While its parent waits for that, it keeps a processor and

@@ -1,6 +1,6 @@
 #!/bin/bash
 # run.sh KERNEL PROGRAMS OUT PATTERN [FLAG...]: boots the kernel that fetch.sh has put into the folder KERNEL, under qemu
-# and without a network. There it runs TestMainJob and the tests of package fuse, if their names match PATTERN. PROGRAMS
+# and without a network. There it runs TestMainJob, TestNFS* and the tests of package fuse, if they match PATTERN. PROGRAMS
 # has the static programs and test binaries. The FLAGs are for fuse.test.
 #
 # OUT/passed lists the tests that have passed, which RESUME=1 leaves out. A skipped test counts as failed.
@@ -14,15 +14,17 @@ chmod 755 "$root"
 [ -n "${RESUME:-}" ] || rm -f "$out/passed" "$out/console.log"
 touch "$out/passed"
 
-chosen=$({ "$programs/fuse.test" -test.list '^Test' && echo TestMainJob; } | grep -E "$pattern") ||
+real='^Test(MainJob|NFS)' # these are of package jepsen, and run the real programs
+list() { [ ! -e "$programs/$1" ] || EGGS_TEST_BIN=$programs "$programs/$1" -test.list "$2"; }
+chosen=$({ list fuse.test '^Test' && list jepsen.test "$real"; } | grep -E "$pattern") ||
   { echo "kernel test: no test matches $pattern" >&2; exit 1; }
 remaining() { grep -vxFf "$out/passed" <<<"$chosen"; }
 remaining >"$root/tests" || exit 0
 echo "$*" >"$root/flags"
 
-cp "$programs/fuse.test" "$root/programs"
-if grep -qx TestMainJob "$root/tests"; then cp "$programs"/{jepsen.test,eggs,eggsnode,eggsfuse} "$root/programs"; fi
-cp -r "$kernel"/{busybox,modules} "$root"
+if grep -qvE "$real" "$root/tests"; then cp "$programs/fuse.test" "$root/programs"; fi
+if grep -qE "$real" "$root/tests"; then cp "$programs"/{jepsen.test,eggs,eggsnode,eggsfuse} "$root/programs"; fi
+cp -r "$kernel"/{busybox,etc,modules,nfs} "$root"
 cp "$(dirname "$0")/init.sh" "$root/init"
 # The guest runs this machine's shell and tools, from a read-only /usr.
 cp -a /etc/{alternatives,group,ld.so.cache,passwd} "$root/etc"
@@ -31,8 +33,11 @@ busybox=$(realpath "$kernel/busybox")
 (cd "$root" && find . | "$busybox" cpio -o -H newc -R 0:0 2>/dev/null) >"$root.cpio"
 
 # -icount ties the guest's clock to its instructions, so that a busy host causes no timeouts.
+# Tests of NFS mostly wait, so a run of only those skips the guest's idle time.
+idle=on
+grep -qv ^TestNFS "$root/tests" || idle=off
 # With random addresses, qemu would translate each program again at each start.
-qemu-system-x86_64 -accel tcg -icount shift=0 -cpu Westmere -smp 1 -m 4000 -nodefaults -nic none -display none \
+qemu-system-x86_64 -accel tcg -icount shift=0,sleep=$idle -cpu Westmere -smp 1 -m 4000 -nodefaults -nic none -display none \
   -serial stdio -no-reboot -kernel "$kernel/vmlinuz" -initrd "$root.cpio" \
   -virtfs local,path=/usr,mount_tag=usr,security_model=none,readonly=on,multidevs=remap \
   -append 'console=ttyS0 quiet panic=-1 norandmaps mitigations=off init_on_alloc=0 cryptomgr.notests' </dev/null |

@@ -58,6 +58,10 @@ const (
 
 // Table has the nodes that are not their file's first version, and the retries of system calls.
 type Table struct {
+	// Stable says that callers keep nodes as handles, and repeat no lookup. So each request is a last try, and a file's
+	// only node is its first version. It is set before the first request.
+	Stable bool
+
 	use func(node eggs.InodeID) Use
 
 	mu        sync.Mutex

@@ -105,7 +105,7 @@ func (t *Table) Take(thread uint32, writes bool) Retry {
 	} else if !isOtherCall {
 		t.retries.Put(thread, Retry{Since: r.Since, Moved: r.Moved})
 	}
-	r.Last = r.Last && !isOtherCall
+	r.Last = r.Last && !isOtherCall || t.Stable
 	return r
 }
 

@@ -26,6 +26,7 @@ func procPath(pid uint32, rest string) string {
 // stat holds the fields of /proc/PID/stat that this package uses.
 type stat struct {
 	state   byte   // Z or X: the process has exited
+	flags   uint64 // PF_*
 	pending uint64 // pending signals of the thread, bit n-1 for signal n
 	code    int    // as wait(2) reports it; also while a fatal signal is being handled
 }
@@ -54,7 +55,17 @@ func readStat(pid uint32) (stat, bool) {
 		n, _ := strconv.ParseUint(string(w[field-3]), 10, 64)
 		return n
 	}
-	return stat{state: w[0][0], pending: num(31), code: int(num(52))}, true
+	return stat{state: w[0][0], flags: num(9), pending: num(31), code: int(num(52))}, true
+}
+
+// IsKernelThread reports whether a thread belongs to the kernel.
+func IsKernelThread(thread uint32) bool {
+	const kthread = 0x200000                    // PF_KTHREAD
+	if mapped, _ := hasMemory(thread); mapped { // its stat may block: see InExec
+		return false
+	}
+	s, _ := readStat(thread)
+	return s.flags&kthread != 0
 }
 
 // signal returns the signal that is terminating the process, or 0.

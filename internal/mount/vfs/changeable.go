@@ -81,6 +81,7 @@ func (f *changeable) revert() {
 	if err != nil {
 		return
 	}
+	f.fs.inodes.discards.Add(1)
 	if f.refused || f.state.unpublished() {
 		f.archiveUnfinished()
 	}

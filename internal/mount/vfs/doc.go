@@ -34,6 +34,8 @@
 // each request, and decides whether pages are dropped, and whether the request waits for that. A recall (RangeLost)
 // and whatever needs the writes of a mapping (WriteBack, Drop) drop them at once.
 //
+// Export (export.go) adds the checks for an NFS server, which uses nodes without a lookup and ignores a failed close.
+//
 // # Choices
 //
 // A node is an eggs.InodeID, since nearly every node is a version, too. A draft gets its id at the first OPEN and its

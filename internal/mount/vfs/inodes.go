@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/client"
@@ -24,7 +25,8 @@ type inodeTable struct {
 	pages       pagecache.Cache
 	lookedUp    map[*file]*time.Timer // placeholders that have a handle for their lookup, and its end
 	open        map[*file]struct{}
-	unpublished int // how many of open have something to publish
+	unpublished int           // how many of open have something to publish
+	discards    atomic.Uint64 // how often accepted changes were dropped, after which an fsync of their node succeeds
 }
 
 // inode is the record of a node. A node without one is its own and only version, and its cached pages are valid.
@@ -199,6 +201,9 @@ func (t *inodeTable) remove(f *file) bool {
 	f.handles--
 	if f.handles > 0 || f.ended {
 		return false
+	}
+	if s := f.claim.Now(); f.err != nil || f.state.unpublished() && (s.HasName() || s.IsOrphan()) {
+		t.discards.Add(1)
 	}
 	f.mode().onEnd()
 	f.ended = true

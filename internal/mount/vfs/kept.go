@@ -35,6 +35,9 @@ func (f *changeable) keepsVersion(newer *client.Attr) (bool, error) {
 }
 
 func (f *changeable) hasOnlyReaders() bool {
+	if f.fs.nodes.Stable { // no other node could show the newest version
+		return false
+	}
 	return f.writers.Handles() == 0 && !f.wasLocked && f.fs.inodes.openName(f.node) != nil && !f.isLocked()
 }
 

@@ -19,6 +19,8 @@ type knownNodes struct {
 	mu     sync.RWMutex // no other lock is taken while it is held
 	byNode map[eggs.InodeID]*knownNode
 	byName map[dentry]eggs.InodeID // by knownNode.shown and links, and by the home of a file with hard links
+
+	onName func(node eggs.InodeID, at, shown dentry) // follows each use or change of a name, with mu held; may be nil
 }
 
 type knownNode struct {
@@ -142,6 +144,13 @@ func (k *knownNodes) move(node eggs.InodeID, at, shown dentry) {
 	if at.inAnchor() {
 		k.byName[at] = node
 	}
+	k.report(node, n)
+}
+
+func (k *knownNodes) report(node eggs.InodeID, n *knownNode) {
+	if k.onName != nil && n.at.dir != 0 {
+		k.onName(node, n.at, n.shown)
+	}
 }
 
 func (k *knownNodes) dropName(node eggs.InodeID, at dentry) {
@@ -215,6 +224,7 @@ func (k *knownNodes) renamed(from, to dentry, exchange bool) {
 		if n := k.byNode[node]; n != nil {
 			n.shown = to
 			k.setName(node, to)
+			k.report(node, n)
 		}
 	}
 	moved, other := k.byName[from], k.byName[to]

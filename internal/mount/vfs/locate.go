@@ -28,24 +28,31 @@ func (fs *FS) lookupVersion(ctx context.Context, at dentry, first eggs.InodeID) 
 	return e.Attr, nil
 }
 
+// findFile returns the name and the newest version of a file whose version id was last seen at a name. If the version
+// is nil, moved says whether the file may still have a name.
+func (fs *FS) findFile(ctx context.Context, at dentry, id, first eggs.InodeID) (
+	_ dentry, a *client.Attr, moved bool, err error,
+) {
+	a, err = fs.lookupVersion(ctx, at, first)
+	if a == nil && err == nil && !at.inAnchor() {
+		a, err = fs.findLinked(ctx, at, id, first)
+	}
+	if a == nil && err == nil && !at.inAnchor() {
+		moved, err = fs.client.Moved(ctx, at.dir, at.name, first)
+	}
+	if a == nil && err == nil && moved {
+		at, a, err = fs.searchVersion(ctx, at.dir, first)
+	}
+	return at, a, moved, err
+}
+
 // locate returns the newest version of a changeable file that has been published. It follows another mount's rename.
 // It returns nil when the file has become an orphan. io is held.
 func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 	if f.standing() == claim.Superseded {
 		return nil, nil
 	}
-	at, first := f.info().at, f.identity()
-	a, err := f.fs.lookupVersion(ctx, at, first)
-	if a == nil && err == nil && !at.inAnchor() {
-		a, err = f.fs.findLinked(ctx, at, cmp.Or(f.id, first), first)
-	}
-	moved := false
-	if a == nil && err == nil && !at.inAnchor() {
-		moved, err = f.fs.client.Moved(ctx, at.dir, at.name, first)
-	}
-	if a == nil && err == nil && moved {
-		at, a, err = f.fs.searchVersion(ctx, at.dir, first)
-	}
+	at, a, moved, err := f.fs.findFile(ctx, f.info().at, cmp.Or(f.id, f.identity()), f.identity())
 	if err != nil {
 		return nil, err
 	}

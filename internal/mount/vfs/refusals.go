@@ -76,6 +76,9 @@ func (t *refusals) noteRename(ctx context.Context, c Caller, from, to dentry, er
 }
 
 func (t *refusals) add(c Caller, at dentry, mode uint32, byLock bool) {
+	if t.fs.nodes.Stable { // a placeholder is a second node
+		return
+	}
 	// In a script, one command is refused and the next one opens the name.
 	program := t.fs.procs.ParentOf(c.PID)
 	if program <= 1 {

@@ -6,8 +6,8 @@ var mountLinkRaces = []Race{
 		"another mount links a log and removes its name", "internal/mount/vfs",
 		"TestLinkAndUnlinkOfOpenFile/changeable=true",
 		"locate finds a file that has lost its name by its anchor, or else by a search",
-		append(off("internal/mount/vfs/locate.go", "a, err = f.fs.findLinked(ctx, at, cmp.Or(f.id, first), first)"),
-			off("internal/mount/vfs/locate.go", "at, a, err = f.fs.searchVersion(ctx, at.dir, first)")...),
+		append(off("internal/mount/vfs/locate.go", "a, err = fs.findLinked(ctx, at, id, first)"),
+			off("internal/mount/vfs/locate.go", "at, a, err = fs.searchVersion(ctx, at.dir, first)")...),
 	},
 	{
 		"another mount links a file that is being overwritten and removes its name", "internal/mount/vfs",

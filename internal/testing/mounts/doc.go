@@ -37,6 +37,8 @@
 //
 // The generator avoids some cases in which the guides promise nothing; a comment explains each.
 //
+// TestExport has an NFS client beside an ordinary mount, with crashes, quotas, links and snapshots (export_test.go).
+//
 // # Concurrent calls
 //
 // TestSharing runs rounds of a few concurrent processes, and checks properties instead of exact results:

@@ -114,6 +114,7 @@ type mismatch struct{ error }
 func run(t *testing.T, s uint64, p protocol) (history string, err error) {
 	var text strings.Builder
 	bubble.Run(t, func(t *testing.T) {
+		t.Cleanup(capacity.Minimize()) // the scenarios have full caches
 		w := newWorld(t, s, p, &text)
 		defer func() {
 			w.history.SetOutput(io.Discard)
@@ -136,7 +137,6 @@ func run(t *testing.T, s uint64, p protocol) (history string, err error) {
 }
 
 func newWorld(t *testing.T, s uint64, p protocol, history io.Writer) *world {
-	t.Cleanup(capacity.Minimize()) // the scenarios have full caches
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(s, 0)), net: memnet.New(s), history: log.New(history, "", 0),
 		top: changeableDir, dirIDs: map[eggs.InodeID]bool{},
@@ -176,15 +176,22 @@ func (w *world) next() int {
 	return w.serial
 }
 
-func (w *world) start() *mount {
+func (w *world) start() *mount { return w.startFor(nil) }
+
+// startFor starts a mount for the threads of an NFS server, unless they are nil.
+func (w *world) startFor(server vfs.Processes) *mount {
 	n, begun := w.next(), time.Now()
 	m := &mount{
 		kernel: &kernel{lookups: map[eggs.InodeID]uint64{}, sizes: map[eggs.InodeID]int64{}},
-		host:   fmt.Sprintf("10.0.%d.%d", n/256, n%256), writeBehind: w.chance(2),
+		host:   fmt.Sprintf("10.0.%d.%d", n/256, n%256), writeBehind: w.chance(2) && server == nil,
+	}
+	timeout := callTimeout
+	if server != nil {
+		timeout = time.Hour
 	}
 	logger := slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	m.client = w.cluster.ClientWith(client.Options{
-		Network: w.net.Host(m.host), Lease: true, WriteBehind: m.writeBehind, Timeout: callTimeout, Logger: logger,
+		Network: w.net.Host(m.host), Lease: true, WriteBehind: m.writeBehind, Timeout: timeout, Logger: logger,
 		Clock: func() time.Duration { return time.Since(begun) },
 	})
 	limits := &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30}
@@ -192,7 +199,8 @@ func (w *world) start() *mount {
 		limits.FileMemory, limits.SpillMax = 0, 4096
 	}
 	m.fs = vfs.New(vfs.Config{
-		Backend: m.client, Kernel: m.kernel, Processes: m.kernel, Logger: logger, Root: eggs.Root,
+		Backend: m.client, Kernel: m.kernel, Logger: logger, Root: eggs.Root,
+		Processes:    cmp.Or[vfs.Processes](server, m.kernel),
 		Limits:       limits,
 		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
 	})

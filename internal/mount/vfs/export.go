@@ -1,0 +1,193 @@
+package vfs
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/errkind"
+	"eggsfs/internal/mount/nfs"
+	"eggsfs/internal/mount/pagecache"
+)
+
+// resendTime covers the COMMITs that nfsd answers between a failed one and the change of its write verifier.
+const resendTime = time.Second
+
+var (
+	errStaleHandle = eggs.E("fuse.export", eggs.Stale, "the handle's file has no name that this mount knows")
+	errResend      = eggs.E("fuse.fsync", eggs.Timeout, "clients must send their uncommitted writes again")
+)
+
+// Export has the rules of a mount for Linux's NFS server, whose file handles are nodes:
+//
+//  1. A handle is a file's first version. It shows the newest one, and is stale once the file has no name.
+//  2. A local table leads from a handle to the last known name, which a lookup verifies.
+//  3. Content changes only in changeable directories, since no request marks the end of a write-once file.
+//  4. When accepted writes may be lost, fsync fails for a moment. The server then changes its write verifier, and all
+//     clients resend what is uncommitted.
+type Export struct {
+	fs    *FS
+	table *nfs.Table
+	moves [61]ioMutex // by node; held exclusively while this mount renames the file
+
+	mu          sync.Mutex
+	announced   uint64 // inodeTable.discards, when the server was last told
+	resendUntil time.Time
+}
+
+// Export must precede the first request. The FS must have nfs.Threads and no time-outs, and never get a Create.
+func (fs *FS) Export(table *nfs.Table) *Export {
+	fs.nodes.Stable = true
+	fs.inodes.discards.Add(1) // an earlier daemon may have died with accepted writes
+	fs.names.onName = func(node eggs.InodeID, at, shown dentry) {
+		if !at.inAnchor() {
+			shown = at
+		}
+		if !node.IsDir() {
+			table.Put(node, nfs.Name{Anchor: at.anchor(), Dir: shown.dir, Name: shown.name})
+		}
+	}
+	return &Export{fs: fs, table: table}
+}
+
+// LookupHandle answers the lookup of ".", by which the kernel asks for a node that it has forgotten.
+func (x *Export) LookupHandle(ctx context.Context, node eggs.InodeID) (Entry, error) {
+	if node.IsDir() {
+		return x.lookupDir(ctx, node)
+	}
+	fs, move := x.fs, x.moveLock(node)
+	move.RLock()
+	defer move.RUnlock()
+	at, known := x.lastName(node)
+	if !known {
+		return Entry{}, errStaleHandle
+	}
+	at, a, _, err := fs.findFile(ctx, at, fs.inodes.versionOf(node), node)
+	switch {
+	case a == nil:
+		return Entry{}, cmp.Or[error](err, errStaleHandle)
+	case a.Anchor != 0 && !at.inAnchor():
+		return fs.lookupLink(ctx, Caller{}, at, a)
+	}
+	return fs.lookupFile(ctx, Caller{}, at, a)
+}
+
+// lastName returns the name or the home at which a file was last seen.
+func (x *Export) lastName(node eggs.InodeID) (dentry, bool) {
+	if at, known := x.fs.names.get(node); known {
+		return at, true
+	}
+	name, known := x.table.Get(node)
+	at := dentry{name.Dir, name.Name}
+	if name.Anchor != 0 {
+		at = x.fs.noteLink(&client.Attr{Anchor: name.Anchor}, at)
+	}
+	return at, known
+}
+
+func (x *Export) lookupDir(ctx context.Context, dir eggs.InodeID) (Entry, error) {
+	fs := x.fs
+	a, err := fs.client.Stat(ctx, dir)
+	if err != nil || a.Removed || dir.IsAnchor() {
+		return Entry{}, cmp.Or[error](errkind.IgnoreNotExist(err), errStaleHandle)
+	}
+	if dir != fs.config.Root {
+		fs.NoteEntry(&a)
+	}
+	if !fs.AddLookups(dir, 1) {
+		fs.names.count(dir, FileType(dir, nil), dentry{}, dentry{})
+	}
+	return fs.entry(&a), nil
+}
+
+// LookupParent answers the lookup of "..". For a directory outside the mount, the kernel's ascent fails at the top.
+func (x *Export) LookupParent(ctx context.Context, dir eggs.InodeID) (Entry, error) {
+	a, err := x.fs.client.Stat(ctx, dir)
+	if err != nil || a.Owner == 0 || dir == x.fs.config.Root {
+		return Entry{}, cmp.Or[error](errkind.IgnoreNotExist(err), errStaleHandle)
+	}
+	return x.lookupDir(ctx, a.Owner)
+}
+
+// Revalidate stands in for the lookup that precedes a request on other mounts. changes: of the file's content.
+func (x *Export) Revalidate(ctx context.Context, c Caller, node eggs.InodeID, changes bool) error {
+	e, err := x.LookupHandle(ctx, node)
+	if err != nil {
+		return err
+	}
+	defer x.fs.Forget(e.ID, 1)
+	if at, _ := x.fs.names.get(node); changes {
+		return x.CheckChangeable(ctx, c, at.dir, at.name)
+	}
+	return nil
+}
+
+// CheckChangeable fails with Kind ReadOnly unless a file of that name may be created or written.
+func (x *Export) CheckChangeable(ctx context.Context, c Caller, dir eggs.InodeID, name string) error {
+	if may, err := x.fs.mayChangeNow(ctx, dir); may || err != nil {
+		return err
+	}
+	x.fs.explainWriteOnce(c, dentry{dir, name}, "cannot be written through NFS")
+	return eggs.E("fuse.export", eggs.ReadOnly, "the directory is write-once")
+}
+
+// MayUse reports false for a writer whose directory has become write-once since Revalidate.
+func (*Export) MayUse(h *Handle) bool { return h.file == nil || h.file.isChangeable() }
+
+// BeginRename keeps the handle of a name's file from being looked up between its two names.
+func (x *Export) BeginRename(dir eggs.InodeID, name string) (end func()) {
+	move := x.moveLock(x.fs.names.nodeAt(dentry{dir, name}))
+	move.Lock()
+	return move.Unlock
+}
+
+func (x *Export) moveLock(node eggs.InodeID) *ioMutex {
+	return &x.moves[node%eggs.InodeID(len(x.moves))]
+}
+
+// Publish follows any change of a file other than a write, since clients neither commit nor repeat it.
+func (x *Export) Publish(node eggs.InodeID) error {
+	f := x.fs.inodes.file(node)
+	if f == nil {
+		return nil
+	}
+	defer f.settle(pagecache.Truncate) // which does not wait for the kernel
+	f.io.Lock()
+	defer f.io.Unlock()
+	if f.err != nil || !f.state.unpublished() {
+		return f.err
+	}
+	return f.mode().commit()
+}
+
+// Fsync is Handle.Fsync under rule 4. byServer: a failure changes the write verifier.
+func (x *Export) Fsync(h *Handle, byServer bool) error {
+	if !h.publishes {
+		return h.Fsync()
+	}
+	if x.mustResend(byServer) { // first, so that no file is published with a gap
+		return errResend
+	}
+	switch err := h.Fsync(); {
+	case err != nil:
+		return err
+	case x.mustResend(byServer):
+		return errResend
+	case !h.file.hasName():
+		return errStaleHandle
+	}
+	return nil
+}
+
+func (x *Export) mustResend(byServer bool) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	n := x.fs.inodes.discards.Load()
+	if n != x.announced && byServer {
+		x.announced, x.resendUntil = n, time.Now().Add(resendTime)
+	}
+	return n != x.announced || time.Now().Before(x.resendUntil)
+}
