@@ -142,12 +142,18 @@ func (x *exported) Open(c <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOu
 }
 
 func (x *exported) GetAttr(c <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.AttrOut) gofuse.Status {
-	if in.Flags()&gofuse.FUSE_GETATTR_FH == 0 { // otherwise a read or write asks, after its permission check
-		if st := x.revalidate(c, &in.InHeader, false); !st.Ok() {
-			return st
-		}
+	if in.Flags()&gofuse.FUSE_GETATTR_FH != 0 { // a read or write asks for the size
+		return x.killable.GetAttr(c, in, out)
 	}
-	return x.killable.GetAttr(c, in, out)
+	st := x.revalidate(c, &in.InHeader, false)
+	unlinked := st == gofuse.Status(syscall.ESTALE) && x.rules.IsOpen(x.inode(in.NodeId))
+	if st.Ok() || unlinked {
+		st = x.killable.GetAttr(c, in, out)
+	}
+	if unlinked {
+		out.Nlink = 0
+	}
+	return st
 }
 
 func (x *exported) SetAttr(c <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.AttrOut) gofuse.Status {

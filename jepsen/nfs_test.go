@@ -131,7 +131,14 @@ func nfsKeepsHandles(c nfsClient) {
 	c.ok(os.Remove(c.local + "renamed"))
 	c.put(c.local+"renamed", "another file")
 	const fresh = unix.AT_EMPTY_PATH | unix.AT_STATX_FORCE_SYNC
-	c.fails(unix.Statx(int(files["renamed"].Fd()), "", fresh, unix.STATX_SIZE, new(unix.Statx_t)), unix.ESTALE)
+	var st unix.Statx_t
+	c.evict()
+	err := unix.Statx(int(files["renamed"].Fd()), "", fresh, unix.STATX_NLINK, &st)
+	if c.version == "3" {
+		c.fails(err, unix.ESTALE)
+	} else if err != nil || st.Nlink != 0 { // after an error the server would never get the CLOSE
+		c.Errorf("the removed file has %d links: %v", st.Nlink, err)
+	}
 }
 
 func nfsLocks(c nfsClient) {

@@ -40,7 +40,7 @@ func (fs *FS) attr(a *client.Attr, timeout time.Duration) Attr {
 	if out.Blocks == 0 && a.Size > 0 && fs.mayHaveDirtyPages(a.ID) {
 		out.Blocks = 1 // "tar -S" does not read a file without blocks
 	}
-	if f := fs.inodes.file(a.ID); f != nil && f.needsLeaseForSize() || nodes.IsTwin(a.ID) {
+	if f := fs.inodes.file(a.ID); f != nil && f.needsLeaseForSize() || nodes.IsTwin(a.ID) || fs.nodes.Stable {
 		out.Timeout = 0
 	}
 	return out
@@ -283,20 +283,27 @@ func (fs *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr,
 		a := f.shownAttr()
 		return fs.statAttr(&a), nil
 	}
-	var drops uint64
-	if f != nil {
-		drops = f.pages.Drops()
-	}
+	answered := f.watchDrops()
 	a, err := fs.stat(ctx, node, forIO)
 	if err != nil {
 		return Attr{}, err
 	}
-	if f != nil && f.pages.Drops() != drops {
-		if s := f.info(); !s.unpublished && !s.ended {
-			f.pages.StoreSize(a.Size, f.lastByte(a.Size), func() bool { return f.info() == s })
+	answered(a.Size)
+	return fs.statAttr(&a), nil
+}
+
+// watchDrops begins a request for the size of a file, which may be nil. The kernel does not store an answer during
+// which it has dropped pages, so answered then tells it the size in another way.
+func (f *file) watchDrops() (answered func(size int64)) {
+	if f == nil {
+		return func(int64) {}
+	}
+	drops := f.pages.Drops()
+	return func(size int64) {
+		if s := f.info(); f.pages.Drops() != drops && !s.unpublished && !s.ended {
+			f.pages.StoreSize(size, f.lastByte(size), func() bool { return f.info() == s })
 		}
 	}
-	return fs.statAttr(&a), nil
 }
 
 // staleIfCollected turns Kind NotExist into Stale if the kernel has resolved a path to a file that no longer exists

@@ -114,6 +114,7 @@ func (x *Export) LookupParent(ctx context.Context, dir eggs.InodeID) (Entry, err
 
 // Revalidate stands in for the lookup that precedes a request on other mounts. changes: of the file's content.
 func (x *Export) Revalidate(ctx context.Context, c Caller, node eggs.InodeID, changes bool) error {
+	answered := x.fs.inodes.file(node).watchDrops()
 	e, err := x.LookupHandle(ctx, node)
 	if err != nil {
 		return err
@@ -122,8 +123,13 @@ func (x *Export) Revalidate(ctx context.Context, c Caller, node eggs.InodeID, ch
 	if at, _ := x.fs.names.get(node); changes {
 		return x.CheckChangeable(ctx, c, at.dir, at.name)
 	}
+	answered(e.Size)
 	return nil
 }
+
+// IsOpen reports whether the server has a changeable file open. That keeps its attributes after its last name, since a
+// client's CLOSE is dropped if the GETATTR before it fails.
+func (x *Export) IsOpen(node eggs.InodeID) bool { return x.fs.inodes.file(node) != nil }
 
 // CheckChangeable fails with Kind ReadOnly unless a file of that name may be created or written.
 func (x *Export) CheckChangeable(ctx context.Context, c Caller, dir eggs.InodeID, name string) error {
@@ -168,11 +174,8 @@ func (x *Export) Fsync(h *Handle, byServer bool) error {
 	if !h.publishes {
 		return h.Fsync()
 	}
-	if x.mustResend(byServer) { // first, so that no file is published with a gap
-		return errResend
-	}
 	switch err := h.Fsync(); {
-	case err != nil:
+	case err != nil: // first, or a client would resend forever what the cluster refuses
 		return err
 	case x.mustResend(byServer):
 		return errResend
