@@ -1,6 +1,6 @@
 #!/busybox sh
 # The first process of the guest that run.sh boots. It runs each test of /tests in a process of its own.
-trap '/busybox poweroff -f' EXIT
+trap '/busybox poweroff -nf' EXIT # a sync would wait for NFS mounts whose server has stopped
 set -e
 /busybox mount -t proc proc /proc
 /busybox mount -t sysfs sysfs /sys
