@@ -17,7 +17,7 @@ PHASE     := $(CURDIR)/tools/phase.sh $(RESULTS)/phases
 SUBMAKE   := $(MAKE) --no-print-directory
 CHECKS    := check-main check-lint check-s3 check-csi check-upgrade check-faults check-kernel check-race
 
-.PHONY: test check $(CHECKS) deps needs explore race lint golden kernel-test
+.PHONY: test check $(CHECKS) deps needs explore race lint golden kernel-test updates
 
 # These targets use the same compiler flags, so that each finds what another has compiled. They need no C compiler, and
 # programs compile and link faster without debug information.
@@ -131,6 +131,9 @@ lint: $(TOOLS)/staticcheck $(TOOLS)/gofumpt ## run gofumpt, vet and staticcheck 
 	  (cd $$module && $(GO) vet -tags $(TAGS) ./... && $(TOOLS)/staticcheck -tags $(TAGS) ./...) || exit 1; done
 	@# The planted bugs must compile.
 	@overlay=$$($(PATCHED)) && $(GO) build -overlay=$$overlay ./...
+
+updates: ## list newer releases of the dependencies, and run govulncheck; run it before a release (needs the network)
+	@GO='$(GO)' tools/updates.sh $(MODULES)
 
 explore: ## run make check ROUNDS (10) times, each with a new seed, in a new order and on the disk, until one fails (hours)
 	@for round in $$(seq $(or $(ROUNDS),10)); do \
