@@ -196,11 +196,12 @@ type Mirror struct {
 	SourceCluster uint64   `protobuf:"fixed64,15,opt,name=source_cluster,json=sourceCluster,proto3" json:"source_cluster,omitempty"` // as the first round found them
 	SourceRoot    uint64   `protobuf:"fixed64,16,opt,name=source_root,json=sourceRoot,proto3" json:"source_root,omitempty"`
 	// These tell a snapshot from a later one of the same name.
-	RoundTime     int64  `protobuf:"varint,17,opt,name=round_time,json=roundTime,proto3" json:"round_time,omitempty"` // of the source's snapshot round
-	BaseTime      int64  `protobuf:"varint,18,opt,name=base_time,json=baseTime,proto3" json:"base_time,omitempty"`    // of the source's snapshot base
-	BaseEpoch     uint64 `protobuf:"varint,19,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"` // of the replica's snapshot base
-	Resync        bool   `protobuf:"varint,20,opt,name=resync,proto3" json:"resync,omitempty"`                        // round compares the source with the replica's tree, not with base
-	FullWalk      string `protobuf:"bytes,21,opt,name=full_walk,json=fullWalk,proto3" json:"full_walk,omitempty"`     // why the last finished round had to list the whole source; optional
+	RoundTime     int64  `protobuf:"varint,17,opt,name=round_time,json=roundTime,proto3" json:"round_time,omitempty"`       // of the source's snapshot round
+	BaseTime      int64  `protobuf:"varint,18,opt,name=base_time,json=baseTime,proto3" json:"base_time,omitempty"`          // of the source's snapshot base
+	BaseEpoch     uint64 `protobuf:"varint,19,opt,name=base_epoch,json=baseEpoch,proto3" json:"base_epoch,omitempty"`       // of the replica's snapshot base
+	Resync        bool   `protobuf:"varint,20,opt,name=resync,proto3" json:"resync,omitempty"`                              // round compares the source with the replica's tree, not with base
+	FullWalk      string `protobuf:"bytes,21,opt,name=full_walk,json=fullWalk,proto3" json:"full_walk,omitempty"`           // why the last finished round had to list the whole source; optional
+	LackedSpace   bool   `protobuf:"varint,22,opt,name=lacked_space,json=lackedSpace,proto3" json:"lacked_space,omitempty"` // the cause of error was a full cluster or a quota; optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -380,6 +381,13 @@ func (x *Mirror) GetFullWalk() string {
 		return x.FullWalk
 	}
 	return ""
+}
+
+func (x *Mirror) GetLackedSpace() bool {
+	if x != nil {
+		return x.LackedSpace
+	}
+	return false
 }
 
 // PutMirror changes the mirror of a volume, and returns it. Like a transaction, it invalidates an epoch that is open.
@@ -712,7 +720,7 @@ var File_wire_mirror_proto protoreflect.FileDescriptor
 
 const file_wire_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x11wire/mirror.proto\x12\teggs.wire\"\x98\x05\n" +
+	"\x11wire/mirror.proto\x12\teggs.wire\"\xbb\x05\n" +
 	"\x06Mirror\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x06R\x06volume\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.eggs.wire.Mirror.StateR\x05state\x12\x14\n" +
@@ -740,7 +748,8 @@ const file_wire_mirror_proto_rawDesc = "" +
 	"\n" +
 	"base_epoch\x18\x13 \x01(\x04R\tbaseEpoch\x12\x16\n" +
 	"\x06resync\x18\x14 \x01(\bR\x06resync\x12\x1b\n" +
-	"\tfull_walk\x18\x15 \x01(\tR\bfullWalk\"3\n" +
+	"\tfull_walk\x18\x15 \x01(\tR\bfullWalk\x12!\n" +
+	"\flacked_space\x18\x16 \x01(\bR\vlackedSpace\"3\n" +
 	"\x05State\x12\f\n" +
 	"\bSTARTING\x10\x00\x12\r\n" +
 	"\tFOLLOWING\x10\x01\x12\r\n" +

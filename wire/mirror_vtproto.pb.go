@@ -49,6 +49,18 @@ func (m *Mirror) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LackedSpace {
+		i--
+		if m.LackedSpace {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xb0
+	}
 	if len(m.FullWalk) > 0 {
 		i -= len(m.FullWalk)
 		copy(dAtA[i:], m.FullWalk)
@@ -554,6 +566,9 @@ func (m *Mirror) SizeVT() (n int) {
 	l = len(m.FullWalk)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.LackedSpace {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1147,6 +1162,26 @@ func (m *Mirror) UnmarshalVT(dAtA []byte) error {
 			}
 			m.FullWalk = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 22:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LackedSpace", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.LackedSpace = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

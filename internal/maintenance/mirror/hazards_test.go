@@ -367,7 +367,7 @@ func TestRecordedError(t *testing.T) {
 		a.put("f", large("f"))
 		require.NoError(b, b.c.SetPolicy(b.Context(), b.root, &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: 1}}, 0))
 		_, err := m.Round(b.Context())
-		if text := b.record().Error; !strings.HasPrefix(text, `"/f": quota exceeded`) {
+		if text := b.record().Error; !strings.HasPrefix(text, `"/f": quota exceeded`) || !b.record().LackedSpace {
 			b.Fatalf("the record has %q after %v", text, err)
 		}
 		require.NoError(a, a.tenant.Close())

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -189,7 +190,10 @@ func (m *Mirror) recordError(ctx context.Context, cause error) error {
 		text = text[:maxErrorBytes/2] + " ... " + text[len(text)-maxErrorBytes/2:]
 	}
 	text = strings.ToValidUTF8(text, "?")
-	if err := m.replica.w.Update(ctx, func(r *wire.Mirror) { r.Error = text }); client.IsFenced(err) {
+	record := func(r *wire.Mirror) {
+		r.Error, r.LackedSpace = text, errors.Is(cause, eggs.NoSpace) || errors.Is(cause, eggs.Quota)
+	}
+	if err := m.replica.w.Update(ctx, record); client.IsFenced(err) {
 		return err
 	} else if err != nil {
 		m.log.Debug("cannot record why the round has stopped", "error", display.ErrorText(err))

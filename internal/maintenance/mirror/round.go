@@ -280,7 +280,7 @@ func (r *round) commit(ctx context.Context, failed []string) error {
 	err = r.replica.w.Update(ctx, func(m *wire.Mirror) {
 		m.Base, m.BaseTime, m.BaseEpoch, m.Finished = s.Name, int64(r.target.Time), s.Epoch, int64(s.Time)
 		m.Round, m.RoundTime, m.Resync, m.Failed, m.Error = "", 0, false, failed, ""
-		m.FullWalk = r.fullWalk
+		m.FullWalk, m.LackedSpace = r.fullWalk, false
 		if len(failed) == 0 {
 			m.Synced = int64(treesync.AsOf(r.target))
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -61,12 +60,8 @@ func (r *round) supersede(ctx context.Context) error {
 	return nil
 }
 
-// lackedSpace reports whether the last attempt has failed for lack of space. It may have been another process, which
-// has recorded only the text.
-func (r *round) lackedSpace() bool {
-	text := r.record().Error
-	return strings.Contains(text, eggs.NoSpace.String()) || strings.Contains(text, eggs.Quota.String())
-}
+// lackedSpace reports whether the last attempt, which may have been another process's, has failed for lack of space.
+func (r *round) lackedSpace() bool { return r.record().Error != "" && r.record().LackedSpace }
 
 // undoOutdated takes the paths of later back to the tree from which the round began.
 func (r *round) undoOutdated(ctx context.Context, start client.NamedSnapshot, later *treesync.Changes) error {
