@@ -2,15 +2,12 @@ package gateway
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
 )
 
 // set returns what is set for a bucket, to be read only. It returns an S3 error.
@@ -71,13 +68,7 @@ func (g *Gateway) ChangeBucketOwner(ctx context.Context, name, owner string) err
 			return g.fail(err)
 		}
 	}
-	acl, err := json.Marshal(auth.ACL{Owner: owner, Grantees: []auth.Grantee{
-		{Permission: auth.PermissionFullControl, Access: owner, Type: types.TypeCanonicalUser},
-	}})
-	if err != nil {
-		return &eggs.Error{Op: "gateway.ChangeBucketOwner", Kind: eggs.Invalid, Err: err}
-	}
-	return g.fail(g.changeSettings(ctx, bucket, func(s *settings) { s.ACL, s.Policy = acl, "" }))
+	return g.fail(g.changeSettings(ctx, bucket, func(s *settings) { s.ACL, s.Policy = privateACL(owner), "" }))
 }
 
 // GetBucketPolicy returns the policy as it was put.

@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"maps"
@@ -206,6 +208,7 @@ func TestSettings(t *testing.T) {
 	require.NoError(t, g.DeleteBucketOwnershipControls(bg, name))
 	_, err = other.GetBucketOwnershipControls(bg, name)
 	wantCode(t, err, s3err.ErrOwnershipControlsNotFound)
+	checkACLsOff(t, g, name)
 	_, err = other.ObjectLocks().Configuration(bg, name)
 	wantCode(t, err, s3err.ErrObjectLockConfigurationNotFound)
 	for _, status := range []types.BucketVersioningStatus{"", "Enabled", "Suspended", "Enabled", "Enabled"} {
@@ -279,5 +282,25 @@ func TestSweepSettings(t *testing.T) {
 	require.NoError(t, g.c.ResurrectDir(bg, id, w.root, "back"))
 	if s, err := g.set(bg, "back"); err != nil || s.owner != "ann" {
 		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+// A bucket stayed public after its ACLs were turned off.
+func checkACLsOff(t *testing.T, g *Gateway, name string) {
+	const off = types.ObjectOwnershipBucketOwnerEnforced
+	public, err := json.Marshal(auth.ACL{Owner: "me", Grantees: []auth.Grantee{
+		{Permission: auth.PermissionRead, Access: "all-users", Type: types.TypeGroup},
+	}})
+	require.NoError(t, errors.Join(err, g.PutBucketAcl(bg, name, public)))
+	wantCode(t, g.PutBucketOwnershipControls(bg, name, off), s3err.ErrInvalidBucketAclWithObjectOwnership)
+	require.NoError(t, errors.Join(g.PutBucketAcl(bg, name, privateACL("me")), g.PutBucketOwnershipControls(bg, name, off)))
+	wantCode(t, g.PutBucketAcl(bg, name, public), s3err.ErrInvalidBucketAclWithObjectOwnership)
+
+	bucket, err := g.bucket(bg, name)
+	require.NoError(t, err)
+	released, err := json.Marshal(settings{ACL: public, Ownership: string(off)})
+	require.NoError(t, errors.Join(err, writeSettingsFile(bg, g, bucket.String(), released, nil)))
+	if got, err := g.GetBucketAcl(bg, &s3.GetBucketAclInput{Bucket: &name}); !bytes.Equal(got, privateACL("me")) {
+		t.Errorf("the ACL that an earlier release has left is %s: %v", got, err)
 	}
 }

@@ -4,9 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/auth"
+	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -132,7 +135,28 @@ func (g *Gateway) readSettings(ctx context.Context, file eggs.InodeID) (*setting
 		return nil, &eggs.Error{Op: "gateway.settings", Inode: file, Kind: eggs.Corrupt, Err: err}
 	}
 	s.owner = acl.Owner
+	if s.validate() != nil { // an earlier release has turned ACLs off, and kept the grants
+		s.ACL = privateACL(s.owner)
+	}
 	return s, nil
+}
+
+// privateACL returns the ACL that grants nothing to others.
+func privateACL(owner string) []byte {
+	text, _ := json.Marshal(auth.ACL{Owner: owner, Grantees: []auth.Grantee{ // strings cannot fail
+		{Permission: auth.PermissionFullControl, Access: owner, Type: types.TypeCanonicalUser},
+	}})
+	return text
+}
+
+// validate returns an S3 error if settings contradict each other.
+func (s *settings) validate() error {
+	acl, err := auth.ParseACL(s.ACL)
+	isOther := func(g auth.Grantee) bool { return g.Type == types.TypeGroup || g.Access != acl.Owner }
+	if s.Ownership == string(types.ObjectOwnershipBucketOwnerEnforced) && slices.ContainsFunc(acl.Grantees, isOther) {
+		return s3err.GetAPIError(s3err.ErrInvalidBucketAclWithObjectOwnership)
+	}
+	return err
 }
 
 // change changes the settings of a bucket. It returns an S3 error.
@@ -155,6 +179,9 @@ func (g *Gateway) changeSettings(ctx context.Context, bucket eggs.InodeID, f fun
 		}
 		s := *old
 		f(&s)
+		if err := s.validate(); err != nil {
+			return err
+		}
 		err = g.writeSettings(ctx, dir, bucket, &s, file)
 		if kind := eggs.KindOf(err); kind != eggs.Exist && kind != eggs.Conflict || try == settingsTries {
 			return err
