@@ -5,7 +5,7 @@
 #   DIR/kubernetes  etcd, helm and Kubernetes from conda-forge, or a link to PREFIX, which has them in bin/
 #   DIR/coredns     CoreDNS, in the same way
 #   DIR/sidecars    the CSI sidecars, the snapshot controller and its CRDs, built from tools/sidecars
-#   DIR/released    the chart and the programs of release 0.3, from which the test upgrades
+#   DIR/released    the chart and the programs of release 0.3, and the chart of 0.4, from which the test upgrades
 set -euo pipefail
 mkdir -p "$1"
 dir=$(realpath "$1")
@@ -63,3 +63,6 @@ if [ ! -d "$dir/released" ]; then
   cp -rL packaging/helm/eggsfs out/chart
   mv out "$dir/released" && cd "$dir" && rm -r source
 fi
+
+mkdir -p "$dir/released/chart-0.4"
+git -C "$repository" archive cbed5340:packaging/helm/eggsfs | tar x -C "$dir/released/chart-0.4"

@@ -19,7 +19,7 @@ func upgradeNodes(release, chart string, overrides ...string) []string {
 func (s shell) installAsReleased(t *testing.T, release string) {
 	s.run(t, "helm", upgradeNodes(release, chart, "nodes.readiness=node")...)
 	t.Cleanup(func() { s.run(t, "helm", "uninstall", release) })
-	s.run(t, "kubectl", "annotate", "statefulset/eggsfs-"+release+"-node", "eggsfs/rollout-")
+	s.run(t, "kubectl", "annotate", "statefulset/eggsfs-"+release+"-node", "eggsfs/chart-")
 }
 
 // An image of release 0.3 ignores the probe's parameter and nodes.standby. Nothing said so.
@@ -57,7 +57,7 @@ func testOrphanedPods(t *testing.T, s shell) {
 	selects("eggsfs/node-of")
 }
 
-// On Kubernetes 1.37, pods of release 0.3 get a rolling update, and pods that probe the cluster don't. A copy of the
+// On Kubernetes 1.37, only the pods of release 0.4 get no rolling update. A copy of the
 // chart takes this server for such a release.
 func testNewerKubernetes(t *testing.T, s shell) {
 	const file = "newer/templates/check-upgrade.yaml"
@@ -69,7 +69,10 @@ func testNewerKubernetes(t *testing.T, s shell) {
 
 	s.installAsReleased(t, "newer")
 	s.run(t, "helm", upgradeNodes("newer", newer, "image.tag=b")...)
-	s.run(t, "helm", upgradeNodes("newer", newer, "image.tag=b,nodes.standby=true")...)
+	s.run(t, "helm", upgradeNodes("newer", newer, "image.tag=a")...)
+	s.run(t, "kubectl", "run", "eggsfs-newer-node-1", "--image=none", "--override-type=strategic", `--overrides={"spec":
+		{"containers": [{"name": "eggsfs-newer-node-1",
+		"readinessProbe": {"httpGet": {"path": "/readyz?redundant", "port": 5000}}}]}}`)
 	for _, change := range []string{"image.tag=c", "image.tag=b,nodes.readiness=node"} {
 		s.refuse(t, "would stop all nodes at once", upgradeNodes("newer", newer, change)...)
 	}

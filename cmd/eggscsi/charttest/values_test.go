@@ -209,15 +209,13 @@ func TestNodeProtection(t *testing.T) {
 	}
 }
 
-// From Kubernetes 1.37 on, a rolling update deletes all unready pods at once. All are unready while one node restarts.
-func TestRollingUpdateOfUnreadyPods(t *testing.T) {
+// The defaults were refused on Kubernetes 1.37. 1.29 has no admission policies.
+func TestKubernetesVersions(t *testing.T) {
 	s := newShell(t)
-	on := func(version, set string) []string { return append(template("eggsfs", set), "--kube-version="+version) }
-	for _, version := range []string{"1.37.0", "v1.38.1-vendor.2"} {
-		s.refuse(t, "would stop all nodes at once", on(version, "")...)
-	}
-	s.run(t, "helm", on("1.36.9", "")...)
-	for _, set := range []string{"nodes.updateStrategy=OnDelete", "nodes.readiness=node", "nodes.replicas=1"} {
-		s.run(t, "helm", on("1.37.0", set)...)
+	for version, hasPolicy := range map[string]bool{"1.29.9": false, "1.37.0": true, "v1.38.1-vendor.2": true} {
+		text := s.run(t, "helm", append(template("eggsfs", ""), "--kube-version="+version)...)
+		if strings.Contains(text, "ValidatingAdmissionPolicy") != hasPolicy {
+			t.Errorf("on %s: want a policy: %t", version, hasPolicy)
+		}
 	}
 }

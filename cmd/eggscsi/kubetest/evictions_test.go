@@ -70,6 +70,7 @@ func testReplacedHosts(t *testing.T) {
 		n.awaitProgress("a")
 		checkNotEvicted(t, next)
 		n.expect(fails(unreadyRefusal, upgradeCommand("--set=nodes.podAnnotations.changed=yes")...))
+		n.expect(fails(unreadyRefusal, system.kubectl("rollout", "restart", nodeSet)...))
 		await(t, "the advice of the status", succeeds("sh", "-c", "eggs status | grep '"+remedy+"'"))
 		await(t, "the removal of the old node", succeeds(inNode(i, strings.Fields(remedy)...)...))
 	}

@@ -35,6 +35,7 @@ var independentScenarios = []scenario{
 // disruptiveScenarios affect all pods, and run one after the other.
 var disruptiveScenarios = []scenario{
 	{"deleted-node", testDeletedNode},
+	{"rollouts", testRollouts},
 	{"upgrade", testUpgrade},
 	{"deleted-mounter", testDeletedMounter},
 	{"kubelet-restart", testKubeletRestart},

@@ -84,7 +84,7 @@ const unreadyRefusal = "not all nodes are ready"
 
 func upgradeRelease(t *testing.T, flags ...string) {
 	t.Helper()
-	await(t, "ready nodes", func() error { // one election makes them unready until the next probe
+	await(t, "ready nodes", func() error { // a pod may still be starting
 		_, err := try("", upgradeCommand(flags...)...)
 		if err != nil && !strings.Contains(err.Error(), unreadyRefusal) {
 			t.Fatal(err)

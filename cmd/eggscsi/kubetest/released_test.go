@@ -30,7 +30,7 @@ func testUpgradeFromRelease(t *testing.T) {
 	n.run("helm", "upgrade", release, chart, "--namespace="+release, values)
 	awaitRelease(t)
 	n.expect(prints("/readyz?redundant",
-		system.field("pod/"+nodePod(0), ".spec.containers[0].readinessProbe.httpGet.path")...))
+		system.field("pod/"+nodePod(0), ".spec.containers[0].startupProbe.httpGet.path")...))
 	n.claim(claim{name: "new"})
 	n.start(pod{name: "new", claim: "new"})
 

@@ -28,7 +28,7 @@ type Mount struct {
 // mountOptions checks the value of each allowed option; nil means that it has none. The other options of eggsfuse would
 // let a volume name paths or ports of the host, or run set-user-id programs.
 var mountOptions = map[string]func(value string) error{
-	"ro": nil, "soft": nil, "write_behind": nil, "no_links": nil, "local_locks": nil,
+	"ro": nil, "noatime": nil, "soft": nil, "write_behind": nil, "no_links": nil, "local_locks": nil,
 	"cache_size": checkSize, "timeout": checkPositiveDuration,
 	"dir_timeout": checkDuration, "file_timeout": checkDuration, "negative_timeout": checkDuration,
 }

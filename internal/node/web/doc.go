@@ -12,7 +12,8 @@
 //	/runbook/     the runbook of this version
 //	/healthz      200 as long as the process answers, also while the node starts or waits to join
 //	/readyz       200 when the node is ready, else 503 with what is missing, in words; with ?redundant,
-//	              200 only when any one node of the cluster can be stopped, too
+//	              200 only when any one node of the cluster can be stopped, too; ?disks asks for that only
+//	              after a failure of one of the node's disks
 //	/metrics      Prometheus text
 //	/api/status   the status of all nodes (client.ClusterStatus)
 //	/api/node     the status of this node (wire.NodeStatus)

@@ -63,6 +63,7 @@ type Server struct {
 	shards    survey
 	estimator estimator
 	space     spaceHistory
+	recovery  diskRecovery
 }
 
 // Listen answers on ln until Close. Until Open, /healthz succeeds and all other requests fail with 503.

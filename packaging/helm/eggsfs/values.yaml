@@ -41,11 +41,10 @@ nodes:
     size: 100Gi
   disks: []
   #  - {name: d1, storageClass: local-hdd, size: 16Ti, class: hdd}
-  # OnDelete lets you restart each node yourself, after `eggs node ok-to-stop`. From Kubernetes 1.37 on,
-  # `readiness: cluster` needs it.
+  # OnDelete lets you restart each node yourself, after `eggs node ok-to-stop`.
   updateStrategy: RollingUpdate
   minReadySeconds: 30 # a further pause between two nodes of a rolling update, from Kubernetes 1.34 on
-  # cluster: the pods are ready only while any one node can be stopped. Evictions and rolling updates wait for that.
+  # cluster: a new pod, or one whose disk has failed, is unready until any one node can be stopped.
   # node: a pod is ready when its own node is. Evictions in turn can then destroy the cluster.
   readiness: cluster
   disruptionBudget: true # a drain of hosts evicts one node at a time, and none of fewer than three

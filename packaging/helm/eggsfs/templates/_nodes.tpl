@@ -3,7 +3,7 @@
 their defaults here too.
 */}}
 
-{{/* Not empty if the nodes' readiness describes the whole cluster. */}}
+{{/* Not empty if a new pod, or one with a failed disk, is unready until the cluster is redundant. */}}
 {{- define "eggsfs.probesCluster" -}}
 {{ if eq (.Values.nodes.readiness | default "cluster") "cluster" }}true{{ end }}
 {{- end }}
@@ -47,16 +47,11 @@ remembers it.
 {{- define "eggsfs.outdatedImage" -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "eggsfs.name" .) "-node") }}
   {{- $old := dig "metadata" "annotations" "eggsfs/outdated-image" "" . }}
-  {{- if not (dig "metadata" "annotations" "eggsfs/rollout" "" .) }}
+  {{- if not (pick (.metadata.annotations | default dict) "eggsfs/rollout" "eggsfs/chart") }}
     {{- $old = (first .spec.template.spec.containers).image }}
   {{- end }}
   {{- if eq $old (include "eggsfs.image" $ | fromYaml).image }}{{ $old }}{{ end }}
 {{- end }}
-{{- end }}
-
-{{/* Changes whenever an upgrade may start a rolling update. */}}
-{{- define "eggsfs.rollout" -}}
-{{ list (include "eggsfs.nodePod" . | fromYaml) .Values.nodes.updateStrategy | toJson | sha256sum }}
 {{- end }}
 
 {{/* A node's claims, as NAME=CLASS:SIZE,… */}}
@@ -153,13 +148,16 @@ spec:
         httpGet: {path: /healthz, port: http{{ $host }}}
         timeoutSeconds: 10
         failureThreshold: 6
-      readinessProbe: # only evictions and rolling updates depend on it: clients reach unready pods too
-        {{- if include "eggsfs.probesCluster" . }}
+      # Only evictions and rolling updates depend on the next probes: clients reach unready pods too.
+      {{- if include "eggsfs.probesCluster" . }}
+      startupProbe: # a new pod stays unready until the cluster could spare a node again
         httpGet: {path: "/readyz?redundant", port: http{{ $host }}}
-        failureThreshold: 1
-        {{- else }}
-        httpGet: {path: /readyz, port: http{{ $host }}}
-        {{- end }}
+        periodSeconds: 5
+        timeoutSeconds: 10
+        failureThreshold: 100000000 # a rebuild may take days
+      {{- end }}
+      readinessProbe:
+        httpGet: {path: "/readyz{{ if include "eggsfs.probesCluster" . }}?disks{{ end }}", port: http{{ $host }}}
         periodSeconds: 5
         timeoutSeconds: 10
       resources: {{- toYaml $nodes.resources | nindent 8 }}

@@ -6,9 +6,6 @@ Compares the values with the objects that exist, and rejects a change that would
 {{- $namespace := .Release.Namespace }}
 
 {{- if .Values.nodes.enabled }}
-  {{- $rolling := eq .Values.nodes.updateStrategy "RollingUpdate" }}
-  {{- /* Whether a rolling update may meet pods that probe the cluster. Without a StatefulSet, the values decide. */}}
-  {{- $rollsUnready := and $rolling (include "eggsfs.probesCluster" .) }}
   {{- with lookup "apps/v1" "StatefulSet" $namespace (print $name "-node") }}
     {{- $old := dig "metadata" "annotations" "eggsfs/claims" "" . }}
     {{- $new := include "eggsfs.claims" $ }}
@@ -20,26 +17,24 @@ Compares the values with the objects that exist, and rejects a change that would
       {{- fail (printf (print "nodes.replicas can't drop from %d to %d: "
         "drain and remove the last node, and lower it by one") (int .spec.replicas) (int $.Values.nodes.replicas)) }}
     {{- end }}
-    {{- /* A rolling update stops the last pod at once, whatever the state of the others. */}}
-    {{- $changed := ne (dig "metadata" "annotations" "eggsfs/rollout" "" .) (include "eggsfs.rollout" $) }}
-    {{- $rolls := and $changed $rolling }}
-    {{- $rollsUnready = and $rolls (toJson .spec.template | contains "/readyz?redundant") }}
-    {{- $degraded := lt (dig "status" "readyReplicas" 0 . | int) (int .spec.replicas) }}
-    {{- if and $rolls $degraded (include "eggsfs.probesCluster" $) }}
-      {{- $first := printf "%s-%d" .metadata.name (sub .spec.replicas 1) }}
-      {{- range lookup "v1" "Pod" $namespace $first | dig "status" "containerStatuses" list }}
-        {{- if and (eq .name "node") .state.running }}
-          {{- fail (printf (print "the upgrade would stop %s while not all nodes are ready: see `eggs status`. "
-            "To restart the nodes yourself, set nodes.updateStrategy=OnDelete") $first) }}
-        {{- end }}
+    {{- /* The pods of release 0.4 are all unready while one restarts, and have no admission policy yet. */}}
+    {{- $specs := list .spec.template.spec }}
+    {{- range $i := until (int .spec.replicas) }}
+      {{- with lookup "v1" "Pod" $namespace (printf "%s-node-%d" $name $i) }}{{ $specs = append $specs .spec }}{{ end }}
+    {{- end }}
+    {{- $oldProbe := false }}
+    {{- range $specs }}
+      {{- $oldProbe = or $oldProbe (toJson (first .containers).readinessProbe | contains "?redundant") }}
+    {{- end }}
+    {{- if and $oldProbe (eq $.Values.nodes.updateStrategy "RollingUpdate") (ge (int .spec.replicas) 3) }}
+      {{- $advice := "set nodes.updateStrategy=OnDelete once, and see Upgrade in docs/guide/kubernetes.md" }}
+      {{- if semverCompare ">=1.37.0-0" $.Capabilities.KubeVersion.Version }}
+        {{- fail (print "on this Kubernetes, a rolling update from release 0.4 would stop all nodes at once: " $advice) }}
+      {{- else if lt (dig "status" "readyReplicas" 0 . | int) (int .spec.replicas) }}
+        {{- fail (print "the upgrade would stop a node while not all nodes are ready: see `eggs status`. "
+          "Roll a failed upgrade back, or " $advice) }}
       {{- end }}
     {{- end }}
-  {{- end }}
-  {{- /* These releases delete all outdated pods that are unready, and all are while one node restarts. */}}
-  {{- $deletesUnready := semverCompare ">=1.37.0-0" .Capabilities.KubeVersion.Version }}
-  {{- if and $rollsUnready $deletesUnready (ge (int .Values.nodes.replicas) 3) }}
-    {{- fail (print "from Kubernetes 1.37 on, a rolling update would stop all nodes at once: "
-      "set nodes.updateStrategy=OnDelete, and see Upgrade in docs/guide/kubernetes.md") }}
   {{- end }}
   {{- with and .Values.nodes.standby (include "eggsfs.outdatedImage" .) }}
     {{- fail (printf "%s is the image of release 0.3, which ignores nodes.standby: set image.tag to a newer one" .) }}

@@ -36,7 +36,7 @@ metadata:
   {{- include "eggsfs.metadata" $id | nindent 2 }}
   annotations: # for check-upgrade.yaml
     eggsfs/claims: {{ include "eggsfs.claims" . | quote }}
-    eggsfs/rollout: {{ include "eggsfs.rollout" . | quote }}
+    eggsfs/chart: {{ quote .Chart.Version }}
     {{- with include "eggsfs.outdatedImage" . }}
     eggsfs/outdated-image: {{ quote . }}
     {{- end }}
