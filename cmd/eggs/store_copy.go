@@ -24,7 +24,7 @@ import (
 const storeCheckpointEvery = time.Minute
 
 func storeCopyCommand(o *options) *cobra.Command {
-	job := storecopy.Job{CheckpointEvery: storeCheckpointEvery}
+	job := storecopy.Job{CheckpointEvery: storeCheckpointEvery, Transfers: rclone.Transfers()}
 	var stateDir string
 	cmd := &cobra.Command{
 		Use: "copy DIR STORE --job NAME", Short: "upload what has changed", Args: args(cobra.ExactArgs(2)),
@@ -58,6 +58,8 @@ next run. Until a run has uploaded everything, the store restores to the former 
 	f.IntVar(&job.BatchFiles, "batch-files", storecopy.DefaultBatchFiles, "files per call of rclone")
 	f.BoolVar(&job.CrossVolumes, "cross-volumes", false, "also copy the volumes below DIR")
 	f.BoolVar(&job.AllowDeletes, "allow-deletes", false, "continue if more than half of the files would be deleted")
+	f.BoolVar(&job.DropLastCopies, "drop-last-copies", false,
+		"delete objects although one may be the last copy of a file that has failed")
 	f.BoolVar(&job.Resync, "resync", false, "use no base: compare every file with its object, and delete all others")
 	f.BoolVar(&job.TakeOver, "take-over", false, "continue a copy that another machine has made")
 	return cmd
@@ -97,7 +99,8 @@ func (o *options) copyToStore(ctx context.Context, job storecopy.Job, remote, st
 	}
 	job.DeletionsFile = filepath.Join(plan, "deleted")
 	job.Say = func(message string) { o.say("%s", display.Line(message)) }
-	return o.withStore(ctx, rclone.Config{Remote: remote, Temp: plan, Lock: lock}, func(s storecopy.Options) error {
+	cfg := rclone.Config{Remote: remote, Temp: plan, Lock: lock, Writes: true}
+	return o.withStore(ctx, cfg, func(s storecopy.Options) error {
 		s.BatchFiles = job.BatchFiles
 		job.Options = s
 		record, err := storecopy.Copy(ctx, job)

@@ -14,9 +14,9 @@ import (
 func storeVerifyCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use: "verify STORE", Short: "compare a copy with its manifest", Args: args(cobra.ExactArgs(1)),
-		Long: `verify downloads every object, and compares its SHA-256 with the manifest. It needs no cluster,
-and changes nothing. It prints a line for each problem. A missing or damaged object is a failure;
-a file that the runs could not copy gives exit code 6.`,
+		Long: `verify downloads every object, and compares its SHA-256 with the manifest. It needs no cluster.
+It prints a line for each problem. A missing or damaged object is a failure, and is listed in the
+store for --resync. A file that the runs could not copy gives exit code 6.`,
 		Example: "  eggs store verify store:backups/data",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			return o.withStore(cmd.Context(), rclone.Config{Remote: a[0]}, func(s storecopy.Options) error {
@@ -26,8 +26,12 @@ a file that the runs could not copy gives exit code 6.`,
 				}
 				err = o.printStoreReport("verified", report)
 				if report.Failures > 0 {
-					return fmt.Errorf("%s has %s. A run with --resync uploads what the source still has",
-						s.Store, display.Count(report.Failures, "missing or damaged object"))
+					advice := "A run with --resync uploads what the source still has"
+					if report.ListErr != nil {
+						advice += ", once you have deleted them. They could not be marked: " + report.ListErr.Error()
+					}
+					return fmt.Errorf("%s has %s. %s",
+						s.Store, display.Count(report.Failures, "missing or damaged object"), advice)
 				}
 				return err
 			})

@@ -27,9 +27,6 @@ func (r *run) cleanUp(ctx context.Context) error {
 		return err
 	}
 	if !r.record.Cleanup.Deleted {
-		if err := r.holdLastCopies(ctx, former, parts); err != nil {
-			return err
-		}
 		if err := r.deleteSurplus(ctx, former, parts); err != nil {
 			return err
 		}
@@ -93,7 +90,14 @@ func (r *run) deleteSurplus(ctx context.Context, former, parts manifest.Parts) e
 	if err := r.deleteAll(ctx, keys); err != nil {
 		return err
 	}
-	if r.record.Cleanup.Resync {
+	complete := r.record.Exceptions == 0
+	if r.record.Cleanup.Resync && complete {
+		if err := r.Store.Delete(ctx, []string{rejectedKey}); err != nil {
+			return err
+		}
+	}
+	if r.record.Cleanup.Resync || r.record.Strays && complete {
+		r.record.Strays = r.record.Strays && !complete
 		if err := r.findStrays(ctx, parts, keys); err != nil {
 			return err
 		}
@@ -224,6 +228,9 @@ func (r *run) move(ctx context.Context, all []*manifest.Entry) error {
 		names[i] = strings.TrimPrefix(keys[i], manifest.Next.Dir())
 	}
 	moveErr := r.Store.Move(ctx, manifest.Next.Dir(), manifest.Tree.Dir(), names)
+	if errors.Is(moveErr, objects.ErrTryAgain) {
+		return moveErr
+	}
 	left, err := r.Store.Stat(ctx, keys)
 	if err != nil {
 		return cmp.Or(moveErr, err)

@@ -2,14 +2,18 @@ package storecopy
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
 )
 
-// skipEqual finds the files of a resync that the store has already.
+// skipEqual finds the files of a resync that the store has already, and those that a superseded run has uploaded.
 func (u *uploader) skipEqual(ctx context.Context, files []*file) error {
+	if u.pending.Supersedes {
+		return u.compare(ctx, u.placeByPath(files), (*file).uploadKey)
+	}
 	if !u.resync {
 		return nil
 	}
@@ -23,11 +27,11 @@ func (u *uploader) skipEqual(ctx context.Context, files []*file) error {
 	return u.compare(ctx, selected(files, (*file).HasObject), func(f *file) string { return f.Keys()[0] })
 }
 
-// compare clears wanted for each file whose content is at its key. It downloads only the objects for which the store
-// knows no MD5.
+// compare clears wanted for each file whose content is at its key. It downloads only the objects for which neither the
+// store nor the manifest has a checksum, or all if Verify has rejected too many to list.
 func (u *uploader) compare(ctx context.Context, files []*file, key func(*file) string) error {
 	infos := map[*file]objects.Info{}
-	err := isolate(ctx, u.Store, files, func(files []*file) error {
+	err := isolate(ctx, &u.Options, files, func(files []*file) error {
 		keys := make([]string, len(files))
 		for i, f := range files {
 			keys[i] = key(f)
@@ -58,8 +62,15 @@ func (u *uploader) compare(ctx context.Context, files []*file, key func(*file) s
 	}
 	var downloads []*download
 	for _, f := range selected(files, func(f *file) bool { return f.readErr == nil }) {
-		if sum := infos[f].MD5; sum != "" {
+		switch sum := infos[f].MD5; {
+		case u.rejected[key(f)]:
+			continue
+		case u.rejected[anyKey]:
+		case sum != "":
 			f.wanted = sum != f.md5
+			continue
+		case f.old.HasObject() && key(f) == f.old.Keys()[0]:
+			f.wanted = f.SHA256 != f.old.SHA256
 			continue
 		}
 		downloads = append(downloads, &download{entry: f.Entry, keys: []string{key(f)}, use: func(r io.Reader) error {
@@ -68,5 +79,8 @@ func (u *uploader) compare(ctx context.Context, files []*file, key func(*file) s
 			return err
 		}})
 	}
-	return u.fetch(ctx, downloads)
+	if err := u.fetch(ctx, downloads); !errors.Is(err, objects.ErrArchived) { // those are uploaded again
+		return err
+	}
+	return nil
 }

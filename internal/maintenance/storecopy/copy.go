@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/maintenance/storecopy/manifest"
 	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/spill"
@@ -21,7 +22,8 @@ const (
 	DefaultBatchFiles = 10_000
 	// batchMemoryBytes ends a batch whose paths and attributes are long.
 	batchMemoryBytes = 16 << 20
-	// batchContentBytes ends a batch of large files, and so bounds what an interrupted run repeats.
+	// batchContentBytes ends a batch of large files, and so bounds what an interrupted run repeats. A batch can
+	// always have Job.Transfers files.
 	batchContentBytes = 4 << 30
 )
 
@@ -68,9 +70,11 @@ type Job struct {
 	Root       eggs.InodeID // the directory to copy
 
 	CrossVolumes, AllowDeletes, Resync, TakeOver bool
+	DropLastCopies                               bool // see holdLastCopies
 
 	DeletionsFile   string        // gets the keys that a refused run would delete
 	CheckpointEvery time.Duration // 0: after each batch
+	Transfers       int           // how many large files the store takes at a time; 0: one
 	Say             func(message string)
 }
 
@@ -80,6 +84,7 @@ type run struct {
 	temp              *spill.Dir
 	record            Record
 	snapshots         []client.NamedSnapshot // the job's, when the run began
+	stuck             *client.NamedSnapshot  // of the pending run, if a new one is to supersede it
 	uploaded, deleted int64
 }
 
@@ -157,6 +162,12 @@ func (r *run) finishInterrupted(ctx context.Context) error {
 	switch {
 	case r.record.Cleanup != nil:
 		r.sayf("finishing the interrupted copy of %s", r.record.Snapshot.Name)
+		// Release 0.4 held objects after its commit.
+		if c := r.record.Cleanup; !c.Deleted && !r.record.Held && r.record.Exceptions > 0 {
+			if err := r.holdLastCopies(ctx, c.Run, c.Former, r.record.Manifest); err != nil {
+				return err
+			}
+		}
 		return r.cleanUp(ctx)
 	case r.Resync:
 		return nil
@@ -174,7 +185,14 @@ func (r *run) finishInterrupted(ctx context.Context) error {
 		return err
 	}
 	defer p.changes.Close()
-	return r.carryOut(ctx, p, pending)
+	checkpoint := pending.Checkpoint
+	err = r.carryOut(ctx, p, pending)
+	if err != nil && ctx.Err() == nil && pending.Checkpoint == checkpoint && r.maySupersede(err) {
+		r.sayf("the copy of %s has failed again, and gives way to a newer one: %s", pending.Name, display.ErrorText(err))
+		r.stuck = &snapshot
+		return nil
+	}
+	return err
 }
 
 func newRunID() string { return rand.Text()[:12] }
@@ -197,7 +215,13 @@ func (r *run) copyPresent(ctx context.Context) error {
 		return err
 	}
 	r.record.Job, r.record.Cluster, r.record.Source = r.Name, r.ClusterID, r.Source
-	return r.carryOut(ctx, p, &Pending{Snapshot: snapshotOf(snapshot), Run: newRunID(), Resync: r.Resync})
+	pending := &Pending{Snapshot: snapshotOf(snapshot), Run: newRunID(), Resync: r.Resync}
+	if r.stuck != nil {
+		if err := r.supersede(ctx, p, pending); err != nil {
+			return err
+		}
+	}
+	return r.carryOut(ctx, p, pending)
 }
 
 // carryOut takes a run from its step 2 to its end.
@@ -210,6 +234,9 @@ func (r *run) carryOut(ctx context.Context, p *plan, pending *Pending) error {
 		return err
 	}
 	sum, totals, err := r.upload(ctx, p)
+	if err == nil && totals.Problems > 0 {
+		err = r.holdLastCopies(ctx, pending.Run, r.record.Manifest, sum)
+	}
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,9 @@
 //	tree/           an object for each file and symlink, under its path
 //	other/          the objects whose paths cannot be keys
 //	next/           during a run: the objects that will replace some in tree/
-//	held/           former objects, among which may be the last copy of an unreadable file (held.go)
+//	held/           former objects, among which may be the last copy of a file that has failed (held.go)
 //	exceptions.txt  the manifest's problems, for people
+//	damaged.txt     the keys that Verify has rejected, for the next resync
 //
 // # A run
 //
@@ -26,6 +27,8 @@
 //  6. Record the copy as complete, and remove the former manifest and base.
 //
 // An interrupted run is finished first: a newer snapshot would not show which files were uploaded and have vanished
-// since. A resync uses no base. It compares each file with its object (compare.go), and deletes the objects that the
+// since. One that fails again without progress gives way to a newer one (supersede.go).
+//
+// A resync uses no base. It compares each file with its object (compare.go), and deletes the objects that the
 // manifest lacks. A store of format 1 gets its manifest by a resync with its own snapshot.
 package storecopy

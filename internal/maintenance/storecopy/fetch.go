@@ -15,8 +15,8 @@ import (
 )
 
 // isolate calls try for some items. One bad object can fail a whole call, so it then tries halves, down to the single
-// items that it passes to failed. It returns an error only if the store fails as a whole.
-func isolate[T any](ctx context.Context, s objects.Store, items []T, try func([]T) error, failed func(T, error)) error {
+// items that it passes to failed. It returns an error if the store fails as a whole, or the objects may be intact.
+func isolate[T any](ctx context.Context, o *Options, items []T, try func([]T) error, failed func(T, error)) error {
 	if len(items) == 0 {
 		return nil
 	}
@@ -24,17 +24,20 @@ func isolate[T any](ctx context.Context, s objects.Store, items []T, try func([]
 	if failure == nil {
 		return nil
 	}
-	if _, err := readSmall(ctx, s, recordKey); err != nil {
+	if errors.Is(failure, objects.ErrArchived) || objects.IsInaccessible(failure) && !o.SkipDamaged {
+		return failure
+	}
+	if _, err := readSmall(ctx, o.Store, recordKey); err != nil {
 		return err
 	}
 	if len(items) == 1 {
 		failed(items[0], failure)
 		return nil
 	}
-	if err := isolate(ctx, s, items[:len(items)/2], try, failed); err != nil {
+	if err := isolate(ctx, o, items[:len(items)/2], try, failed); err != nil {
 		return err
 	}
-	return isolate(ctx, s, items[len(items)/2:], try, failed)
+	return isolate(ctx, o, items[len(items)/2:], try, failed)
 }
 
 // download is the content of an entry that is to be read from the store.
@@ -55,7 +58,7 @@ func discard(r io.Reader) error {
 	return err
 }
 
-// fetch runs downloads, and sets their results. It returns an error only if the store fails as a whole.
+// fetch runs downloads, and sets their results. Its errors are those of isolate.
 func (o *Options) fetch(ctx context.Context, all []*download) error {
 	unused := func(d *download) bool { return !d.used }
 	for attempt := 0; len(all) > 0; attempt++ {
@@ -63,7 +66,7 @@ func (o *Options) fetch(ctx context.Context, all []*download) error {
 		for _, d := range all {
 			d.key, d.readErr = d.keys[attempt], nil
 		}
-		err := isolate(ctx, o.Store, all, func(some []*download) error { return o.get(ctx, selected(some, unused)) },
+		err := isolate(ctx, o, all, func(some []*download) error { return o.get(ctx, selected(some, unused)) },
 			func(d *download, err error) { d.readErr = err })
 		if err != nil {
 			return err
@@ -83,6 +86,9 @@ func (o *Options) get(ctx context.Context, all []*download) error {
 	}
 	return o.Store.Get(ctx, wanted, func(i int, content io.Reader) {
 		d := all[i]
+		if d.used {
+			return
+		}
 		r := &checkedReader{from: content, want: d.entry.Content, hash: sha256.New(), progress: o.Progress}
 		err := d.use(r)
 		d.readErr = r.err

@@ -40,9 +40,9 @@ type Record struct {
 	Pending    *Pending  `json:"pending,omitempty"`
 	Cleanup    *Cleanup  `json:"cleanup,omitempty"`
 	Behind     *Behind   `json:"behind,omitempty"`
-	Held       bool      `json:"held,omitempty"` // held/ has objects
-
-	fromSpare bool
+	Held       bool      `json:"held,omitempty"`   // held/ has objects
+	Strays     bool      `json:"strays,omitempty"` // a superseded run may have left objects
+	fromSpare  bool
 }
 
 // Behind says that the last run has failed to copy some content. Exceptions does not tell that: in format 1 it counts
@@ -104,6 +104,7 @@ type Pending struct {
 	Resync     bool          `json:"resync,omitempty"`
 	Checkpoint string        `json:"checkpoint,omitempty"` // the sum of a manifest that ends with the path Reached
 	Reached    manifest.Text `json:"reached,omitempty"`
+	Supersedes bool          `json:"supersedes,omitempty"` // a run that has failed, whose uploads it reuses
 }
 
 // Cleanup is a run after its commit.

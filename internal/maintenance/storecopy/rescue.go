@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"io"
 	"strings"
 
@@ -13,9 +14,6 @@ import (
 	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/maintenance/treesync"
 )
-
-// unreadablePrefix begins the problem of a file whose content the source may have lost.
-const unreadablePrefix = "the source cannot read it: "
 
 // rescue gives each file that could not be copied its problem, and the best object that the store has for it.
 func (u *uploader) rescue(ctx context.Context, files []*file) error {
@@ -43,7 +41,7 @@ func (u *uploader) rescue(ctx context.Context, files []*file) error {
 			u.keep(f, f.old)
 		}
 		if f.readErr != nil {
-			f.Problem = unreadablePrefix + display.ErrorText(f.readErr)
+			f.Problem = "the source cannot read it: " + display.ErrorText(f.readErr)
 		} else {
 			f.Problem = "the upload has failed: " + display.ErrorText(f.putErr)
 		}
@@ -148,7 +146,9 @@ func (u *uploader) listRenamedDirs() error {
 func (u *uploader) keepMoved(ctx context.Context, f *file, from *manifest.Entry) error {
 	for _, key := range from.Keys() {
 		d := &download{entry: from, key: key, use: discard}
-		if err := u.get(ctx, []*download{d}); err != nil {
+		if err := u.get(ctx, []*download{d}); errors.Is(err, objects.ErrArchived) {
+			return nil // holdLastCopies lets the operator decide
+		} else if err != nil {
 			return err
 		}
 		if !d.used {
@@ -170,7 +170,7 @@ func (u *uploader) keepMoved(ctx context.Context, f *file, from *manifest.Entry)
 func (u *uploader) keepUnlisted(ctx context.Context, f *file) error {
 	object := objects.Object{Key: f.KeyIn(manifest.Tree), Size: f.Size}
 	found := manifest.Content{Place: manifest.Tree}
-	return isolate(ctx, u.Store, []objects.Object{object}, func(wanted []objects.Object) error {
+	return isolate(ctx, &u.Options, []objects.Object{object}, func(wanted []objects.Object) error {
 		var readErr error
 		err := u.Store.Get(ctx, wanted, func(_ int, r io.Reader) {
 			hash := sha256.New()

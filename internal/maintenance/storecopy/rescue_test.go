@@ -122,3 +122,75 @@ func TestLastCopiesAreHeld(t *testing.T) {
 		}
 	})
 }
+
+// A file that was changed and renamed lost its only object when its upload failed.
+func TestFailedUploadKeepsTheLastCopy(t *testing.T) {
+	onSite(t, func(s *site) {
+		for _, full := range []bool{false, true} {
+			s.newJob()
+			s.put("old ", "f")
+			s.copy()
+			s.put("new ", "f")
+			s.rename("f", "g")
+			s.fillStore()
+			if refuse := s.store.Fault; !full {
+				s.store.Fault = func(key string) error {
+					if strings.HasPrefix(key, heldDir) {
+						return nil
+					}
+					return refuse(key)
+				}
+			}
+			for _, s.job.Resync = range []bool{false, false, true} {
+				if !full {
+					s.copy("g: not copied")
+				} else if _, err := Copy(s.Context(), s.job); !errors.As(err, new(Refusal)) {
+					s.Fatalf("in a full store: %v", err)
+				}
+				isCopy := func(key string) bool { return string(s.store.Objects[key]) == "old f" }
+				if !slices.ContainsFunc(s.store.Keys(""), isCopy) {
+					s.Fatalf("the last copy is not among %q", s.store.Keys(""))
+				}
+			}
+			s.job.DropLastCopies = true
+			s.copy("g: not copied")
+			s.expect("objects", s.store.Keys("tree/"))
+			s.store.Fault, s.job.Resync = nil, false
+			s.copy()
+			s.expect("objects", append(s.store.Keys(heldDir), s.store.Keys("tree/")...), "tree/g")
+		}
+	})
+}
+
+// A store without room for a renamed file failed every run, even after the file was deleted.
+func TestStuckRunGivesWay(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.put("old", "changed", "large")
+		s.copy()
+		before := s.describe(s.job.Root)
+		s.put("new", "added", "brief", "changed")
+		s.rename("large", "renamed")
+		s.store.Fault = func(key string) error {
+			if _, exists := s.store.Objects[key]; !exists && (key == "tree/renamed" || strings.HasPrefix(key, "other/")) {
+				return errors.New("full")
+			}
+			return nil
+		}
+		for range 3 {
+			if _, err := Copy(s.Context(), s.job); err == nil {
+				s.Fatal("the run has succeeded")
+			}
+			s.expect("restored", s.describe(s.restore()), before...)
+		}
+		if left, err := s.c.NamedSnapshots(s.Context(), s.job.Root); len(left) != 2 {
+			s.Fatalf("the snapshots are %v, %v", left, err)
+		}
+		s.remove("renamed", "brief")
+		s.put("NEW", "changed")
+		if uploads := s.copy(); slices.Contains(uploads, "tree/added") {
+			s.Errorf("it has uploaded %q", uploads)
+		}
+		s.expect("objects", s.store.Keys("tree/"), "tree/added", "tree/changed")
+		s.expectRestorable()
+	})
+}

@@ -31,6 +31,7 @@ type uploader struct {
 	writer         *manifest.Writer
 	lastCheckpoint time.Time
 	renamedDirs    *spill.Strings // the new path, a zero byte, and the former path
+	rejected       rejections     // in a resync
 }
 
 // upload stores the new content and the new manifest.
@@ -41,6 +42,11 @@ func (r *run) upload(ctx context.Context, p *plan) (sum string, t manifest.Total
 	defer u.renamedDirs.Close()
 	if err := u.listRenamedDirs(); err != nil {
 		return "", t, err
+	}
+	if p.resync {
+		if u.rejected, err = readRejections(ctx, r.Store); err != nil {
+			return "", t, err
+		}
 	}
 	done, err := manifest.Open(ctx, r.Store, u.pending.Checkpoint)
 	if err != nil {
@@ -124,7 +130,7 @@ func (u *uploader) describe(ctx context.Context, files []*file, next *batch[*fil
 				f.Content = f.old.Content
 			} else if f.IsRegular() || f.IsSymlink() {
 				f.wanted = true
-				next.contentBytes += f.Size
+				next.contentBytes += min(f.Size, batchContentBytes/int64(max(u.Transfers, 1))+1)
 			}
 			next.weigh(f.Entry)
 		}
@@ -175,6 +181,11 @@ func selected[T any](all []T, keep func(T) bool) []T {
 }
 
 func (u *uploader) putByPath(ctx context.Context, files []*file) error {
+	return u.put(ctx, u.placeByPath(files))
+}
+
+// placeByPath chooses the places of the files whose paths can be keys, and returns those.
+func (u *uploader) placeByPath(files []*file) []*file {
 	files = selected(files, (*file).FitsTree)
 	for _, f := range files {
 		f.Place, f.Run = manifest.Tree, ""
@@ -182,11 +193,14 @@ func (u *uploader) putByPath(ctx context.Context, files []*file) error {
 			f.Place, f.Run = manifest.Next, u.pending.Run
 		}
 	}
-	return u.put(ctx, files)
+	return files
 }
+
+func (f *file) uploadKey() string { return f.KeyIn(f.Place) }
 
 // putByHash is for the paths that cannot be keys, or that this store has refused.
 func (u *uploader) putByHash(ctx context.Context, files []*file) error {
+	files = selected(files, func(f *file) bool { return objects.MayConcernName(f.putErr) })
 	for _, f := range files {
 		f.Place, f.Run = manifest.Other, u.pending.Run
 	}
@@ -195,7 +209,7 @@ func (u *uploader) putByHash(ctx context.Context, files []*file) error {
 
 // put uploads files to their places. Those that fail stay wanted.
 func (u *uploader) put(ctx context.Context, files []*file) error {
-	key := func(f *file) string { return f.KeyIn(f.Place) }
+	key := (*file).uploadKey
 	uploads := make([]objects.Upload, len(files))
 	for i, f := range files {
 		uploads[i] = objects.Upload{

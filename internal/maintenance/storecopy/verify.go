@@ -18,6 +18,8 @@ type Report struct {
 	Failures   int64 `json:"failures"`
 	// Unfinished says that a restore lacks objects, and has left its target private, so that it can be continued.
 	Unfinished bool `json:"unfinished,omitempty"`
+	// ListErr is why Verify could not tell the next resync which objects it has rejected.
+	ListErr error `json:"-"`
 }
 
 // reading is the state of a pass over a whole copy.
@@ -92,17 +94,22 @@ func (r *reading) explain(ctx context.Context, err error) error {
 	return err
 }
 
-// Verify downloads every object, and compares it with the manifest. It needs no cluster, and changes nothing.
+// Verify downloads every object, and compares it with the manifest. It needs no cluster. It writes only the list of
+// the objects that it rejects.
 func Verify(ctx context.Context, o Options) (Report, error) {
 	r, err := beginReading(ctx, o)
 	if err != nil {
 		return Report{}, err
 	}
-	err = r.explain(ctx, r.verifyObjects(ctx))
+	rejected := rejections{}
+	err = r.explain(ctx, r.verifyObjects(ctx, rejected))
+	if len(rejected) > 0 {
+		r.report.ListErr = rejected.write(ctx, r.Store)
+	}
 	return r.report, err
 }
 
-func (r *reading) verifyObjects(ctx context.Context) error {
+func (r *reading) verifyObjects(ctx context.Context, rejected rejections) error {
 	r.Progress.begin("verifying", r.report.Entries)
 	downloads := batch[*download]{limit: r.BatchFiles, process: func(all []*download) error {
 		if err := r.fetch(ctx, all); err != nil {
@@ -111,6 +118,7 @@ func (r *reading) verifyObjects(ctx context.Context) error {
 		for _, d := range all {
 			if d.err != nil {
 				r.note(&r.report.Failures, d.entry.Path, d.err)
+				rejected.add(d.keys[0])
 			}
 			r.Progress.advance()
 		}

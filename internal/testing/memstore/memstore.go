@@ -133,6 +133,16 @@ func (s *Store) Copy(_ context.Context, from, to string) error {
 	return s.write(to, content)
 }
 
+// CopyAll implements objects.Store.
+func (s *Store) CopyAll(_ context.Context, from, to string, names []string) (first error) {
+	for _, name := range names {
+		if content, ok := s.Objects[from+name]; ok {
+			first = cmp.Or(first, s.write(to+name, content))
+		}
+	}
+	return first
+}
+
 // Move implements objects.Store.
 func (s *Store) Move(ctx context.Context, from, to string, names []string) (first error) {
 	for _, name := range names {

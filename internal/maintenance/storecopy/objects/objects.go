@@ -20,7 +20,7 @@ type Object struct {
 type Upload struct {
 	Object
 	Mtime time.Time // zero: now
-	// Write produces the content. If it fails, the object is left out.
+	// Write produces the content. If it fails, the object is left out. A store may call it again.
 	Write func(io.Writer) error
 }
 
@@ -38,12 +38,14 @@ type Store interface {
 	String() string
 	// Put writes objects. It calls their Write concurrently, and goes on after one has failed.
 	Put(ctx context.Context, uploads []Upload) error
-	// Get calls read concurrently with the index and the content of each object.
+	// Get calls read concurrently with the index and the content of each object, and again if that was cut short.
 	Get(ctx context.Context, wanted []Object, read func(i int, content io.Reader)) error
 	Stat(ctx context.Context, keys []string) (map[string]Info, error)
 	// List visits the keys below dir, which is "" or ends with a slash, in any order.
 	List(ctx context.Context, dir string, visit func(key string) error) error
 	Copy(ctx context.Context, from, to string) error
+	// CopyAll is Move that keeps the originals.
+	CopyAll(ctx context.Context, from, to string, names []string) error
 	// Move renames from+name to to+name for each name, and replaces what is there.
 	Move(ctx context.Context, from, to string, names []string) error
 	Delete(ctx context.Context, keys []string) error

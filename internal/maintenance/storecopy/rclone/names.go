@@ -59,6 +59,11 @@ func (s *Store) Copy(ctx context.Context, from, to string) error {
 	return s.command(ctx, "copyto", s.at(from), s.at(to), "--ignore-times", "--error-on-no-transfer").run()
 }
 
+// CopyAll implements objects.Store.
+func (s *Store) CopyAll(ctx context.Context, from, to string, names []string) error {
+	return ignoreAbsent(s.commandFor(ctx, names, "copy", s.at(from), s.at(to), "--ignore-times").run())
+}
+
 // Move implements objects.Store.
 func (s *Store) Move(ctx context.Context, from, to string, names []string) error {
 	return ignoreAbsent(s.commandFor(ctx, names, "move", s.at(from), s.at(to), "--ignore-times").run())

@@ -12,11 +12,13 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"eggsfs/internal/display"
+	"eggsfs/internal/maintenance/storecopy/objects"
 )
 
 const (
@@ -35,24 +37,30 @@ type Config struct {
 	Remote string   // REMOTE:BUCKET/PREFIX, or an absolute path
 	Temp   string   // a private directory, by its absolute path
 	Lock   *os.File // rclone inherits it, and so excludes the next run if only its parent is killed; may be nil
+	Writes bool     // New checks that new objects can be read
+
+	PipeBytes int64 // the size from which an object is piped; 0: 128 MiB
 }
 
 // Store implements objects.Store.
 type Store struct {
 	cfg            Config
-	pipeBytes      int64
 	hasDirectories *bool // nil: not asked yet
 }
 
 // New fails if rclone is missing or too old.
 func New(ctx context.Context, cfg Config) (*Store, error) {
 	cfg.Remote = strings.TrimSuffix(cfg.Remote, "/")
-	s := &Store{cfg: cfg, pipeBytes: pipeBytes}
+	cfg.PipeBytes = cmp.Or(cfg.PipeBytes, pipeBytes)
+	s := &Store{cfg: cfg}
 	out, err := exec.CommandContext(ctx, "rclone", "version").Output()
 	if err != nil {
 		return nil, fmt.Errorf("run 'rclone version': %w; rclone 1.%d or newer must be installed", err, oldestMinor)
 	}
-	return s, checkVersion(string(out))
+	if err := checkVersion(string(out)); err != nil || !cfg.Writes {
+		return s, err
+	}
+	return s, s.checkClass(ctx)
 }
 
 func checkVersion(output string) error {
@@ -82,6 +90,9 @@ func (s *Store) command(ctx context.Context, args ...string) *process {
 	// With --links, a local destination would get real symlinks, and rclone would write through them.
 	args = append(args, "--retries=1", "--use-json-log", "--no-unicode-normalization", "--links=false",
 		"--progress=false", "--log-file=")
+	if args[0] != "mkdir" { // the key may not be allowed to create buckets
+		args = append(args, "--s3-no-check-bucket")
+	}
 	p := &process{Cmd: exec.CommandContext(ctx, "rclone", args...), remote: s.cfg.Remote}
 	// A killed rclone would leave its temporary names behind. Versions that have none ignore the variable.
 	p.Env = append(os.Environ(), "RCLONE_INPLACE=true")
@@ -125,12 +136,17 @@ func (p *process) explain(err error) error {
 		return nil
 	}
 	cause := cmp.Or(p.log.firstError, p.log.plain, p.log.last, "no message")
-	return fmt.Errorf("rclone %s at %s: %s (%w)", p.Args[1], p.remote, display.Line(cause), err)
+	err = fmt.Errorf("rclone %s at %s: %s (%w)", p.Args[1], p.remote, display.Line(cause), err)
+	p.log.noteCause(cause)
+	for _, c := range p.log.causes {
+		err = fmt.Errorf("%w: %w", err, c)
+	}
+	return err
 }
 
 func ignoreAbsent(err error) error {
 	exit, ok := errors.AsType[*exec.ExitError](err)
-	if ok && (exit.ExitCode() == exitNoDirectory || exit.ExitCode() == exitNoFile) {
+	if ok && !objects.IsInaccessible(err) && (exit.ExitCode() == exitNoDirectory || exit.ExitCode() == exitNoFile) {
 		return nil
 	}
 	return err
@@ -142,6 +158,13 @@ type log struct {
 	firstError, last string
 	plain            string // the lines that are not JSON, such as those of a fatal error
 	transfers        int
+	causes           []error // of all errors, each once
+}
+
+func (l *log) noteCause(message string) {
+	if c := classify(message); c != nil && !slices.Contains(l.causes, c) {
+		l.causes = append(l.causes, c)
+	}
 }
 
 func (l *log) Write(p []byte) (int, error) {
@@ -170,6 +193,7 @@ func (l *log) note(line []byte) {
 		l.transfers = m.Stats.Transfers
 	case m.Level == "error":
 		l.firstError = cmp.Or(l.firstError, m.Msg)
+		l.noteCause(m.Msg)
 	default:
 		l.last = m.Msg
 	}

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"eggsfs/internal/maintenance/storecopy/objects"
 	"eggsfs/internal/testing/needs"
@@ -27,7 +30,7 @@ func newStore(t *testing.T) *Store {
 	t.Setenv("RCLONE_CONFIG", "/dev/null")
 	s, err := New(t.Context(), Config{Remote: t.TempDir() + "/store", Temp: t.TempDir()})
 	require.NoError(t, err)
-	s.pipeBytes = 100
+	s.cfg.PipeBytes = 100
 	return s
 }
 
@@ -60,6 +63,10 @@ func TestNamesSurviveEveryCall(t *testing.T) {
 	}
 	require.NoError(t, s.Put(ctx, uploads))
 	for range 2 {
+		require.NoError(t, s.CopyAll(ctx, "from/", "to/", names))
+		if found, err := s.Stat(ctx, keys); len(found) != len(keys) {
+			t.Fatalf("the copies are %v: %v", found, err)
+		}
 		require.NoError(t, s.Move(ctx, "from/", "to/", names))
 		require.NoError(t, s.Prune(ctx, "from/"))
 	}
@@ -95,5 +102,44 @@ func TestFailedUploadsAreErrors(t *testing.T) {
 	t.Setenv("RCLONE_EXCLUDE", "skipped")
 	if err := s.Put(t.Context(), []objects.Upload{objects.Bytes("skipped", nil)}); err == nil {
 		t.Error("a file that rclone has left out counts as uploaded")
+	}
+}
+
+// The job archived its own record, and could not read it again.
+func TestArchiveClassIsRefused(t *testing.T) {
+	needs.Programs(t, "rclone")
+	file := t.TempDir() + "/conf"
+	const text = "[cold]\ntype=s3\nstorage_class=GLACIER\n[secret]\ntype=crypt\nremote=cold:b\n"
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+	t.Setenv("RCLONE_CONFIG", file)
+	t.Setenv("RCLONE_CONFIG_ENV_STORAGE_CLASS", "DEEP_ARCHIVE")
+	for remote, refused := range map[string]bool{
+		"secret:p": true, "env:b": true, ":azureblob,access_tier=archive:b": true,
+		"cold,storage_class=GLACIER_IR:b": false, "/cold": false,
+	} {
+		if _, err := New(t.Context(), Config{Remote: remote, Writes: true}); (err != nil) != refused {
+			t.Errorf("%s: %v", remote, err)
+		}
+	}
+}
+
+func TestPipesShareTheBandwidthAndRetry(t *testing.T) {
+	t.Setenv("RCLONE_TRANSFERS", "")
+	for limit, want := range map[string]string{"": "[] 6s", "10M": "[--bwlimit=2.500000M] 6s", "08:00,1M": "[] 24s"} {
+		t.Setenv("RCLONE_BWLIMIT", limit)
+		synctest.Test(t, func(t *testing.T) {
+			var tries [8][]string
+			start := time.Now()
+			require.NoError(t, runPipes(t.Context(), []int{0, 1, 2, 3, 4, 5, 6, 7}, func(i int, flags []string) error {
+				if tries[i] = append(tries[i], fmt.Sprint(flags)); len(tries[i]) == 1 {
+					return classify("upload: SlowDown: Please reduce your request rate")
+				}
+				time.Sleep(time.Second)
+				return nil
+			}))
+			if got := fmt.Sprint(tries[7][1], " ", time.Since(start)); got != want {
+				t.Errorf("with %q: got %s, want %s", limit, got, want)
+			}
+		})
 	}
 }

@@ -10,7 +10,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
+
+	"golang.org/x/sync/errgroup"
 
 	"eggsfs/internal/maintenance/storecopy/objects"
 )
@@ -22,41 +25,72 @@ const (
 	stageBytes = 512 << 20
 )
 
-// divide passes the indexes of large objects to piped, and those of the others to staged, in groups that fit into an
-// empty temporary directory. It goes on after an error, and returns the first.
-func (s *Store) divide(n int, size func(int) int64, piped func(int) error, staged func(string, []int) error) error {
-	var first error
-	var group []int
+// divide passes the indexes of small objects to staged, in groups that fit into an empty temporary directory. It passes
+// the others to piped, several at a time, with flags for rclone. It returns the first error, and goes on after it
+// unless objects are archived.
+func (s *Store) divide(
+	ctx context.Context, n int, size func(int) int64, piped func(int, []string) error, staged func(string, []int) error,
+) error {
+	var large []int
+	var groups [][]int
 	var bytes int64
-	flush := func() {
+	for i := range n {
+		if size(i) >= s.cfg.PipeBytes {
+			large = append(large, i)
+			continue
+		}
+		if groups == nil || bytes+size(i) > stageBytes {
+			groups, bytes = append(groups, nil), 0
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], i)
+		bytes += size(i)
+	}
+	var first error
+	for _, group := range groups {
 		dir, err := os.MkdirTemp(s.cfg.Temp, "objects-")
 		if err == nil {
 			err = cmp.Or(staged(dir, group), os.RemoveAll(dir))
 		}
+		if errors.Is(err, objects.ErrArchived) {
+			return err
+		}
 		first = cmp.Or(first, err)
-		group, bytes = nil, 0
 	}
-	for i := range n {
-		if size(i) >= s.pipeBytes {
-			first = cmp.Or(first, piped(i))
-			continue
+	return cmp.Or(first, runPipes(ctx, large, piped))
+}
+
+func runPipes(ctx context.Context, indexes []int, piped func(int, []string) error) error {
+	var pipes errgroup.Group
+	var archived atomic.Bool
+	width := min(Transfers(), len(indexes))
+	pipes.SetLimit(width)
+	for _, i := range indexes {
+		if archived.Load() {
+			break
 		}
-		if bytes+size(i) > stageBytes {
-			flush()
-		}
-		group = append(group, i)
-		bytes += size(i)
+		pipes.Go(func() error {
+			err := retry(ctx, func() error { return piped(i, bandwidthShare(width)) })
+			archived.CompareAndSwap(false, errors.Is(err, objects.ErrArchived))
+			return err
+		})
 	}
-	if len(group) > 0 {
-		flush()
-	}
-	return first
+	return pipes.Wait()
 }
 
 // Put implements objects.Store.
 func (s *Store) Put(ctx context.Context, all []objects.Upload) error {
-	return s.divide(len(all), func(i int) int64 { return all[i].Size },
-		func(i int) error { return s.putPiped(ctx, all[i]) },
+	if err := s.put(ctx, all); !errors.Is(err, errNoBucket) {
+		return err
+	}
+	if err := s.command(ctx, "mkdir", s.at("")).run(); err != nil {
+		return fmt.Errorf("%w: %w", errNoBucket, err)
+	}
+	return s.put(ctx, all)
+}
+
+func (s *Store) put(ctx context.Context, all []objects.Upload) error {
+	return s.divide(ctx, len(all), func(i int) int64 { return all[i].Size },
+		func(i int, flags []string) error { return s.putPiped(ctx, all[i], flags) },
 		func(dir string, group []int) error { return s.putStaged(ctx, dir, all, group) })
 }
 
@@ -103,10 +137,12 @@ func stage(dir string, u objects.Upload) error {
 	return nil
 }
 
-func (s *Store) putPiped(ctx context.Context, u objects.Upload) error {
+func (s *Store) putPiped(ctx context.Context, u objects.Upload, flags []string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	p := s.command(ctx, "rcat", s.at(u.Key), fmt.Sprint("--size=", u.Size))
+	// Only an upload in parts has checksums, which a bucket with object lock demands, and repeats a failed request.
+	p := s.command(ctx, "rcat", s.at(u.Key), fmt.Sprint("--size=", u.Size), "--s3-upload-cutoff=0")
+	p.Args = append(p.Args, flags...)
 	in, err := p.StdinPipe()
 	if err == nil {
 		err = p.Start()
@@ -126,8 +162,10 @@ func (s *Store) putPiped(ctx context.Context, u objects.Upload) error {
 
 // Get implements objects.Store.
 func (s *Store) Get(ctx context.Context, all []objects.Object, read func(int, io.Reader)) error {
-	return s.divide(len(all), func(i int) int64 { return all[i].Size },
-		func(i int) error { return s.getPiped(ctx, all[i].Key, func(r io.Reader) { read(i, r) }) },
+	return s.divide(ctx, len(all), func(i int) int64 { return all[i].Size },
+		func(i int, flags []string) error {
+			return s.getPiped(ctx, all[i].Key, flags, func(r io.Reader) { read(i, r) })
+		},
 		func(dir string, group []int) error { return s.getStaged(ctx, dir, all, group, read) })
 }
 
@@ -158,8 +196,10 @@ func (s *Store) getStaged(
 
 var errUnread = errors.New("the rest of the object is not needed")
 
-func (s *Store) getPiped(ctx context.Context, key string, read func(io.Reader)) error {
-	err := s.commandFor(ctx, []string{key}, "cat", s.at("")).read(func(out io.Reader) error {
+func (s *Store) getPiped(ctx context.Context, key string, flags []string, read func(io.Reader)) error {
+	p := s.commandFor(ctx, []string{key}, "cat", s.at(""))
+	p.Args = append(p.Args, flags...)
+	err := p.read(func(out io.Reader) error {
 		content := bufio.NewReader(out)
 		if _, err := content.Peek(1); err == nil { // rclone prints nothing for a missing object
 			read(content)

@@ -1,0 +1,86 @@
+package storecopy
+
+import (
+	"errors"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/internal/maintenance/storecopy/objects"
+	"eggsfs/internal/maintenance/storecopy/rclone"
+	"eggsfs/internal/maintenance/storecopy/target"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/needs"
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/strictbucket"
+)
+
+// onBucket returns a site whose job runs rclone against a strict bucket. Files with the content inBlocks are piped.
+func onBucket(t *testing.T) (*site, *strictbucket.Bucket) {
+	needs.Time(t)
+	needs.Programs(t, "rclone")
+	s, bucket := &site{T: t}, &strictbucket.Bucket{}
+	server := httptest.NewServer(bucket)
+	t.Cleanup(server.Close)
+	t.Setenv("RCLONE_CONFIG", os.DevNull)
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_CA_BUNDLE", "")
+	for name, value := range map[string]string{
+		"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": server.URL, "ACCESS_KEY_ID": "a", "SECRET_ACCESS_KEY": "b",
+	} {
+		t.Setenv("RCLONE_CONFIG_STORE_"+name, value)
+	}
+	s.w, s.c = memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
+	s.newJob()
+	store, err := rclone.New(t.Context(), rclone.Config{
+		Remote: "store:bucket/job", Temp: t.TempDir(), Writes: true, PipeBytes: int64(len(inBlocks)),
+	})
+	require.NoError(t, err)
+	s.job.Store, s.job.BatchFiles, s.job.CheckpointEvery = store, 0, time.Hour
+	return s, bucket
+}
+
+func TestStrictBucket(t *testing.T) {
+	s, bucket := onBucket(t)
+	run := func(want ...string) {
+		t.Helper()
+		s.must(Copy(s.Context(), s.job))
+		s.expectProblems()
+		var keys []string
+		require.NoError(s, s.job.Store.List(s.Context(), "tree/", func(key string) error {
+			keys = append(keys, strings.TrimPrefix(key, "tree/"))
+			return nil
+		}))
+		s.expect("objects", slices.Sorted(slices.Values(keys)), want...)
+	}
+	s.put("", "a", "b")
+	s.put(inBlocks, "x", "y", "z")
+	run("a", "b", "x", "y", "z")
+
+	bucket.Archive("job/tree/", true)
+	dir, _ := s.newDir()
+	_, err := Restore(s.Context(), s.job.Options, &target.Cluster{Client: s.c, Dir: dir})
+	if n := bucket.Downloads("job/tree/"); !errors.Is(err, objects.ErrArchived) || n > 5 {
+		t.Errorf("a restore of archived objects has made %d downloads: %v", n, err)
+	}
+	s.expectProblems()
+
+	s.put("new"+inBlocks, "x")
+	s.rename("a", "c")
+	s.job.Resync = true
+	run("b", "c", "x", "y", "z")
+	if n := bucket.Downloads("job/tree/"); n > 0 {
+		t.Errorf("a resync has made %d downloads", n)
+	}
+
+	bucket.Archive("job/tree/", false)
+	bucket.Damage("job/tree/b")
+	bucket.Damage("job/tree/y")
+	s.must(Verify(s.Context(), s.job.Options))
+	s.expectProblems(`b: read the object "tree/b"`, `y: read the object "tree/y"`)
+	run("b", "c", "x", "y", "z")
+	s.expect("restored", s.describe(s.restore()), s.describe(s.job.Root)...)
+}

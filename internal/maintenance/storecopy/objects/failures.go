@@ -1,0 +1,23 @@
+package objects
+
+import "errors"
+
+// The causes that an error of a Store may match. One that matches none may be about a single object or its name.
+var (
+	ErrTryAgain     = errors.New("the store is busy or unreachable: try again later")
+	ErrNotPermitted = errors.New("the store does not permit it: check the key's permissions")
+	ErrArchived     = errors.New("objects are in an archive class: thaw them with 'rclone backend restore', " +
+		"as in docs/runbook/restore-object-store.md, and repeat the command")
+	ErrBadName = errors.New("the store refuses the name")
+	ErrDamaged = errors.New("the content is damaged")
+)
+
+// MayConcernName reports whether a failed write might succeed under another key. err may be nil.
+func MayConcernName(err error) bool {
+	return errors.Is(err, ErrBadName) || !IsInaccessible(err) && !errors.Is(err, ErrDamaged)
+}
+
+// IsInaccessible reports whether a failure says nothing about the objects' content, which may be intact.
+func IsInaccessible(err error) bool {
+	return errors.Is(err, ErrTryAgain) || errors.Is(err, ErrNotPermitted) || errors.Is(err, ErrArchived)
+}
