@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -38,17 +39,26 @@ func hideExpectation(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 }
 
 // restoreExpectation undoes hideExpectation, and reports whether the request has an expectation.
-func restoreExpectation(h *fasthttp.RequestHeader) bool {
+func restoreExpectation(r *fasthttp.Request) bool {
+	h := &r.Header
 	length, expect, ok := strings.Cut(string(h.Peek(hiddenLength)), " ")
 	if !ok {
 		return false
 	}
 	if n, _ := strconv.Atoi(length); n > 0 {
 		h.SetContentLength(n)
+		setStreamLength(r.BodyStream(), n)
 	}
 	h.Del(hiddenLength)
 	h.Set(fasthttp.HeaderExpect, expect) // it may be signed
 	return true
+}
+
+// setStreamLength corrects the length that fasthttp's stream has copied from the header, and has no accessor for. It
+// panics if a new version lacks the field, since uploads would then be empty.
+func setStreamLength(stream io.Reader, n int) {
+	field := reflect.ValueOf(stream).Elem().FieldByName("contentLength")
+	reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().SetInt(int64(n))
 }
 
 // continueOnRead makes the next read of a connection send 100 Continue, until the returned function is called.

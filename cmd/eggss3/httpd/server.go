@@ -61,7 +61,7 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx, next fasthttp.RequestHandler) 
 		ctx.SetConnectionClose()
 		return
 	}
-	expects := restoreExpectation(&ctx.Request.Header)
+	expects := restoreExpectation(&ctx.Request)
 	if expects {
 		defer continueOnRead(ctx.Conn())()
 	}
