@@ -77,7 +77,8 @@ func checkVersion(output string) error {
 
 func (s *Store) String() string { return s.cfg.Remote }
 
-func (s *Store) at(key string) string { return strings.TrimSuffix(s.cfg.Remote+"/"+key, "/") }
+// at keeps the slash of a directory. Otherwise rclone asks for an object of that name, which a key may not permit.
+func (s *Store) at(key string) string { return s.cfg.Remote + "/" + key }
 
 // process is one call of rclone.
 type process struct {
