@@ -89,7 +89,8 @@ const (
 		"Role/eggsfs-csi-controller RoleBinding/eggsfs-csi-controller ClusterRole/eggsfs-csi-controller " +
 		"ClusterRoleBinding/eggsfs-csi-controller StorageClass/eggsfs "
 	nodeObjects = "ConfigMap/eggsfs-node Service/eggsfs-node StatefulSet/eggsfs-node " +
-		"PodDisruptionBudget/eggsfs-node PriorityClass/eggsfs-node.default "
+		"PodDisruptionBudget/eggsfs-node PriorityClass/eggsfs-node.default " +
+		"ValidatingAdmissionPolicy/eggsfs-node.default ValidatingAdmissionPolicyBinding/eggsfs-node.default "
 	gatewayObjects = "Service/eggsfs-gateway Deployment/eggsfs-gateway PodDisruptionBudget/eggsfs-gateway "
 
 	external = "nodes.enabled=false,cluster.addresses={192.0.2.1,[2001:db8::1]:4000}"

@@ -188,7 +188,7 @@ func (r *run) finishInterrupted(ctx context.Context) error {
 	checkpoint := pending.Checkpoint
 	err = r.carryOut(ctx, p, pending)
 	if err != nil && ctx.Err() == nil && pending.Checkpoint == checkpoint && r.maySupersede(err) {
-		r.sayf("the copy of %s has failed again, and gives way to a newer one: %s", pending.Name, display.ErrorText(err))
+		r.sayf("%s has failed again, and gives way to a newer snapshot: %s", pending.Name, display.ErrorText(err))
 		r.stuck = &snapshot
 		return nil
 	}

@@ -38,7 +38,7 @@ func (r *run) holdLastCopies(ctx context.Context, id, formerSum, sum string) err
 			return err
 		}
 	}
-	return refuse("%q is not copied: %s. Its last copy may be among the objects that this run would delete or replace, "+
+	return refuse("%q is not copied: %s. Its last copy may be among the objects that this run would remove, "+
 		"which could not be set aside: %v. Nothing was deleted. To go on regardless, run with --drop-last-copies",
 		lost.Path, lost.Problem, err)
 }

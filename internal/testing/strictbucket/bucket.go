@@ -107,7 +107,8 @@ func (b *Bucket) list(w http.ResponseWriter, query url.Values) {
 			entries["<CommonPrefixes><Prefix>"+html.EscapeString(prefix+dir)+"/</Prefix></CommonPrefixes>"] = true
 		} else if below {
 			entries[fmt.Sprintf("<Contents><Key>%s</Key><Size>%d</Size><ETag>%s</ETag>%s</Contents>",
-				html.EscapeString(key), len(o.data), o.etag, "<LastModified>2000-01-01T00:00:00Z</LastModified>")] = true
+				html.EscapeString(key), len(o.data), o.etag,
+				"<LastModified>2000-01-01T00:00:00Z</LastModified>")] = true
 		}
 	}
 	fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", strings.Join(slices.Sorted(maps.Keys(entries)), ""))
