@@ -24,8 +24,9 @@ type Streams struct {
 }
 
 type stream struct {
-	queue   chan *wire.Recall
-	process *wire.Process
+	queue    chan *wire.Recall
+	process  *wire.Process
+	replaced chan struct{} // closed when another stream has taken its place
 }
 
 type streamID struct {
@@ -71,7 +72,8 @@ func (s *Streams) Recall(holder uint64, r *wire.Recall) {
 	}
 }
 
-// Serve sends a holder its recalls until ctx ends. A later connection of the same holder takes its place.
+// Serve sends a holder its recalls until ctx ends, or until a later request of the same holder takes its place. That
+// request may be a delayed one from an abandoned connection, so the holder must learn that it needs a new stream.
 func (s *Streams) Serve(ctx context.Context, holder uint64, send func(wire.Message) error) error {
 	return s.ServeIn(ctx, 0, holder, nil, func(r *wire.Recall) error { return send(r) })
 }
@@ -84,7 +86,8 @@ func (s *Streams) ServeIn(
 	if holder == 0 {
 		return eggs.E("lease.WatchRecalls", eggs.Invalid, "a holder has a number")
 	}
-	id, open := streamID{holder, volume}, &stream{make(chan *wire.Recall, maxQueued), from.GetProcess()}
+	id := streamID{holder, volume}
+	open := &stream{make(chan *wire.Recall, maxQueued), from.GetProcess(), make(chan struct{})}
 	if open.process == nil { // a client before protocol 7
 		open.process = &wire.Process{Id: holder, Program: from.GetSoftware()}
 	}
@@ -100,6 +103,8 @@ func (s *Streams) ServeIn(
 			if err := send(r); err != nil {
 				return err
 			}
+		case <-open.replaced:
+			return eggs.E("lease.WatchRecalls", eggs.Unavailable, "the holder has opened another stream")
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -115,6 +120,9 @@ func (s *Streams) add(id streamID, open *stream) {
 	}
 	if s.all[id.holder] == nil {
 		s.all[id.holder] = map[eggs.InodeID]*stream{}
+	}
+	if old := s.all[id.holder][id.volume]; old != nil {
+		close(old.replaced)
 	}
 	s.all[id.holder][id.volume] = open
 	s.lost.Remove(id)

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -340,6 +341,9 @@ func (s *scenario) supervise() {
 		for _, p := range s.processes {
 			if p.waited += tick; p.calling == "" || s.frozen || !p.cutSince.IsZero() {
 				p.waited = 0
+			}
+			if p.waited > maxWait && s.err == nil { // the stacks show what it waits for
+				_ = pprof.Lookup("goroutine").WriteTo(s.history.Writer(), 1)
 			}
 			s.require(p.waited <= maxWait, boundedWait, "%v is still in %s", p, p.calling)
 		}

@@ -1,0 +1,30 @@
+package lease
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// TestReplacedStreamEnds: after a partition, the request of an abandoned connection arrived after that of its
+// successor. The holder kept a stream that got no recalls, so other mounts waited for its files without limit.
+func TestReplacedStreamEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Streams
+		serve := func() chan error {
+			ended := make(chan error, 1)
+			go func() { ended <- s.Serve(t.Context(), 7, func(wire.Message) error { return nil }) }()
+			synctest.Wait()
+			return ended
+		}
+		first, second := serve(), serve()
+		if len(first) == 0 || eggs.KindOf(<-first) != eggs.Unavailable {
+			t.Error("the replaced stream has not ended with Unavailable")
+		}
+		if len(second) > 0 || !s.Connected(7) {
+			t.Error("the later stream has ended")
+		}
+	})
+}
