@@ -7,6 +7,8 @@ import (
 	"eggsfs/internal/client/rpc"
 )
 
+var errNameLost = eggs.E("", eggs.Exist, "this client was evicted, and another one has used the name since")
+
 // Target is the name that an unpublished file is to get.
 type Target struct {
 	Dir       eggs.InodeID
@@ -84,6 +86,19 @@ func (c *Claim) obtain(ctx context.Context) error {
 		return &eggs.Error{Kind: eggs.Indeterminate, Err: err}
 	}
 	return err
+}
+
+// ConfirmName returns when the client may still rely on its exclusive claim of a name. Kind Exist: it has lost that.
+func (t *Table) ConfirmName(ctx context.Context, dir eggs.InodeID, name string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	d := t.enter(dir)
+	defer t.leave(d)
+	c := d.names[name]
+	if c == nil {
+		return errNameLost
+	}
+	return c.await(ctx, func() bool { return c.Session != nil || c.held() && t.trusted(d.reg) })
 }
 
 // await waits until done reports true, or the claim has failed. mu is held.

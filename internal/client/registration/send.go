@@ -372,7 +372,7 @@ func (d *directory) reserved(claims []*Claim, taken []string) {
 			c.since = d.time
 			c.record()
 		case c.granted:
-			c.fail(eggs.E("", eggs.Exist, "this client was evicted, and another one has used the name since"))
+			c.fail(errNameLost)
 		default:
 			c.fail(eggs.Exist)
 		}

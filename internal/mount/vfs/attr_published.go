@@ -44,7 +44,7 @@ func (fs *FS) changePublished(node, id eggs.InodeID, change attrChange) error {
 // changeCurrent applies a change to the last successor of the version id, and returns that.
 func (fs *FS) changeCurrent(node, id eggs.InodeID, change attrChange) (eggs.InodeID, error) {
 	var former eggs.InodeID
-	for start := time.Now(); time.Since(start) < maxLinkWait; {
+	for range maxLinkWait / sealPause {
 		err := change.apply(id, &private.IfCurrent{FormerSuccessor: uint64(former)})
 		if eggs.KindOf(err) != eggs.Conflict {
 			return id, err

@@ -19,7 +19,8 @@ const (
 	// maxConflictPause bounds the random pause between two tries, which doubles from 1 ms. It is longer than the commit
 	// of a small file takes, so that mounts stop colliding.
 	maxConflictPause = 200 * time.Millisecond
-	// maxLinkWait is longer than a failover of the coordinator.
+	// maxLinkWait is longer than a failover of the coordinator. It bounds the pauses between requests, and not the
+	// requests, which wait through an outage.
 	maxLinkWait = 30 * time.Second
 )
 
@@ -45,8 +46,7 @@ func (f *changeable) lostLeaseElsewhere() (bool, error) {
 		return false, nil
 	}
 	l.Doubt()
-	err := l.Refresh(f.fs.ctx)
-	return l.State().Lost, err
+	return isLost(f.fs.ctx, l)
 }
 
 // lostRace reports whether a publish was refused because the name has another file by now, or the anchor none.
@@ -210,12 +210,12 @@ func (f *changeable) resolveIndeterminate() (committed bool, err error) {
 
 // statDecided is Stat that waits while the coordinator is linking the file.
 func (fs *FS) statDecided(id eggs.InodeID) (client.Attr, error) {
-	for start := time.Now(); ; {
+	for paused := time.Duration(0); ; paused += maxConflictPause {
 		a, err := fs.client.Stat(fs.ctx, id)
 		if err != nil || !a.Linking {
 			return a, err
 		}
-		if time.Since(start) > maxLinkWait || !fs.sleep(maxConflictPause) {
+		if paused > maxLinkWait || !fs.sleep(maxConflictPause) {
 			return a, eggs.E("fuse.publish", eggs.Timeout, "an earlier version is still being linked")
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
+	"eggsfs/internal/errkind"
 	"eggsfs/internal/mount/pagecache"
 )
 
@@ -274,12 +275,18 @@ func (fs *FS) renameNew(ctx context.Context, c Caller, f *file, to dentry, noRep
 	if s := f.info(); s.Taken && f.isChangeable() { // what it had displaced must not come back
 		err = fs.client.Unlink(fs.as(c), s.at.dir, s.at.name, 0)
 	}
-	if err != nil && eggs.KindOf(err) != eggs.NotExist { // the file keeps its old name
+	err = errkind.IgnoreNotExist(err)
+	if err == nil {
+		f.releaseLease()
+	}
+	if leases := fs.writeLeases(); err == nil && noReplace && leases != nil { // that wait may outlast the reservation
+		err = leases.ConfirmName(ctx, to.dir, to.name)
+	}
+	if err != nil { // the file keeps its old name
 		f.unreserve()
 		f.claim.SetExclusive(wasExclusive)
 		return err
 	}
-	f.releaseLease()
 	f.joins = 0
 	if there {
 		f.author = fs.actorOf(c)

@@ -271,16 +271,30 @@ func (f *file) releaseLease() {
 // transferLease replaces the lease, after an eviction or a move, by one that has rights of a mode. A replacement keeps
 // its start time. io is held while it waits: nobody can be waiting for the new lease.
 func (f *file) transferLease(ctx context.Context, l *registration.Lease, m writelease.Mode) error {
-	if f.stage == replacing {
-		l.SetBegun(max(f.lease.Load().State().Begun, 1))
-	}
-	if err := l.Acquire(ctx, writelease.Whole(m)); err != nil {
-		l.End()
+	if err := f.acquireNext(ctx, l, m); err != nil {
 		return err
 	}
 	f.setLease(l)
 	l.Resume()
 	return nil
+}
+
+// acquireNext gets the rights for transferLease. It ends l after an error. io is held.
+func (f *file) acquireNext(ctx context.Context, l *registration.Lease, m writelease.Mode) error {
+	if f.stage == replacing {
+		l.SetBegun(max(f.lease.Load().State().Begun, 1))
+	}
+	err := l.Acquire(ctx, writelease.Whole(m))
+	if err != nil {
+		l.End()
+	}
+	return err
+}
+
+// isLost waits until a lease is known to hold, or to have ended.
+func isLost(ctx context.Context, l *registration.Lease) (bool, error) {
+	err := l.Refresh(ctx)
+	return l.State().Lost, err
 }
 
 // nameLease adds to next the lease under which the file is linked. Write-behind skips the fence, so it needs a lease

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/client/registration"
 	"eggsfs/internal/model/writelease"
 	"eggsfs/internal/mount/claim"
@@ -185,11 +186,25 @@ func (f *changeable) locateLeased(ctx context.Context) (*client.Attr, error) {
 		return nil, err
 	}
 	if newest != nil && f.unlocated {
-		f.leasedOn = newest.ID
+		if err := f.setLeasedOn(ctx, newest.ID); err != nil {
+			return nil, err
+		}
 		f.behind = f.behind || newest.ID != f.id // an open may have caught up with an older one since the grant
 	}
 	f.unlocated = false
 	return newest, nil
+}
+
+// setLeasedOn records the version that a lookup has found after a grant, unless the mount was evicted before the
+// lookup's answer. io is held.
+func (f *changeable) setLeasedOn(ctx context.Context, version eggs.InodeID) error {
+	if l := f.lease.Load(); l != nil && (l.State().Lost || !l.State().Trusted) {
+		if lost, err := isLost(ctx, l); lost || err != nil {
+			return err
+		}
+	}
+	f.leasedOn = version
+	return nil
 }
 
 // catchUpToLease moves the content to the newest version. The kernel's pages stay: those of bytes that other holders
@@ -232,11 +247,31 @@ func (f *changeable) renewLease(ctx context.Context, locked pagecache.Range) err
 		if err := f.checkRank(ctx); err != nil || f.lease.Load() == nil {
 			return err
 		}
-		return f.transferLease(ctx, f.nextLease(), writelease.Replace)
+		return f.moveLease(ctx, writelease.Replace)
 	case f.state.unpublished() && s.Rights.IsAll():
-		return f.transferLease(ctx, f.nextLease(), writelease.Write)
+		return f.moveLease(ctx, writelease.Write)
 	}
 	return f.surrender(locked)
+}
+
+// moveLease replaces the lease of a file that has moved. The old lease must have held until the new one is granted:
+// after an eviction that the mount has not noticed, others may have written the file. io is held.
+func (f *changeable) moveLease(ctx context.Context, m writelease.Mode) error {
+	old, next := f.lease.Load(), f.nextLease()
+	if err := f.acquireNext(ctx, next, m); err != nil {
+		return err
+	}
+	lost, err := isLost(ctx, old)
+	if !lost && err == nil {
+		f.setLease(next)
+		next.Resume()
+		return nil
+	}
+	next.End()
+	if err != nil {
+		return err
+	}
+	return f.secureLease(ctx)
 }
 
 // surrender publishes the changes, and ends the lease after the kernel has dropped the pages, except for those that the
