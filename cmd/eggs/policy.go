@@ -97,7 +97,7 @@ files that it does not reach for that reason. Tags that are set on such a FILE o
 directories, until only one name is left.
 
 ` + exitCodes,
-		Example: `  eggs policy set /scratch snapshot=0
+		Example: `  eggs policy set /scratch snapshot=1h
   eggs policy set /projects snapshot=6mo
   eggs policy set /archive span=128KiB:1+2,32MiB:10+4
   eggs policy set /home/ann quota=10TiB files=1000000

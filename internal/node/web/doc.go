@@ -9,7 +9,8 @@
 //	/node/ID      a node; the beginning of its id will do
 //	/disk/ID      a disk
 //	/groups       who leads each group, and how far its replicas are behind
-//	/runbook/     the runbook of this version
+//	/docs/        the manual of this version; /docs/all is one page with all of it
+//	/runbook/     its runbook
 //	/healthz      200 as long as the process answers, also while the node starts or waits to join
 //	/readyz       200 when the node is ready, else 503 with what is missing, in words; with ?redundant,
 //	              200 only when any one node of the cluster can be stopped, too; ?disks asks for that only

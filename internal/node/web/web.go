@@ -124,8 +124,9 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /node/{id}", s.detailPage("node", (*model).nodeIDs, (*model).node))
 	mux.HandleFunc("GET /disk/{id}", s.detailPage("disk", (*model).diskIDs, (*model).disk))
 	mux.HandleFunc("GET /groups", s.groupsPage)
-	mux.HandleFunc("GET /runbook/{$}", s.runbookPage)
-	mux.HandleFunc("GET /runbook/{page}", s.runbookPage)
+	mux.HandleFunc("GET /docs/all", s.wholeManual)
+	mux.HandleFunc("GET /docs/{page...}", s.manualPage("."))
+	mux.HandleFunc("GET /runbook/{page...}", s.manualPage("runbook"))
 	return mux
 }
 

@@ -31,7 +31,7 @@ var Layers = []Layer{
 	},
 	{
 		"node",
-		[]string{"internal/node/...", "gossip", "docs/runbook"},
+		[]string{"internal/node/...", "gossip", "docs"},
 		[]string{"maintenance", "client", "metadata", "raft", "blockstore", "model", "libraries", "protocol"},
 		"a server process has no mount",
 	},
