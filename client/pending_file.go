@@ -137,7 +137,10 @@ func commitLink(ctx context.Context, op *pendingOp) error {
 		return p.end(ctx, op, stored, err)
 	}
 	reply, err := p.requestFor(ctx, op, p.linkVerbs)
-	return p.end(ctx, op, reply != nil && eggs.KindOf(err) != eggs.BadSession, err)
+	kind := eggs.KindOf(err)
+	refusedByShard := reply != nil && kind != eggs.BadSession
+	refusedByFence := kind == eggs.Exist || kind == eggs.Evicted
+	return p.end(ctx, op, refusedByShard || refusedByFence, err)
 }
 
 // end frees the buffer and the claim, and returns err, the outcome of the link. With archive, a file that was not

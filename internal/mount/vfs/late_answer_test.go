@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
 	"eggsfs/internal/testing/memcluster"
@@ -99,5 +100,22 @@ func TestConflictAfterOutage(t *testing.T) {
 			time.Sleep(2 * maxLinkWait)
 			return eggs.Conflict
 		}}))
+	})
+}
+
+// TestDeferredFileLosesItsName: write-behind kept a file that the shard had refused, but not one that the client's own
+// fence had.
+func TestDeferredFileLosesItsName(t *testing.T) {
+	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
+		h := m.open("f", unix.O_WRONLY|unix.O_EXCL)
+		m.writeAt(h, 0, "late")
+		m.closeFile(h)
+		m.partition(true)
+		m.evictMount()
+		m.putElsewhere("f", "winner")
+		m.partition(false)
+		m.fails("sync", m.Sync(), eggs.IO)
+		time.Sleep(time.Second)
+		m.has("f", "winner", "late")
 	})
 }
