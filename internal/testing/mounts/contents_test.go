@@ -109,7 +109,8 @@ func (w *rivalWriters) write(p *process) bool {
 
 // mayRefuseClose reports whether another mount may have removed the file while this one had a lock in its directory.
 func (w *rivalWriters) mayRefuseClose(p *process) bool {
-	return p.locksIn == changeableDir && slices.ContainsFunc(w.removed, func(m *machine) bool { return m != p.machine })
+	removed := slices.ContainsFunc(w.removed, func(m *machine) bool { return m != p.machine })
+	return removed && slices.Contains(p.locksIn, changeableDir)
 }
 
 func (w *rivalWriters) check() {

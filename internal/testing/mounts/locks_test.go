@@ -97,7 +97,7 @@ func (w *lockedRecords) run(p *process) {
 		r := oneOf(p.rng, w.records...)
 		l := r.lock
 		l.Write = (mayWrite(flags) || l.Flock && w.storage != inLockedFile) && !p.chance(4)
-		p.locksIn = path.Dir(w.file)
+		p.locksIn = append(p.locksIn, path.Dir(w.file))
 		w.changeNames(p)
 		if p.pause(); !p.ok(p.lock(d, l, !p.chance(4)), unix.EAGAIN) {
 			continue

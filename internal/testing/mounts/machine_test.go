@@ -30,7 +30,7 @@ type machine struct {
 	cutSince time.Time // zero while it is connected
 	doomed   bool      // this round's fault kills it, or cuts it off until it may be evicted
 	overdue  bool      // that has happened
-	locksIn  string    // the directory in which it has asked for a lock in this round
+	locksIn  []string  // the directories in which it has asked for a lock in this round
 
 	renames rwsem // held by a rename between directories
 

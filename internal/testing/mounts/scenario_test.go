@@ -311,7 +311,7 @@ func (s *scenario) round(w workload) {
 	}
 	w.check()
 	for i, m := range s.machines {
-		if m.doomed, m.overdue, m.locksIn = false, false, ""; m.killed() {
+		if m.doomed, m.overdue, m.locksIn = false, false, nil; m.killed() {
 			s.dead, s.machines[i] = append(s.dead, m.client.ID()), s.boot(s.chance(2))
 		} else if s.chance(4) {
 			m.shrinkCaches()
