@@ -109,6 +109,7 @@ func TestDeferredFileLosesItsName(t *testing.T) {
 	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY|unix.O_EXCL)
 		m.writeAt(h, 0, "late")
+		m.closeFile(m.open("in the same request", toCopy))
 		m.closeFile(h)
 		m.partition(true)
 		m.evictMount()
