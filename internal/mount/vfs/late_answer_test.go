@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -108,15 +109,17 @@ func TestConflictAfterOutage(t *testing.T) {
 func TestDeferredFileLosesItsName(t *testing.T) {
 	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *testFS) {
 		h := m.open("f", unix.O_WRONLY|unix.O_EXCL)
-		m.writeAt(h, 0, "late")
-		m.closeFile(m.open("in the same request", toCopy))
+		late := strings.Repeat("late", 10_000) // its link waits for the upload, during which the mount learns of the loss
+		m.writeAt(h, 0, late)
 		m.closeFile(h)
 		m.partition(true)
 		m.evictMount()
 		m.putElsewhere("f", "winner")
+		time.Sleep(wire.HeartbeatInterval)
+		m.world.SlowCommits(500 * time.Millisecond)
 		m.partition(false)
+		time.Sleep(time.Minute)
 		m.fails("sync", m.Sync(), eggs.IO)
-		time.Sleep(time.Second)
-		m.has("f", "winner", "late")
+		m.has("f", "winner", late)
 	})
 }
