@@ -44,7 +44,7 @@ var (
 )
 
 // TestRandomMounts has one thread issue random calls to three mounts and to a local directory, as two users. The results
-// must be the same, except by the rules of docs/guide/shared-files.md, which the two workloads name where they apply
+// must be the same, except by the rules of docs/reference/shared-files.md, which the workloads name where they apply
 // them. The third mount has write-behind; with EGGS_TEST_WRITE_BEHIND=1 all do. A failing run is shrunk.
 func TestRandomMounts(t *testing.T) {
 	needs.Root(t)

@@ -19,7 +19,7 @@
 // TestModel compares each result with a reference model:
 //
 //	kernel_test.go        the kernel of a mount: lookup counts, descriptors, cached sizes and pages, and /proc
-//	model_test.go         the reference model: what docs/guide/semantics.md and docs/guide/changeable.md promise
+//	model_test.go         the reference model: what semantics.md and changeable.md of docs/reference promise
 //	conflicts_test.go     its rules for write conflicts and for the versions that readers keep
 //	model_links_test.go   its rules for hard links, and the operation link(2)
 //	model_leases_test.go  its rules for names under write leases, and the eviction of a writer

@@ -11,7 +11,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// model is the reference: what docs/guide/semantics.md and docs/guide/changeable.md promise. Its methods return the
+// model is the reference: what semantics.md and changeable.md of docs/reference promise. Its methods return the
 // error that the system call must return.
 type model struct {
 	leases bool // the cluster has write leases: see model_leases_test.go
