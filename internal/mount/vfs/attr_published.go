@@ -44,7 +44,9 @@ func (fs *FS) changePublished(node, id eggs.InodeID, change attrChange) error {
 // changeCurrent applies a change to the last successor of the version id, and returns that.
 func (fs *FS) changeCurrent(node, id eggs.InodeID, change attrChange) (eggs.InodeID, error) {
 	var former eggs.InodeID
-	for range maxLinkWait / sealPause {
+	var start time.Time
+	for waited := time.Duration(0); waited < maxLinkWait; waited += min(time.Since(start), time.Second) {
+		start = time.Now()
 		err := change.apply(id, &private.IfCurrent{FormerSuccessor: uint64(former)})
 		if eggs.KindOf(err) != eggs.Conflict {
 			return id, err

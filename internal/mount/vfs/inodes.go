@@ -277,6 +277,10 @@ func (t *inodeTable) show(version *client.Attr, at, shown dentry, twin eggs.Inod
 	if f := t.fileLocked(node); f != nil && f.isChangeable() && f.id != version.ID {
 		return 0, false
 	}
+	if n := t.byNode[version.ID]; n != nil && n.standIn != nil { // an undelete has given it a name after all
+		n.standIn = nil
+		n.pages.Outdated()
+	}
 	t.known.count(node, FileType(node, version), at, shown)
 	return node, t.setVersionLocked(node, version.ID)
 }

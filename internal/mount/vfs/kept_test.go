@@ -150,3 +150,17 @@ func TestReaderAfterRestore(t *testing.T) {
 		m.reads(m.open("f", unix.O_RDONLY), "one\nanother\n")
 	})
 }
+
+// TestRestoredOverwrite: an unfinished version has the id of its writer's node. After an undelete, that mount still took
+// the node for a replacement that had ended, and refused to open it.
+func TestRestoredOverwrite(t *testing.T) {
+	runTwo(t, false, func(a, b *testFS) {
+		a.putElsewhere("f", "old")
+		h := a.open("f", toCopy)
+		a.writeAt(h, 0, "unfinished")
+		b.closeFile(b.startCopy("f", "winner"))
+		a.closeFile(h)
+		a.ok(a.other.Restore(a.ctx, "/f", client.Restore{As: "g"}))
+		a.reads(a.open("g", unix.O_RDONLY), "unfinished")
+	})
+}

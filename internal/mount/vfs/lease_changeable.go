@@ -262,7 +262,7 @@ func (f *changeable) moveLease(ctx context.Context, m writelease.Mode) error {
 		return err
 	}
 	lost, err := isLost(ctx, old)
-	if !lost && err == nil {
+	if !lost && err == nil && !old.State().Superseded {
 		f.setLease(next)
 		next.Resume()
 		return nil
