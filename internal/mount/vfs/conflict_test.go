@@ -48,7 +48,11 @@ func (m *testFS) reads(h *Handle, want string) {
 	a, err := m.GetAttr(m.ctx, h.node, false)
 	m.ok(err)
 	p := make([]byte, len(want)+1)
-	n, _, err := h.Read(p, 0)
+	n, view, err := h.Read(p, 0)
+	if view != nil {
+		n = copy(p, slices.Concat(view.Slices...))
+		view.Release()
+	}
 	if err != nil || string(p[:n]) != want || a.Size != int64(n) {
 		m.t.Fatalf("read %.100q of %d bytes, %v; want %.100q", p[:n], a.Size, err, want)
 	}

@@ -10,20 +10,8 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/client/private"
-	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
-
-// onNext runs f during the next call of a mount's client that has an operation.
-func (m *testFS) onNext(op string, f func() error) {
-	m.hook.Set(func(c memcluster.Call) error {
-		if c.Op != op {
-			return nil
-		}
-		m.hook.Set(nil)
-		return f()
-	})
-}
 
 // TestEvictedLeaseDoesNotMove: a mount learned of a first link before it learned of its eviction. It took a new lease
 // at the anchor, and overwrote what another mount had synced.
@@ -53,7 +41,7 @@ func TestEvictionAfterGrant(t *testing.T) {
 		a.writeAt(x, 0, "A")
 		b.writeAt(y, 2, "B")
 		b.ok(y.Fsync())
-		a.onNext("Lookup", func() error {
+		a.once("Lookup", func() error {
 			a.evictMount()
 			b.writeAt(y, 0, "BBBB")
 			b.closeFile(y)
@@ -73,7 +61,7 @@ func TestExclusiveRenameAfterEviction(t *testing.T) {
 		a.putElsewhere("displaced", "old")
 		h := a.startCopy("temp", "late")
 		a.ok(a.Rename(a.ctx, Caller{}, eggs.Root, "temp", eggs.Root, "displaced", 0))
-		a.onNext("Unlink", func() error {
+		a.once("Unlink", func() error {
 			a.evictMount()
 			a.putElsewhere("lock", "winner")
 			time.Sleep(2 * wire.HeartbeatInterval)
