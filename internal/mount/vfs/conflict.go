@@ -19,7 +19,7 @@ const (
 	// maxConflictPause bounds the random pause between two tries, which doubles from 1 ms. It is longer than the commit
 	// of a small file takes, so that mounts stop colliding.
 	maxConflictPause = 200 * time.Millisecond
-	// maxLinkWait is longer than a failover of the coordinator. A request that waits through an outage must not use it up.
+	// maxLinkWait is longer than a failover of the coordinator. An outage must not use it up.
 	maxLinkWait = 30 * time.Second
 )
 
